@@ -1,5 +1,6 @@
 """Provides the shared fixtures, the marks of faults and the limits of tests to every test."""
 
+import gc
 import signal
 
 import hypothesis
@@ -38,3 +39,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     slow = {item.path for item in items if is_slow(item)}
     wasi = {item.path for item in items if "wasi_runtime" in getattr(item, "fixturenames", ())}
     items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path in wasi, item.path not in slow))
+
+
+def pytest_collection_finish() -> None:
+    """Hide pytest's tests and their libraries from the garbage collector: each full pass took 0.2 s."""
+    gc.collect()
+    gc.freeze()

@@ -1,10 +1,10 @@
 """The rules for the code: permitted imports, the size of packages, and words that no file may contain."""
 
 import ast
+import functools
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -67,20 +67,23 @@ SOURCES = [
 ]
 
 
-def imports(module: str) -> Iterator[str]:
+@functools.cache
+def imports(module: str) -> list[str]:
     """All modules that this one imports: for `from a import b`, a.b if that is a module, otherwise a."""
     path = MODULES[module]
     package = module if path.name == "__init__.py" else module.rpartition(".")[0]
+    names = []
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
+            names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
             parts = package.split(".")
             above = parts[: len(parts) + 1 - node.level] if node.level else []
             base = ".".join([*above, *filter(None, [node.module])])
             for alias in node.names:
                 whole = f"{base}.{alias.name}"
-                yield whole if whole in MODULES else base
+                names.append(whole if whole in MODULES else base)
+    return names
 
 
 @pytest.mark.parametrize("package", PACKAGES)
@@ -110,7 +113,7 @@ def test_each_layer_of_the_master_imports_only_lower_ones() -> None:
     assert wrong == []
 
 
-def test_the_worker_imports_the_standard_library_alone() -> None:
+def test_the_worker_imports_only_the_standard_library() -> None:
     allowed = sys.stdlib_module_names | WORKER_MAY_IMPORT | {"pymw_worker"}
     worker = [module for module in MODULES if module.split(".")[0] == "pymw_worker"]
     assert worker

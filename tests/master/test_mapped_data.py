@@ -215,3 +215,45 @@ def test_a_copy_is_made_again_when_the_data_have_changed(has_numpy, monkeypatch)
         second = mapped_data.stored_here(memoryview(data))
     assert second is not first and second.number != first.number
     assert mapped_data.opened(first.place, LEAST, True, 0)[-1] == 0
+
+
+class Marked(np.ndarray):
+    """A subclass that is pickled like its base."""
+
+
+def test_arrays_whose_memory_numpy_keeps_to_itself_are_stored_too():
+    chance = random.Random(5)
+    store = Store(str)
+    numbers = np.arange(6 * SIZE).reshape(6, SIZE)
+    for _ in range(rounds(15, 1000)):
+        numbers[chance.randrange(6), chance.randrange(SIZE)] += 1
+        arrays = []
+        for _ in range(2):  # these may begin at the same address
+            array = numbers.view(chance.choice(["i8", "f8", "M8[s]", [("a", "i4"), ("b", "f4")]]))
+            array = array[:: chance.choice([1, 2, -1]), : chance.choice([SIZE, SIZE // 2])]
+            array = array.T if chance.random() < 0.3 else array
+            arrays.append(array.view(chance.choice([np.ndarray, np.recarray, Marked])))
+        with store.used():
+            data, _ = pickling.dumps(arrays)
+        assert len(data) < 10_000
+        for found, wanted in zip(pickle.loads(data), pickle.loads(pickle.dumps(arrays, 5)), strict=True):
+            assert (type(found), found.dtype, found.strides) == (type(wanted), wanted.dtype, wanted.strides)
+            assert found.flags.writeable and found.tobytes() == wanted.tobytes()
+
+
+def test_an_array_that_has_its_own_way_of_pickling_keeps_it():
+    array = np.ma.masked_less(np.arange(SIZE), 3)
+    with Store(str).used():
+        data, _ = pickling.dumps(array)
+    assert pickle.loads(data).count() == SIZE - 3
+
+
+def test_large_arguments_of_an_initializer_are_stored():
+    def keep(array):
+        sys.kept = array
+
+    def is_mapped():
+        return isinstance(mapped_data._owner(sys.kept).base, memoryview)
+
+    with pymw.Executor(1, initializer=keep, initargs=(np.ones(SIZE),)) as pool:
+        assert pool.submit(is_mapped).result(SOON)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import Any, ClassVar, Protocol
 
 from pymw import results
@@ -11,6 +12,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.future import Future
 from pymw.interfaces.original.methods import OriginalMethods
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.shared_arguments import SharedArguments
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -84,6 +86,9 @@ class Interface(OriginalMethods, ABC):
     has_runtimes: bool = False
     """Whether tasks may run outside a Python process (the option runtime)."""
 
+    shares_arguments: bool = False
+    """Whether large arguments that several calls have are moved into task.bundle, to be sent once."""
+
     width: int = 0
     """How many tasks run at once; 0 if unknown."""
 
@@ -146,7 +151,14 @@ class Interface(OriginalMethods, ABC):
         self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> tuple[CodeBundle | None, Any]:
         """Return the values for a task's `bundle` and `call`. Raises FunctionError."""
-        return (None, (args, kwargs)) if self.in_process else work.pack(args, kwargs)
+        if self.in_process:
+            return None, (args, kwargs)
+        packed = work.pack(args, kwargs)
+        return self._shared_arguments.moved(*packed) if self.shares_arguments else packed
+
+    @cached_property
+    def _shared_arguments(self) -> SharedArguments:
+        return SharedArguments()
 
     def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
         """Return the arguments of one of several calls in a task. Raises ArgumentError."""

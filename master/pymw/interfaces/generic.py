@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 import sys
 import threading
+from contextlib import suppress
 from functools import cached_property
 from os import PathLike
 from pathlib import Path
@@ -72,7 +73,7 @@ def _unpacked(app_version: Path, folder: Path) -> Path:
 class GenericInterface(Interface):
     """Runs each task in a new process, in the worker that volunteers run, under any Python."""
 
-    has_runtimes = True
+    has_runtimes = shares_arguments = True
 
     def __init__(
         self,
@@ -101,6 +102,7 @@ class GenericInterface(Interface):
         if runtime_loc is not None:
             self.origin["runtime_loc"] = str(self._runtime_loc)
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
+        self._shared: set[Path] = set()  # files of bundles with large arguments
         self._started_tasks = 0
         self._lock = threading.Lock()
         self._idle = list(range(num_workers))
@@ -232,6 +234,8 @@ class GenericInterface(Interface):
         folder = self._made_folder()
         bundle = folder / task.bundle.digest
         if not bundle.exists():
+            if task.bundle.without_arguments:
+                self._replace_shared(bundle)
             files.write(bundle, [task.bundle.data], sync=False)
         options = self._runtime_options(task, folder) if task.options.runtime else []
         resident = self._residents.get(number) or self._started(folder, number)
@@ -253,6 +257,16 @@ class GenericInterface(Interface):
                 resident.run(*options, "--bundle", str(bundle))
         if not is_wanted:  # cancelled in the meantime
             self._ended(number, Ending(ending.LOST))
+
+    def _replace_shared(self, new: Path) -> None:
+        """Remove unused bundles with large arguments: a program may have new arrays in each round."""
+        with self._lock:
+            used = {task.bundle.digest for task in self._tasks.values() if task.bundle is not None}
+        for path in [path for path in self._shared if path.name not in used]:
+            with suppress(OSError):  # Windows keeps it while a cancelled task has it open
+                path.unlink()
+            self._shared.remove(path)
+        self._shared.add(new)
 
     def _runtime_options(self, task: Task, folder: Path) -> list[str]:
         """Return the worker's options for a task in the wasi runtime.

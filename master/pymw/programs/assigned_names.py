@@ -88,7 +88,7 @@ class _Prepared:
         """Return a copy with `change(function)` instead of the function."""
         return _Prepared(change(self._all[-1]), [*self._all[:-1]])
 
-    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         return self._all[-1](*args, **kwargs)
 
     def __reduce__(self) -> Any:

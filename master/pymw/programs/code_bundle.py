@@ -54,7 +54,8 @@ class CodeBundle:
     that it requires. asked: the versions that the program asked for, "" if the source determines them.
     large: data files that are sent beside it. sends_installed: see Modules. stored: large data that the
     function refers to. speaks_of: modules and packages that its pickle names or that it imports when it is
-    called. function: the pickled function.
+    called. function: the pickled function. without_arguments: the function's own bundle, if this one also has
+    large arguments (shared_arguments.py).
     """
 
     entry: str
@@ -70,6 +71,7 @@ class CodeBundle:
     stored: tuple[Stored, ...] = field(default=(), repr=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
     function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
+    without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the function itself."""

@@ -63,7 +63,7 @@ class Command:
         """Files of the line that are input where tasks run in the program's folder; None: all that exist."""
         self.__name__: str = self._here.__name__
 
-    def __call__(self, *args: Any, **kwargs: Any) -> SimpleNamespace:
+    def __call__(self, /, *args: Any, **kwargs: Any) -> SimpleNamespace:
         """Run the program here, in the current folder, and return the same value as a task.
 
         Raises CommandFailed, LoadError if it cannot be started, TypeError for wrong arguments.

@@ -8,6 +8,7 @@ does.
 
 from __future__ import annotations
 
+import copyreg
 import itertools
 import mmap
 import os
@@ -25,6 +26,9 @@ LEAST = 1 << 20  # bytes; smaller data are part of the pickle
 _MOST = 100  # arrays that are stored at once: each needs two file descriptors
 _BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
 _MOST_WRITTEN = 1 << 30  # bytes at once, as systems take no more than 2 GB
+_PICKLING = ("__reduce__", "__reduce_ex__", "__setstate__")
+
+_Key = tuple[int, ...]  # address and size; for an array with gaps also its shape and strides
 
 
 class Stored:
@@ -104,8 +108,8 @@ class Store:
     def __init__(self, folder: Callable[[], str]) -> None:
         self._folder = folder
         self._lock = threading.Lock()
-        # By address and size. An entry is only a guess: what is there now is compared.
-        self._known: weakref.WeakValueDictionary[tuple[int, int], Stored] = weakref.WeakValueDictionary()
+        # An entry is only a guess: what is there now is compared.
+        self._known: weakref.WeakValueDictionary[_Key, Stored] = weakref.WeakValueDictionary()
         self._owned: dict[int, _Owned] = {}  # by id of the array
 
     @contextmanager
@@ -119,13 +123,15 @@ class Store:
             vars(_here).clear()
             vars(_here).update(before)
 
-    def stored(self, data: memoryview) -> Stored | None:
-        """Return where data are, which are copied if they are new or have changed.
+    def stored(self, data: memoryview, array: Any = None) -> Stored | None:
+        """Return where data are stored, after copying them if they are new or have changed.
 
-        None if they do not fit.
+        array: the array with gaps of which they are a temporary copy. Returns None if they do not fit.
         """
-        owner = _owner(data.obj)
-        key = _address(data), len(data)
+        owner = _owner(data.obj if array is None else array)
+        key: _Key = (_address(data), len(data))
+        if array is not None:
+            key = (array.__array_interface__["data"][0], len(data), *array.shape, *array.strides)
         with self._lock:
             known, owned = self._known.get(key), self._owned.get(id(owner))
             if known is not None:
@@ -144,7 +150,7 @@ class Store:
             _here.seen.add(known)
         return known
 
-    def _keep_for(self, owner: Any, key: tuple[int, int], stored: Stored) -> None:
+    def _keep_for(self, owner: Any, key: _Key, stored: Stored) -> None:
         """Keep the copy as long as the program has the array that the data are part of."""
         number = id(owner)
         owned = self._owned.get(number)
@@ -166,15 +172,15 @@ class Store:
 
 
 class _Owned(NamedTuple):
-    """The stored parts of an array that the program has. stored: by address and size."""
+    """The stored parts of an array that the program has."""
 
     owner: weakref.ref[Any]
-    stored: dict[tuple[int, int], Stored]
+    stored: dict[_Key, Stored]
 
 
 def _owner(data: Any) -> Any:
     """Return the array that the memory of an array belongs to."""
-    while type(base := getattr(data, "base", None)) is type(data):
+    while hasattr(base := getattr(data, "base", None), "__array_interface__"):
         data = base
     return data
 
@@ -193,13 +199,42 @@ def met() -> list[Stored]:
     return list(getattr(_here, "met", ()))
 
 
-def reduced(reduction: Any) -> Any:
+def _of_array(array: Any, store: Store) -> Any:
+    """Return how to pickle a large array whose memory numpy does not hand over; None for other objects.
+
+    These are arrays of dates, slices with gaps, and subclasses such as numpy.memmap. numpy would put a copy of
+    their bytes into the pickle, and the result is the same as of that: a writable array without gaps.
+    """
+    numpy: Any = sys.modules.get("numpy")
+    kind = type(array)
+    if not issubclass(kind, getattr(numpy, "ndarray", ())) or kind in copyreg.dispatch_table:
+        return None
+    if any(getattr(kind, name) is not getattr(numpy.ndarray, name) for name in _PICKLING):
+        return None
+    plain = numpy.asarray(array)
+    if plain.nbytes < LEAST or plain.dtype.hasobject or not plain.dtype.isnative:
+        return None
+    order = "F" if plain.flags.fnc else "C"
+    with memoryview(plain.ravel(order).view("u1")) as data:
+        stored = store.stored(data, None if plain.flags.forc else plain)
+    if stored is None:
+        return None
+    _here.met.append(stored)
+    return _array, (kind, plain.shape, plain.dtype, Reference(stored, False), order)
+
+
+def _array(kind: Any, shape: tuple[int, ...], dtype: Any, data: memoryview, order: str) -> Any:
+    # Not by the constructor of a subclass, whose arguments are unknown.
+    return sys.modules["numpy"].ndarray.__new__(kind, shape, dtype, data, order=order)
+
+
+def reduced(obj: Any, reduction: Any) -> Any:
     """Return what an object's `__reduce_ex__` has returned, with references to its large data."""
     if getattr(_here, "store", None) is None or type(reduction) is not tuple:
         return reduction
     make, arguments, *rest = reduction
     if type(arguments) is not tuple or not any(type(one) is PickleBuffer for one in arguments):
-        return reduction
+        return _of_array(obj, _here.store) or reduction
     return make, tuple(map(_referred, arguments)), *rest
 
 

@@ -90,7 +90,9 @@ class RunDispatcher(Dispatcher):
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         """Give a new task its key. Raises FunctionError if it cannot have one, or is too large to save."""
         bundle, call = task.bundle, task.call
-        if bundle is None or not isinstance(call, bytes):  # it runs here, but is saved all the same
+        # A task that runs in this process is saved all the same. And its key must not depend on whether other
+        # tasks have the same arguments.
+        if bundle is None or not isinstance(call, bytes) or bundle.without_arguments:
             bundle, call = task.work.pack(args, kwargs)
         if len(call) > store.LARGEST:
             raise ArgumentError(

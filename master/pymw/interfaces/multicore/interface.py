@@ -80,7 +80,8 @@ class MulticoreInterface(Interface):
         if initializer is not None:
             from pymw.interfaces.multicore.initializer import Initializer  # noqa: PLC0415
 
-            first = Initializer(initializer, initargs, context)
+            with self._storing():
+                first = Initializer(initializer, initargs, context)
         self._pool.settings = Settings(True, max_tasks, first)
 
     @property

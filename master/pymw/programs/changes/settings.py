@@ -11,7 +11,7 @@ import ast
 import inspect
 import re
 import sys
-from collections.abc import Iterator, MutableMapping
+from collections.abc import Collection, Iterator, MutableMapping
 from functools import lru_cache
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
@@ -26,7 +26,7 @@ from pymw.programs.own_modules import source_imports
 from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, origin_of, top_of
 from pymw.programs.own_modules.own_files import may_be_own
 
-Dotted = tuple[str, ...]
+Dotted = tuple[str, ...]  # a module and the path to one of its objects: ("matplotlib", "rcParams", "update")
 Place = tuple[str, ...]
 Imports = tuple[tuple[str, Dotted], ...]
 Settings = tuple[tuple[Place, Any], ...]
@@ -63,7 +63,7 @@ _SETTING = re.compile("set|use|rc|conf|option|theme|style|default|enable|disable
 # Volunteers' computers must not get secrets; with a shared random state all tasks would draw equal numbers.
 _KEPT_HERE = re.compile("key|token|secret|passw|credential|state|seed|cache", re.IGNORECASE)
 _MOST = 50  # functions of packages that are inspected for one call
-_places: dict[tuple[int, str, int], tuple[Place, ...]] = {}  # the last result of `places`, by its inputs
+_places: dict[tuple[Any, ...], tuple[Place, ...]] = {}  # the last result of `places`, by its inputs
 _registered: dict[Place, Snapshot] = {}  # what the functions that repeat a registration refer to
 
 
@@ -87,9 +87,6 @@ def texts() -> Iterator[tuple[bytes, str, str]]:
                 yield imported_modules.read(Path(file)), str(getattr(module, "__package__", None) or ""), name
             except OSError:  # it is in an archive
                 continue
-
-
-"""A module, and the path to one of its objects: ("matplotlib", "rcParams", "update")."""
 
 
 class Statements(NamedTuple):
@@ -215,7 +212,8 @@ def _value(place: Place) -> Any:
 
 def places() -> tuple[Place, ...]:
     """Return the places where the program makes settings."""
-    key = len(sys.modules), next(reversed(sys.modules)), cells()
+    accessors = _accessors()
+    key = len(sys.modules), next(reversed(sys.modules)), cells(), sum(map(len, accessors.values()))
     known = _places.get(key)
     if known is None:
         found: dict[Place, None] = {}
@@ -226,10 +224,31 @@ def places() -> tuple[Place, ...]:
             if is_main and statements.imports:
                 before = statements.imports
             found.update(dict.fromkeys(_set_in(statements, module)))
-        known = tuple(found)
+        known = (*found, *_other_accessors(accessors, [*found]))
         _places.clear()
         _places[key] = known
     return known
+
+
+def _accessors() -> dict[str, Collection[str]]:
+    """Return the names of the accessors that are registered with pandas, by class."""
+    if "pandas" not in sys.modules:
+        return {}
+    names = vars(sys.modules["pandas"])
+    return {kind: getattr(names.get(kind), "_accessors", ()) for kind in ("DataFrame", "Index", "Series")}
+
+
+def _other_accessors(accessors: dict[str, Collection[str]], found: list[Place]) -> Iterator[Place]:
+    """Yield the program's accessors that no repeated statement registers, such as those of a function."""
+    repeated = [place[2] for place in found if place[-1] == registrations.KIND]
+    for kind, names in accessors.items():
+        for name in sorted(names):
+            cls = settings.find(("pandas", kind, name))
+            if not isinstance(cls, type) or not is_own(cls.__module__):
+                continue
+            # pandas warns if a name is taken. A statement without a string has the name in a variable.
+            if not any((repr(name) if "'" in text else f"({cls.__name__})") in text for text in repeated):
+                yield "pandas", kind, name, "attribute"
 
 
 def _set_in(statements: Statements, module: str) -> Iterator[Place]:

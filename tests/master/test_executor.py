@@ -361,3 +361,71 @@ def test_it_has_the_arguments_of_a_process_pool():
         pymw.Executor(interface="generic", initializer=print)
     with pymw.Executor(3) as pool:
         assert pool._max_workers == 3  # tqdm and Dask look at it
+
+
+def _count(lock, counts):
+    with lock:
+        counts.append(1)
+
+
+@pytest.mark.parametrize("pool_class", [pymw.Executor, pymw.Master])
+def test_a_task_may_have_the_only_proxy_of_a_manager_s_object(pool_class):
+    with multiprocessing.get_context("spawn").Manager() as manager, pool_class(1) as pool:
+        counts = manager.list()
+        futures = [pool.submit(_count, manager.Lock(), counts)]
+        values = pool.map(_count, (manager.Lock() for _ in range(2)), [counts] * 2)
+        assert [futures[0].result(SOON), *values, len(counts)] == [None, None, None, 3]
+
+
+def test_arguments_live_until_their_task_ends(tmp_path):
+    def wait(_):
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
+
+    with pymw.Executor(1) as pool:
+        argument = {1}
+        reference, future = weakref.ref(argument), pool.submit(wait, argument)
+        del argument
+        is_kept = reference() is not None
+        (tmp_path / "go").touch()
+        future.result(SOON)
+        eventually(lambda: reference() is None)
+    assert is_kept
+
+
+def test_a_worker_looks_like_one_of_multiprocessing():
+    def look():
+        own, parent = multiprocessing.current_process(), multiprocessing.parent_process()
+        return own.name == f"SpawnProcess-{own._identity[0]}", parent.pid, parent.is_alive()
+
+    with pymw.Executor(1) as pool:
+        assert pool.submit(look).result(SOON) == (True, os.getpid(), True)
+
+
+def test_workers_can_be_killed():
+    pool = pymw.Executor(1)
+    process = pool.submit(os.getpid).result(SOON)
+    future = pool.submit(time.sleep, 1000)
+    eventually(future.running)
+    pool.kill_workers()
+    assert future.cancelled() and not pool.is_usable and not is_alive(process)
+
+
+def test_an_argument_that_cannot_be_loaded_is_named_as_the_cause():
+    class Broken:
+        def __reduce__(self):
+            return int, ("no number",)
+
+    with pymw.Executor(1) as pool, pytest.raises(pymw.LoadError, match="the arguments cannot be loaded"):
+        pool.submit(id, Broken()).result(SOON)
+
+
+def test_a_class_with_a_string_for_its_slots_comes_back():
+    class One:
+        __slots__ = "one"  # noqa: PLC0205
+
+    value = One()
+    value.one = 1
+    with pymw.Executor(1) as pool:
+        found = pool.submit(lambda given: given, value).result(SOON)
+    assert (type(found), found.one) == (One, 1)

@@ -17,6 +17,7 @@ from pymw.interfaces import cores, registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.maps.mapping import Map
 from pymw.master import Master
+from pymw.programs.call_arguments import are_atoms
 from pymw.system import program_end
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
@@ -130,11 +131,15 @@ class Executor(Master):
         if self._failure is not None:
             raise _broken(self._failure)
         try:
-            return super().submit(fn, *args, **kwargs)
+            future = super().submit(fn, *args, **kwargs)
         except FunctionError as error:
             refused = Future[T](_NOTHING, None, None, self._options, self._dispatcher)
             refused.settle(None, error, Ending(ending.REFUSED, message=str(error), finished=time.time()))
             return refused
+        if kwargs or not are_atoms(args):
+            # Arguments live until the task ends, as in a ProcessPoolExecutor: one may own a temporary folder.
+            future.add_done_callback(lambda _: (args, kwargs))
+        return future
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Wait for the tasks, then close the interface.
@@ -148,6 +153,13 @@ class Executor(Master):
             for task in self._dispatcher.tasks():
                 task.cancel()
         super().shutdown(wait)
+
+    def kill_workers(self) -> None:
+        """Stop all tasks and shut down, as ProcessPoolExecutor does since Python 3.14."""
+        self.cancel()
+        self._close()
+
+    terminate_workers = kill_workers
 
     def detach(self) -> None:
         """Close the interface without waiting, as Master does: running tasks are stopped."""

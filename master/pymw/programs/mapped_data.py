@@ -195,7 +195,7 @@ def stored_here(data: memoryview) -> Stored | None:
 
 
 def met() -> list[Stored]:
-    """Return what this thread's pickles refer to so far."""
+    """Return what this thread's pickles refer to so far, and must keep alive."""
     return list(getattr(_here, "met", ()))
 
 
@@ -232,6 +232,9 @@ def reduced(obj: Any, reduction: Any) -> Any:
     """Return what an object's `__reduce_ex__` has returned, with references to its large data."""
     if getattr(_here, "store", None) is None or type(reduction) is not tuple:
         return reduction
+    # A manager of multiprocessing deletes an object with its last proxy, and does not count pickled ones.
+    if isinstance(obj, getattr(sys.modules.get("multiprocessing.managers"), "BaseProxy", ())):
+        _here.met.append(obj)
     make, arguments, *rest = reduction
     if type(arguments) is not tuple or not any(type(one) is PickleBuffer for one in arguments):
         return _of_array(obj, _here.store) or reduction

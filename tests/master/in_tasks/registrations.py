@@ -35,6 +35,14 @@ class Own:
         return int(self.table["a"].sum())
 
 
+def extend():
+    @pd.api.extensions.register_series_accessor("inner")
+    class Inner:
+        def __init__(self, column):
+            self.length = len(column)
+
+
+extend()
 sqlite3.register_adapter(Point, adapted)
 collections.abc.Sequence.register(Point)
 codecs.register_error("stars", lambda error: ("*", error.end))
@@ -60,6 +68,7 @@ def _(value: Point):
 
 def look():
     point = Point(1, 2)
+    assert pd.Series([1, 2]).inner.length == 2
     return [
         pd.DataFrame({"a": [1, 2]}).own.total(),
         sqlite3.connect(":memory:").execute("select ?", (point,)).fetchone(),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import marshal
 import os
 import socket
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from pymw.interfaces.multicore.inheriting import Inheriting
 
 Started = tuple["subprocess.Popen[bytes]", dict[str, Any]]
+
+_numbers = itertools.count(1)
 
 
 def start(
@@ -58,6 +61,7 @@ def _setup(settings: Settings) -> dict[str, Any]:
     setup: dict[str, Any] = {
         "path": _path(),
         "argv": ["".join((word,)) for word in sys.argv],
+        "identity": (next(_numbers), os.getpid()),
         "shown": logged.levels() if settings.shows_output else None,
     }
     multiprocessing = sys.modules.get("multiprocessing")

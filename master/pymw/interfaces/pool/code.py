@@ -133,8 +133,8 @@ class Code:
             try:
                 found: tuple[tuple[Any, ...], dict[str, Any]] = pickle.loads(call)
                 return found
-            except (ImportError, AttributeError):
-                pass  # modules that are missing here may not be needed
+            except Exception:
+                pass  # the loader replaces modules that are missing here, and explains other errors
         found = function.guarded("the arguments", self._loader.load_arguments, call)
         return found
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import faulthandler
+import multiprocessing
 import os
 import signal
 import socket
@@ -45,22 +46,22 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     for Python's traceback of a crash, and of the socket to the master. stderr: the terminal's, which until
     now was the crash file; None if it still is the terminal's. key: multiprocessing's, if the master has
     loaded that. shown: the levels of the master's loggers, None if it does not show the output and logs of
-    tasks.
+    tasks. identity: the number of this process, and the master's id.
     life: a pipe that ends with the master, if stdin does not. initializer: the function to call first, as
     arguments of `batch.run`. initargs: its arguments if they are inherited.
     """
     import_hook.end()
     sys.argv[:] = setup["argv"]
     durable.do_without_sync()  # files written here are deleted with the master
-    _die_with(setup["life"] if "life" in setup else os.dup(0))
+    life = setup["life"] if "life" in setup else os.dup(0)
+    _die_with(life)
+    _be_child(*setup["identity"], life)
     _point(0, os.open(os.devnull, os.O_RDWR))
     if setup["stderr"] is not None:
         _point(2, _descriptor(setup["stderr"]))
     if hasattr(signal, "SIGCHLD"):
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # the master may ignore it, but tasks start processes
     if "key" in setup:
-        import multiprocessing  # noqa: PLC0415
-
         multiprocessing.current_process().authkey = setup["key"]
     os.environ.pop(names.SLOT_VARIABLE, None)
     crash = os.fdopen(_descriptor(setup["crash"]), "r+b", buffering=0)
@@ -82,6 +83,19 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     while (message := line.receive()) is not None:
         runner.run(message)
         del message
+
+
+def _be_child(number: int, master: int, life: int) -> None:
+    """Look to multiprocessing like a worker of its own pools.
+
+    Programs choose a GPU or a log file by the number, and modules ask whether they are in the main process
+    before they start a pool. There is no public way to set the number or the parent.
+    """
+    module: Any = multiprocessing.process
+    current = module.current_process()
+    current.name, current._identity = f"SpawnProcess-{number}", (number,)
+    if module.parent_process() is None:
+        module._parent_process = module._ParentProcess("MainProcess", master, life)
 
 
 def _streams(shared: SharedState, line: frames.WorkerLine, shown: dict[str, int] | None) -> Streams:

@@ -19,7 +19,7 @@ from concurrent.futures import wait as wait
 
 from pymw_packager.version import __version__ as __version__
 
-import pymw.executor.joblib_registration as _joblib
+import pymw.executor as _executor
 import pymw.old_paths as _old_paths
 import pymw.programs.changes.import_hook as _import_hook
 import pymw.system.interrupts as _interrupts
@@ -51,7 +51,7 @@ from pymw.tasks.agreement import Close as Close
 __all__ = ["interfaces", "pymw"]
 
 _import_hook.begin()
-_import_hook.when_imported("joblib.parallel", _joblib.register)
+_import_hook.when_imported("joblib.parallel", _executor.register_with_joblib)
 _old_paths.follow()
 
 # Imported on first use: worker processes import this package too, and don't need a master.

@@ -22,7 +22,7 @@ from pymw.interfaces import registry
 from pymw.maps.chunking import Chunking
 from pymw.maps.map_piece import Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
-from pymw.programs import program_names
+from pymw.programs import by_value
 from pymw.programs.changes import import_hook
 from pymw.programs.command import Command
 from pymw.programs.several_calls import SeveralCalls
@@ -89,7 +89,7 @@ class Master(concurrent.futures.Executor):
             RunError: The run cannot be used.
             TypeError, ValueError: An option has a wrong value.
         """
-        program_names.make_findable()
+        by_value.make_main_findable()
         import_hook.begin()  # in a worker process it has not begun yet
         self._run = run
         self._files_to = None if files_to is None else user_path(files_to)

@@ -95,7 +95,7 @@ def test_the_files_that_a_line_names_travel(tmp_path: Path, monkeypatch: pytest.
     sent.unpack(str(tmp_path / "there"), bundle.FILES)
     names = sorted(path.name for path in (tmp_path / "there").rglob("*") if path.is_file())
     assert names == ["conf.toml", "mesh.dat", "sim"]
-    with pytest.raises(pymw.FunctionError, match=r"there is no program \./nothing"):
+    with pytest.raises(pymw.FunctionError, match=r"cannot find the program \./nothing"):
         pymw.command("./nothing").bundle({})
 
 

@@ -131,7 +131,7 @@ def test_a_table_gives_arguments_by_name(here: Path) -> None:
         (["--", "./sim"], "there are no arguments"),
         (["--", "./sim", "{.}", ":::", 1], "{.} is not supported"),
         (["--", "./sim", ":::+", 1], ":::+ is not supported"),
-        (["--", "./nothing", ":::", 1], "there is no program ./nothing"),
+        (["--", "./nothing", ":::", 1], "cannot find the program ./nothing"),
         (["--", "./sim", "{2}", ":::", 1], "sim has {2}, but got 1 arguments"),
         (["--", "./sim", "::::", "nothing"], "nothing: No such file"),
         (["--from", "sim", "--", "./sim"], "the command names no column"),

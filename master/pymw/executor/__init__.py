@@ -2,3 +2,17 @@
 
 process_pool: the class itself. joblib_backend: runs joblib's calls on it.
 """
+
+from types import ModuleType
+from typing import Any
+
+
+def register_with_joblib(parallel: ModuleType) -> None:
+    """Register the backend "pymw" without importing it. parallel: the module joblib.parallel."""
+    parallel.register_parallel_backend("pymw", _backend)
+
+
+def _backend(**options: Any) -> object:
+    from pymw.executor.joblib_backend import Backend  # noqa: PLC0415
+
+    return Backend(**options)

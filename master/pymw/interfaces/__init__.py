@@ -31,22 +31,17 @@ if TYPE_CHECKING:
 __all__ = ["boinc", "generic", "get_interface", "mpi", "multicore", "parse_options"]
 
 _MODULES = {"base", "boinc", "executor", "generic", "grid_simulator", "mpi", "multicore"}
-_HOMES = {
-    "BOINCInterface": "boinc",
-    "ExecutorInterface": "executor",
-    "GenericInterface": "generic",
-    "GridSimulatorInterface": "grid_simulator",
-    "MPIInterface": "mpi",
-    "MulticoreInterface": "multicore",
-    "get_interface": "command_line",
-    "parse_options": "command_line",
-}
+_HOMES = {"ExecutorInterface": "executor", "get_interface": "command_line", "parse_options": "command_line"}
 
 if not TYPE_CHECKING:  # otherwise type checkers would take every misspelt name as Any
 
     def __getattr__(name: str) -> Any:
         if name in _MODULES:
             return interrupts.import_module(f"{__name__}.{name}")
-        if name in _HOMES:
-            return getattr(interrupts.import_module(f"{__name__}.{_HOMES[name]}"), name)
+        homes = _HOMES
+        if name.endswith("Interface"):  # not for others: the registry's own imports ask here as well
+            names = interrupts.import_module(f"{__name__}.registry").NAMES
+            homes = {**homes, **{cls: module for module, cls in names.items()}}
+        if name in homes:
+            return getattr(interrupts.import_module(f"{__name__}.{homes[name]}"), name)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

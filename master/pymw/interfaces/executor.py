@@ -30,7 +30,7 @@ _LARGE = 1 << 16  # bytes of a code bundle that is not sent with every task
 # What Dask and Parsl raise when a worker has died; not imported, as neither may be there.
 _DEATHS = {"ExecutorlibSocketError", "KilledWorker", "ManagerLost", "WorkerLost"}
 _PAUSE = 1.0  # seconds between looks at a cluster, whose workers come and go
-_PATIENCE = 10.0  # seconds without a worker, after which the program hears of it
+_WARNING_DELAY = 10.0  # seconds without a worker, after which the program hears of it
 _NO_WORKERS = "the cluster has no workers: see what its batch system says about their jobs"
 
 log = logging.getLogger("pymw")
@@ -93,7 +93,7 @@ class ExecutorInterface(Interface):
                 self._submit_held()
             now = time.monotonic()
             last = now if workers or not self._busy else last
-            lacks_workers = now - last > _PATIENCE
+            lacks_workers = now - last > _WARNING_DELAY
             if lacks_workers and self._has_workers:
                 log.warning("tasks are waiting: %s", _NO_WORKERS)
             self._has_workers = not lacks_workers
@@ -286,8 +286,8 @@ def _failure(error: BaseException) -> Ending:
     """Return the ending of a task that the executor, not the function, has failed."""
     if isinstance(error, BrokenExecutor) or type(error).__name__ in _DEATHS:
         message = (
-            "a worker process of the executor has died, perhaps with all that the executor had: probably "
-            f"this task or one beside it crashed, or there was no memory left ({error})"
+            "a worker process of the executor has died: probably this task or another one crashed, or memory "
+            f"ran out ({error})"
         )
         return Ending(ending.DIED, message=message)
     return _refused(error)

@@ -53,7 +53,7 @@ def wasi_program(given: Path | None, folder: Path, packages: tuple[str, ...] = (
             return built(packages=packages)
         return given if given.is_file() else _unpacked(given, folder)
     except PackagerError as error:
-        raise InterfaceError(f"there is no wasi runtime for this computer: {error}") from error
+        raise InterfaceError(f"cannot get the wasi runtime for this computer: {error}") from error
 
 
 def _unpacked(app_version: Path, folder: Path) -> Path:

@@ -26,7 +26,7 @@ _BOOT = 60.0  # seconds for the workers to come up
 _GRACE = 5.0  # seconds for running tasks to end when this is closed
 _DEAD = (
     "a worker process of MPI has died, and MPI has ended the others: this task or one beside it may have "
-    "crashed, or there was no memory left"
+    "crashed, or memory ran out"
 )
 
 

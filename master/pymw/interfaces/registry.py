@@ -13,26 +13,24 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.cores import usable
 from pymw.system import interrupts
 
-# Name on the command line: module of pymw.interfaces, and class. Modules are imported on first use.
+# The class of each interface, by its name, which is also that of its module. That is imported on first use.
 NAMES = {
-    "generic": ("generic", "GenericInterface"),
-    "multicore": ("multicore", "MulticoreInterface"),
-    "mpi": ("mpi", "MPIInterface"),
-    "grid_simulator": ("grid_simulator", "GridSimulatorInterface"),
-    "boinc": ("boinc", "BOINCInterface"),
+    "generic": "GenericInterface",
+    "multicore": "MulticoreInterface",
+    "mpi": "MPIInterface",
+    "grid_simulator": "GridSimulatorInterface",
+    "boinc": "BOINCInterface",
 }
-
-
-# ... and names of those that accept a number of workers.
+# The interfaces that accept a number of workers.
 WITH_WORKERS = ("multicore", "generic", "mpi")
 
 
 def named(name: str, *args: Any, **kwargs: Any) -> Interface:
     """Create the interface of this name with these arguments. Raises InterfaceError."""
-    module, cls = NAMES[_known(name)]
-    interface_class = getattr(interrupts.import_module(f"pymw.interfaces.{module}"), cls)(*args, **kwargs)
-    assert isinstance(interface_class, Interface)
-    return interface_class
+    name = _known(name)
+    created = getattr(interrupts.import_module(f"pymw.interfaces.{name}"), NAMES[name])(*args, **kwargs)
+    assert isinstance(created, Interface)
+    return created
 
 
 def _known(name: str) -> str:

@@ -43,15 +43,15 @@ def without_class(function: Callable[..., Any]) -> Callable[..., Any]:
     if not isinstance(function, FunctionType) or "." not in function.__qualname__.rpartition("<locals>.")[2]:
         return function
     name = function.__name__
-    alone = FunctionType(
+    plain = FunctionType(
         function.__code__, function.__globals__, name, function.__defaults__, function.__closure__
     )
-    alone.__kwdefaults__, alone.__module__, alone.__qualname__ = (
+    plain.__kwdefaults__, plain.__module__, plain.__qualname__ = (
         function.__kwdefaults__,
         function.__module__,
         name,
     )
-    return alone
+    return plain
 
 
 def _fits(function: Callable[..., Any], args: tuple[Any, ...]) -> bool:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 import sys
 import threading
 from collections import Counter
 from contextlib import suppress
 from types import ModuleType
+from typing import Any
 
 import cloudpickle
 
@@ -76,3 +78,29 @@ class ByValueModules:
                     with suppress(ValueError):  # the program has removed it already
                         cloudpickle.unregister_pickle_by_value(module)
         self._modules.clear()
+
+
+def make_main_findable() -> None:
+    """Make attributes of the calling program available in __main__, if that is another program's module.
+
+    Before Python 3.12, `python -m cProfile program.py` runs the program in a separate namespace and leaves
+    itself in sys.modules["__main__"], and so does `-m trace`. But pickle looks for classes there.
+    """
+    main = sys.modules["__main__"]
+    frame = inspect.currentframe()
+    program: dict[str, Any] | None = None
+    while frame is not None:
+        if frame.f_globals.get("__name__") == "__main__" and frame.f_globals is not vars(main):
+            program = frame.f_globals
+        frame = frame.f_back
+    if program is None or "__getattr__" in vars(main):
+        return
+    names = program
+
+    def find(name: str) -> Any:
+        try:
+            return names[name]
+        except KeyError:
+            raise AttributeError(f"module '__main__' has no attribute {name!r}") from None
+
+    vars(main)["__getattr__"] = find

@@ -36,7 +36,7 @@ from pymw.programs.mapped_data import Stored
 from pymw.programs.pickling import References
 from pymw.programs.shipped_modules import Modules
 from pymw.programs.source_text import source_of
-from pymw.tasks.runtimes import HERE
+from pymw.tasks.options import HERE
 
 ModuleLike = str | PathLike[str] | ModuleType
 

@@ -205,7 +205,7 @@ class Command:
         is_input = is_program or self._is_input(named)
         if worker.FIELD.search(named) or not is_input or not is_file(named):
             if is_program:
-                raise FunctionError(f"there is no program {word}")
+                raise FunctionError(f"cannot find the program {word}")
             return word
         inside = _name_inside(path)
         files.setdefault(inside, str(path))

@@ -18,7 +18,7 @@ from pymw_worker.task_process import other_python
 
 from pymw.errors import FunctionError
 from pymw.programs import own_annotations
-from pymw.tasks.runtimes import HERE
+from pymw.tasks.options import HERE
 
 HOME = other_python.__name__
 _IS_INLINED = sys.version_info >= (3, 12)

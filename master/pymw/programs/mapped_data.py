@@ -202,8 +202,8 @@ def met() -> list[Stored]:
 def _of_array(array: Any, store: Store) -> Any:
     """Return how to pickle a large array whose memory numpy does not hand over; None for other objects.
 
-    These are arrays of dates, slices with gaps, and subclasses such as numpy.memmap. numpy would put a copy of
-    their bytes into the pickle, and the result is the same as of that: a writable array without gaps.
+    These are arrays of dates, slices with gaps, and subclasses such as numpy.memmap. numpy would copy
+    their bytes into the pickle. Both ways give a writable array without gaps.
     """
     numpy: Any = sys.modules.get("numpy")
     kind = type(array)

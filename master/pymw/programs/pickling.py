@@ -9,6 +9,7 @@ import sys
 from collections import ChainMap
 from collections.abc import Callable, Iterator, Mapping
 from enum import Enum
+from functools import lru_cache
 from operator import attrgetter
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, ClassVar, ForwardRef
@@ -23,7 +24,6 @@ from pymw.programs import (
     mapped_data,
     own_annotations,
     rebuilding,
-    sentinels,
     synchronizers,
 )
 from pymw.programs.by_value import ByValueModules, is_by_value, is_handmade
@@ -161,7 +161,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     def by_name(self, obj: Any, kind: type) -> Any:
         """Return how to pickle an object that code compares by `is`; None for others."""
         if (named := self._sentinels.get(kind)) is None:
-            named = self._sentinels[kind] = sentinels.of_type(kind)
+            named = self._sentinels[kind] = _sentinels_of(kind)
         found = named.get(id(obj))
         return (getattr, found) if found and getattr(*found, None) is obj else None
 
@@ -256,7 +256,7 @@ class _Pickler(ByValue):
         hints = rebuilding.hints_of(obj) if self.hints else rebuilding.NO_HINTS
         self.has_hints = self.has_hints or any(hints)
         if isinstance(obj, type) and isinstance(slot := vars(obj).get("__slots__"), str) and len(reduced) > 5:
-            # cloudpickle rebuilds the class without the slot, and could not pickle it again with a string here.
+            # cloudpickle rebuilds the class without the slot, and then fails to pickle a string here.
             reduced[2][0]["__slots__"] = (slot,)
         return rebuilding.completed(obj, reduced, hints)
 
@@ -297,6 +297,42 @@ class _PlainPickler(pickle.Pickler):
         else:
             self.met.kinds[type(obj)] = None
         return reduced
+
+
+def _sentinels_of(kind: type) -> Mapping[int, tuple[ModuleType, str]]:
+    """Return the libraries' variables of a type that code compares by `is`, such as dataclasses.MISSING.
+
+    They are equal to nothing else, and have at most a name. A copy in a task would be another one.
+    """
+    if kind is object:
+        return _plain_objects(len(sys.modules), next(reversed(sys.modules)))
+    home = sys.modules.get(str(getattr(kind, "__module__", None)))
+    by_identity = getattr(kind, "__eq__", None) is object.__eq__
+    return _variables([home], kind) if home is not None and by_identity else {}
+
+
+@lru_cache(maxsize=1)
+def _plain_objects(count: int, last: str) -> Mapping[int, tuple[ModuleType, str]]:
+    """Return those made by `object()`, which does not say where. count, last: of the loaded modules."""
+    return _variables([*sys.modules.values()], object)
+
+
+def _variables(homes: list[ModuleType], kind: type) -> Mapping[int, tuple[ModuleType, str]]:
+    return {
+        id(value): (home, name)
+        for home in homes
+        if isinstance(home, ModuleType)
+        for name, value in vars(home).copy().items()
+        if type(value) is kind and _has_at_most(name, value) and not is_by_value(home.__name__)
+    }
+
+
+def _has_at_most(name: str, obj: Any) -> bool:
+    """Return whether an object has no state but its own name, such as "<MISSING>"."""
+    state = getattr(obj, "__dict__", None)
+    if state is None:
+        return type(obj) is object
+    return all(type(part) is str and name.lower() in part.lower() for part in state.values())
 
 
 def _reducer(table: Any, kind: type) -> Callable[[Any], Any] | None:

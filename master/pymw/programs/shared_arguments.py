@@ -51,7 +51,7 @@ _MOST_COUNTED = 10_000
 
 
 class _Part(NamedTuple):
-    """An instruction with large data. start, end: its position in the pickle. is_fixed: bytes, not bytearray."""
+    """An instruction with large data. start, end: its position in the pickle. is_fixed: not a bytearray."""
 
     start: int
     end: int

@@ -120,7 +120,7 @@ class Modules:
         if path.is_dir() and not (path / "__init__.py").exists():
             raise FunctionError(f"the folder {path} is not a package: it has no __init__.py")
         if not path.exists():
-            raise FunctionError(f"the module {path} cannot be read: there is no such file")
+            raise FunctionError(f"the module {path} cannot be read: the file does not exist")
         self._given[path.stem] = path
         self.need([path.stem])
         return path.stem

@@ -122,7 +122,7 @@ def load(path: Path | None = None, passphrase: str = "") -> TaskKey:
         pem = path.read_bytes()
         mode = path.stat().st_mode
     except FileNotFoundError as error:
-        raise KeyFileError(f"there is no key in {path}: make one with `pymw keys create`") from error
+        raise KeyFileError(f"cannot find the key {path}: create one with `pymw keys create`") from error
     except OSError as error:
         raise KeyFileError(f"the key {path} cannot be read: {error.strerror}") from error
     if os.name == "posix" and stat.S_IMODE(mode) & 0o077:
@@ -152,7 +152,7 @@ def read_public(path: Path) -> PublicKey:
     try:
         public, name = signatures.public_line(decoded(path.read_bytes()))
     except FileNotFoundError as error:
-        raise KeyFileError(f"there is no public key {path}: `pymw keys create` makes one") from error
+        raise KeyFileError(f"cannot find the public key {path}: `pymw keys create` makes one") from error
     except OSError as error:
         raise KeyFileError(f"the public key {path} cannot be read: {error.strerror}") from error
     except ValueError as error:

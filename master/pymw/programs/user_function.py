@@ -12,6 +12,7 @@ from types import MethodType
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
+from pymw_packager.wasi.facts import PYTHON as WASI_PYTHON
 from pymw_worker import container
 from pymw_worker.bundle import KIND
 
@@ -25,8 +26,7 @@ from pymw.programs.changes.settings import Settings
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command
 from pymw.programs.several_calls import SeveralCalls
-from pymw.tasks import runtimes
-from pymw.tasks.options import Options
+from pymw.tasks.options import HERE, Options
 
 _MANY = 128  # functions of a master whose bundles are kept; a program may create a lambda for each task
 _LARGE = 1 << 25  # bytes of their contents
@@ -193,7 +193,7 @@ class UserFunction:
                 function,
                 self._options.modules,
                 dict(self._options.files),
-                runtimes.python(self._options.runtime),
+                WASI_PYTHON if self._options.runtime else HERE,
                 bool(self._options.runtime),
                 program_settings.sendable(made),
             )

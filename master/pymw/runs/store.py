@@ -319,7 +319,7 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
     """
     run_folder.check(folder)
     if not run_folder.is_run(folder):
-        raise RunError(f"there is no run in {folder}")
+        raise RunError(f"cannot find a run in {folder}")
     with error_context(folder, "read"):
         try:
             connection, tables = _connect_to_read(folder, "mode=ro")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import difflib
+import sys
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -11,15 +12,19 @@ from os import PathLike, fspath
 from types import ModuleType
 from typing import Any, TypedDict
 
+from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
 from pymw_worker import bundle
 from pymw_worker.errors import FormatError
 
-from pymw.tasks import agreement, checks, runtimes
+from pymw.tasks import agreement, checks
 from pymw.tasks.agreement import Agreement
 
 ModuleLike = str | PathLike[str] | ModuleType
 Files = Mapping[str, str | PathLike[str]] | Iterable[str | PathLike[str]]
+
+HERE = "{}.{}".format(*sys.version_info[:2])
+_WASI_MEMORY = (4 << 30) - (64 << 10)  # bytes that a task can have in the wasi runtime
 
 
 def _python(name: str, value: Any) -> str:
@@ -84,6 +89,24 @@ def _path(typed: str | PathLike[str]) -> str:
     return str(user_path(typed)) if fspath(typed).startswith("~") else fspath(typed)
 
 
+def _runtime(name: str, value: Any) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f'{name} is {value!r}: it must be "wasi", or "" for a normal Python')
+    if value not in ("", WASI):
+        raise ValueError(f'{name} is {value!r}: it must be "wasi", or "" for a normal Python')
+    return value
+
+
+def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> None:
+    """Check the other options of a task in the runtime. Raises ValueError for unsupported ones."""
+    if network:
+        raise ValueError('network=True does not go with runtime="wasi": tasks there have no network')
+    if cores is not None and cores > 1:
+        raise ValueError(f'cores={cores} does not go with runtime="wasi": a task there has one thread')
+    if memory is not None and memory > _WASI_MEMORY:
+        raise ValueError(f'memory={memory} does not go with runtime="wasi": a task there has 4 GiB at most')
+
+
 def _option(default: Any, check: Callable[[str, Any], Any]) -> Any:
     """Return a field of Options. check: returns what is kept of a value, and raises what is wrong with it."""
     return dataclasses.field(default=default, metadata={"check": check})
@@ -120,7 +143,7 @@ class Options:
         max_result: Size of its result at most, bytes.
         max_error_results: Computers on which it may fail, before it has failed for good.
         cores: Processors that it uses at once; None: 1, or as set_boinc_args says. For boinc and multicore.
-        runtime: What it runs in: "wasi" is PyMW's own Python, which computes the same bits on all computers
+        runtime: Where it runs: "wasi" is PyMW's own Python, which computes the same bits on all computers
             (docs/wasi.md); "" a normal Python. For boinc and generic.
 
     Raises:
@@ -149,7 +172,7 @@ class Options:
     cores: int | None = _option(
         None, lambda name, value: None if value is None else checks.whole(name, value)
     )
-    runtime: str = _option("", runtimes.checked)
+    runtime: str = _option("", _runtime)
 
     def __post_init__(self) -> None:
         for name, check in _CHECKS.items():
@@ -157,11 +180,11 @@ class Options:
             if value is not _DEFAULTS[name]:
                 object.__setattr__(self, name, check(name, value))
         if self.runtime:
-            runtimes.require_fitting(self.network, self.cores, self.memory)
+            _check_for_wasi(self.network, self.cores, self.memory)
 
     @cached_property
     def code(self) -> tuple[Any, ...]:
-        """What the code bundle of a function depends on: tasks that differ in other options share one."""
+        """The options that a function's code bundle depends on: tasks that differ in others share one."""
         return self.portable, self.python, self.modules, self.dep_funcs, self.files, self.runtime
 
     def to_keep(self) -> dict[str, Any]:

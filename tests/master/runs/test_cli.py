@@ -156,9 +156,9 @@ def test_export_into_a_pipe_that_closes_is_quiet(runs: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (["status", "nothing"], "there is no run in "),
+        (["status", "nothing"], "cannot find a run in "),
         (["export", ".."], "a run cannot be named '..'"),
-        (["runs", "--folder", "nowhere"], "there is no folder nowhere"),
+        (["runs", "--folder", "nowhere"], "the folder nowhere does not exist"),
         (["export", "sweep-7", "--output", "nowhere/all.jsonl"], "No such file or directory"),
         (["frobnicate"], "invalid choice: 'frobnicate'"),
         ([], "the following arguments are required: COMMAND"),

@@ -28,14 +28,14 @@ def _received(sent: Any) -> Descriptor:
     return Descriptor(sent.detach())
 
 
-class OursAlone:
+class MasterFiles:
     """Files that a fork must close. Otherwise it could not detect the end of its master."""
 
     def __init__(self, *files: Any) -> None:
         self.files = files
 
-    def __reduce__(self) -> tuple[type[OursAlone], tuple[()]]:
-        return OursAlone, ()
+    def __reduce__(self) -> tuple[type[MasterFiles], tuple[()]]:
+        return MasterFiles, ()
 
 
 class Inheriting:
@@ -56,7 +56,9 @@ class Inheriting:
         maker: Any = context
         try:
             self._process = maker.Process(
-                target=_begin, args=(given, setup, initargs, OursAlone(self.stdin, *ours)), name="pymw worker"
+                target=_begin,
+                args=(given, setup, initargs, MasterFiles(self.stdin, *ours)),
+                name="pymw worker",
             )
             self._process.start()
         except BaseException:
@@ -87,7 +89,7 @@ class Inheriting:
 
 
 def _begin(
-    given: dict[str, Descriptor], setup: dict[str, Any], initargs: tuple[Any, ...], ours: OursAlone
+    given: dict[str, Descriptor], setup: dict[str, Any], initargs: tuple[Any, ...], ours: MasterFiles
 ) -> None:
     os.setsid()  # the master kills a worker with all processes that its task has started
     for file in ours.files:

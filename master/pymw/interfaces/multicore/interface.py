@@ -17,9 +17,9 @@ from pymw_packager.user_path import user_path
 from pymw.errors import InterfaceError
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
-from pymw.interfaces.multicore.settings import Settings
 from pymw.interfaces.multicore.worker_pool import WorkerPool
 from pymw.programs import hash_seed
 from pymw.programs.code_bundle import CodeBundle

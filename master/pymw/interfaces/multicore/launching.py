@@ -10,20 +10,34 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
-from pymw.interfaces.multicore.settings import Settings
 from pymw.interfaces.pool import logged
 from pymw.interfaces.pool.process import BOOT
 from pymw.system import forks
 
 if TYPE_CHECKING:
     from pymw.interfaces.multicore.inheriting import Inheriting
+    from pymw.interfaces.multicore.initializer import Initializer
 
 Started = tuple["subprocess.Popen[bytes]", dict[str, Any]]
 
 _numbers = itertools.count(1)
+
+
+@dataclass
+class Settings:
+    """How worker processes behave.
+
+    shows_output: whether the program shows the output and logs of tasks while they run. max_tasks: how many
+    tasks a process runs before it is replaced; None: unlimited. initializer: what each process calls first.
+    """
+
+    shows_output: bool = False
+    max_tasks: int | None = None
+    initializer: Initializer | None = None
 
 
 def start(
@@ -61,7 +75,8 @@ def _setup(settings: Settings) -> dict[str, Any]:
     setup: dict[str, Any] = {
         "path": _path(),
         "argv": ["".join((word,)) for word in sys.argv],
-        "identity": (next(_numbers), os.getpid()),
+        "number": next(_numbers),
+        "master": os.getpid(),
         "shown": logged.levels() if settings.shows_output else None,
     }
     multiprocessing = sys.modules.get("multiprocessing")

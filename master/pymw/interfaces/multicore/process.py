@@ -13,8 +13,7 @@ from pathlib import Path
 
 from pymw_worker.supervisor.process import describe
 
-from pymw.interfaces.multicore.launching import no_standard_descriptors, start
-from pymw.interfaces.multicore.settings import Settings
+from pymw.interfaces.multicore.launching import Settings, no_standard_descriptors, start
 from pymw.interfaces.pool.frames import Line
 from pymw.interfaces.pool.shared import SharedState, memory_file, new_file
 

@@ -15,8 +15,8 @@ from itertools import count
 
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
+from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.process import Process
-from pymw.interfaces.multicore.settings import Settings
 from pymw.interfaces.multicore.worker import BATCH, SHORT, TINY, Entry, TaskTimes, Worker
 from pymw.interfaces.pool import batch as pool_batch
 from pymw.interfaces.pool import call as pool_call
@@ -184,7 +184,7 @@ class WorkerPool:
         self.waiting -= len(chosen)
         return chosen, seconds
 
-    def _suits(self, worker: Worker, entry: Entry, alone: bool) -> bool:
+    def _suits(self, worker: Worker, entry: Entry, is_unmeasured: bool) -> bool:
         """Return whether a worker can run a task now."""
         options = entry.task.options
         if entry.worker not in (None, worker.name):
@@ -194,7 +194,7 @@ class WorkerPool:
             if not any(other.is_worn or other.is_wanted for other in self.workers):
                 worker.is_worn = True
             return False
-        return not (worker.batches and (options.fresh or (alone and options.timeout is not None)))
+        return not (worker.batches and (options.fresh or (is_unmeasured and options.timeout is not None)))
 
     # Receiving.
 

@@ -46,7 +46,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     for Python's traceback of a crash, and of the socket to the master. stderr: the terminal's, which until
     now was the crash file; None if it still is the terminal's. key: multiprocessing's, if the master has
     loaded that. shown: the levels of the master's loggers, None if it does not show the output and logs of
-    tasks. identity: the number of this process, and the master's id.
+    tasks. number: of this process among the program's workers. master: the master's process id.
     life: a pipe that ends with the master, if stdin does not. initializer: the function to call first, as
     arguments of `batch.run`. initargs: its arguments if they are inherited.
     """
@@ -55,7 +55,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     durable.do_without_sync()  # files written here are deleted with the master
     life = setup["life"] if "life" in setup else os.dup(0)
     _die_with(life)
-    _be_child(*setup["identity"], life)
+    _be_child(setup["number"], setup["master"], life)
     _point(0, os.open(os.devnull, os.O_RDWR))
     if setup["stderr"] is not None:
         _point(2, _descriptor(setup["stderr"]))
@@ -86,10 +86,10 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
 
 
 def _be_child(number: int, master: int, life: int) -> None:
-    """Look to multiprocessing like a worker of its own pools.
+    """Give this process the identity that a worker of multiprocessing has.
 
     Programs choose a GPU or a log file by the number, and modules ask whether they are in the main process
-    before they start a pool. There is no public way to set the number or the parent.
+    before they start a pool. Only private attributes hold the number and the parent.
     """
     module: Any = multiprocessing.process
     current = module.current_process()

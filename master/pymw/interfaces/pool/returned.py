@@ -62,7 +62,7 @@ def find_class(module: str, name: str, data: bytes | None) -> Any:
     if isinstance(target, type):
         return target
     if data is None:
-        raise AttributeError(f"there is no class {module}.{name}")
+        raise AttributeError(f"the class {module}.{name} does not exist")
     return pickle.loads(data)
 
 

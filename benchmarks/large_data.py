@@ -1,4 +1,4 @@
-"""Compares time and memory of 20 tasks that use one array of 200 MB with joblib.
+"""Compares time and memory of 20 tasks that use the same 200 MB with joblib, wherever the data are.
 
 python benchmarks/large_data.py [ROUNDS]
 """
@@ -9,16 +9,25 @@ import os
 import statistics
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import joblib
 import numpy as np
+import pandas as pd
 import pymw
 
-TASKS, WORKERS = 20, 2
-Measured = tuple[float, int]  # the value, and bytes of the worker's own memory
+TASKS, WORKERS, NUMBERS = 20, 2, 25_000_000
+Case = tuple[str, Callable[..., int], tuple[Any, ...]]  # its name, a function, and the arguments
+
+
+@dataclass
+class Experiment:
+    """An object of the program that holds an array."""
+
+    samples: Any
 
 
 def own_memory() -> int:
@@ -27,45 +36,54 @@ def own_memory() -> int:
     return next(int(line.split()[1]) for line in lines if line.startswith("RssAnon:")) * 1024
 
 
-def use(array: Any, number: int) -> Measured:
-    """Read all of the array."""
-    return float(array.sum()) + number, own_memory()
+def use(array: Any) -> int:
+    """Read all of the array; return the worker's own memory."""
+    assert np.asarray(array).sum() == NUMBERS
+    return own_memory()
 
 
-def use_part(parts: dict[str, Any], number: int) -> Measured:
-    """Do the same with an array in a dictionary."""
-    return use(parts["array"], number)
+def cases() -> Iterator[Case]:
+    """Yield the places of the data. Only one case's data exist at a time."""
+    array = np.ones(NUMBERS)
+    yield "array", use, (array,)
+    yield "in a closure", lambda: use(array), ()
+    yield "in a dict", lambda parts: use(parts["array"]), ({"array": array},)
+    yield "in a dataclass", lambda experiment: use(experiment.samples), (Experiment(array),)
+    array = array[:0].copy()
+    yield "table", use, (pd.DataFrame({name: np.ones(NUMBERS // 4) for name in "abcd"}),)
+    yield "slice with gaps", use, (np.ones((NUMBERS // 100, 101))[:, :100],)
 
 
-def main() -> None:
-    """Measure all ways in turn, so that other load on the computer affects all of them."""
-    array = np.ones(25_000_000)
-    pool = pymw.Executor(WORKERS)
-    numbers = range(TASKS)
-    ways: dict[str, Callable[[], list[Measured]]] = {
-        "joblib.Parallel": lambda: joblib.Parallel(WORKERS)(joblib.delayed(use)(array, i) for i in numbers),
-        "joblib.Parallel, in a dict": lambda: joblib.Parallel(WORKERS)(
-            joblib.delayed(use_part)({"array": array}, i) for i in numbers
+def compare(pool: pymw.Executor, case: Case, rounds: int) -> None:
+    """Measure the ways in turn, so that other load on the computer affects all of them."""
+    name, function, args = case
+    ways: dict[str, Callable[[], list[int]]] = {
+        "joblib": lambda: joblib.Parallel(WORKERS)(joblib.delayed(function)(*args) for _ in range(TASKS)),
+        "submit": lambda: [one.result() for one in [pool.submit(function, *args) for _ in range(TASKS)]],
+        "map": lambda: list(
+            pool.map(lambda _, *own: function(*own), range(TASKS), *([a] * TASKS for a in args))
         ),
-        "map": lambda: list(pool.map(use, [array] * TASKS, numbers)),
-        "map, in a function": lambda: list(pool.map(lambda i: use(array, i), numbers)),
-        "submit": lambda: [one.result() for one in [pool.submit(use, array, i) for i in numbers]],
-        "submit, in a dict": lambda: [
-            one.result() for one in [pool.submit(use_part, {"array": array}, i) for i in numbers]
-        ],
     }
     seconds: dict[str, list[float]] = {way: [] for way in ways}
     memory = dict.fromkeys(ways, 0)
-    for _ in range(int(sys.argv[1]) if len(sys.argv) > 1 else 5):
+    for _ in range(rounds):
         for way, run in ways.items():
             began = time.perf_counter()
-            values = run()
+            memory[way] = max(memory[way], *run())
             seconds[way].append(time.perf_counter() - began)
-            memory[way] = max(memory[way], *(size for _, size in values))
     for way, taken in seconds.items():
-        spread = f"({min(taken):.2f} - {max(taken):.2f})"
-        print(f"{way:27} {statistics.median(taken):6.2f} s {spread:15} {memory[way] >> 20:5} MB in a worker")
-    print(f"the program itself: {own_memory() >> 20} MB, load {os.getloadavg()[0]:.0f}")
+        median = statistics.median(taken)
+        ratio = median / statistics.median(seconds["joblib"])
+        print(f"{name:16} {way:7} {median:6.2f} s {ratio:5.2f} x joblib {memory[way] >> 20:5} MB in a worker")
+    print(f"{name:16} the program has {own_memory() >> 20} MB with its data", flush=True)
+
+
+def main() -> None:
+    """Print the figures of each case when they are known."""
+    with pymw.Executor(WORKERS) as pool:
+        for case in cases():
+            compare(pool, case, int(sys.argv[1]) if len(sys.argv) > 1 else 5)
+    print(f"load {os.getloadavg()[0]:.0f}")
 
 
 if __name__ == "__main__":

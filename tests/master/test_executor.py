@@ -428,4 +428,4 @@ def test_a_class_with_a_string_for_its_slots_comes_back():
     value.one = 1
     with pymw.Executor(1) as pool:
         found = pool.submit(lambda given: given, value).result(SOON)
-    assert (type(found), found.one) == (One, 1)
+    assert (type(found), found.one, One.__slots__) == (One, 1, "one")

@@ -33,6 +33,8 @@ from pymw.programs.call_arguments import Call
 from pymw.programs.changes.settings import Settings
 from pymw.programs.data_files import PATHS, Files, LargeFile
 from pymw.programs.mapped_data import Stored
+from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickling import References
 from pymw.programs.shipped_modules import Modules
 from pymw.programs.source_text import source_of
@@ -54,8 +56,8 @@ class CodeBundle:
     that it requires. asked: the versions that the program asked for, "" if the source determines them.
     large: data files that are sent beside it. sends_installed: see Modules. stored: large data that the
     function refers to. speaks_of: modules and packages that its pickle names or that it imports when it is
-    called. function: the pickled function. without_arguments: the function's own bundle, if this one also has
-    large arguments (shared_arguments.py).
+    called. function: the pickled function. for_settings: what the program's settings import, by package.
+    without_arguments: the function's own bundle, if this one also has large arguments (shared_arguments.py).
     """
 
     entry: str
@@ -71,6 +73,7 @@ class CodeBundle:
     stored: tuple[Stored, ...] = field(default=(), repr=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
     function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
+    for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
 
     def __getstate__(self) -> dict[str, Any]:
@@ -197,7 +200,10 @@ class CodeBundle:
         needed.shipped.update(_below(_MODULES, contents))
         needed.required.update(bundle.read(self.data).requires)
         needed.compiled.update(name for name in box.facts.get("imports", "").split(",") if name)
-        needed.need(sorted(names))
+        names = sorted(names)
+        needed.need(names)
+        # A table among the arguments may need the module that has registered an accessor with pandas.
+        needed.find(one for name in names for one in self.for_settings.get(top_of(name), ()))
         python = self.python
         if self.form == bundle.SOURCE and not self.asked:
             python = _versions(contents["function"].decode(), needed)
@@ -257,7 +263,9 @@ def pickled(
     _warn_of_generators(entry, met)
     needed.need(references.modules)
     needed.find(references.imports())
-    needed.find(sent.imports({"builtins", *references.packages()}))
+    for_settings = sent.imports()
+    used = {"builtins", *references.packages()}
+    needed.find(one for package, imports in for_settings.items() if package in used for one in imports)
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_pickle(data)
     if settings:
@@ -281,6 +289,7 @@ def pickled(
         stored=tuple(references.stored),
         speaks_of=references.packages(),
         function=function,
+        for_settings=for_settings,
     )
 
 

@@ -8,7 +8,6 @@ does.
 
 from __future__ import annotations
 
-import copyreg
 import itertools
 import mmap
 import os
@@ -56,12 +55,12 @@ class Stored:
         self._mapped = mmap.mmap(self._file.fileno(), self.size, access=mmap.ACCESS_READ)
         weakref.finalize(self, self._mapped.close).atexit = False  # before the file, which Windows keeps else
 
-    def holds(self, data: memoryview) -> bool:
-        """Return whether the data are still what was copied."""
-        with memoryview(self._mapped) as mapped:
+    def holds(self, data: memoryview, start: int = 0) -> bool:
+        """Return whether the data are still what was copied to this position."""
+        with memoryview(self._mapped)[start : start + len(data)] as mapped:
             if "numpy" in sys.modules:  # which knows addresses
-                return _compared(_address(mapped), _address(data), self.size) == 0
-            parts = range(0, self.size, _BLOCK)
+                return _compared(_address(mapped), _address(data), len(mapped)) == 0
+            parts = range(0, len(data), _BLOCK)
             return all(bytearray(mapped[at : at + _BLOCK]) == data[at : at + _BLOCK] for at in parts)
 
 
@@ -123,27 +122,42 @@ class Store:
             vars(_here).clear()
             vars(_here).update(before)
 
-    def stored(self, data: memoryview, array: Any = None) -> Stored | None:
+    def stored(self, data: memoryview) -> Stored | None:
         """Return where data are stored, after copying them if they are new or have changed.
 
-        array: the array with gaps of which they are a temporary copy. Returns None if they do not fit.
+        None if they do not fit.
         """
-        owner = _owner(data.obj if array is None else array)
-        key: _Key = (_address(data), len(data))
-        if array is not None:
-            key = (array.__array_interface__["data"][0], len(data), *array.shape, *array.strides)
+        key = _address(data), len(data)
+        return self._stored(_owner(data.obj), key, lambda known: known.holds(data), lambda: data)
+
+    def stored_slice(self, array: Any) -> Stored | None:
+        """Do the same with the elements of an array with gaps."""
+        key = array.__array_interface__["data"][0], array.nbytes, *array.shape, *array.strides
+        row = array.nbytes // len(array)
+        rows = max(1, LEAST // row)  # piece by piece: a copy of all would take several times as long
+
+        def is_in(known: Stored) -> bool:
+            return all(
+                known.holds(_bytes(array[at : at + rows]), at * row) for at in range(0, len(array), rows)
+            )
+
+        return self._stored(_owner(array), key, is_in, lambda: _bytes(array))
+
+    def _stored(
+        self, owner: Any, key: _Key, is_in: Callable[[Stored], bool], data: Callable[[], memoryview]
+    ) -> Stored | None:
         with self._lock:
             known, owned = self._known.get(key), self._owned.get(id(owner))
             if known is not None:
                 # As long as their owner is the same object, no other data have come to this address.
                 is_seen = known in _here.seen and owned is not None and owned.stored.get(key) is known
-                if is_seen or known.holds(data):
+                if is_seen or is_in(known):
                     _here.seen.add(known)
                     return known
             if len(self._known) >= _MOST:
                 return None
             try:
-                known = self._known[key] = Stored(data, self._folder)
+                known = self._known[key] = Stored(data(), self._folder)
             except OSError:
                 return None
             self._keep_for(owner, key, known)
@@ -199,7 +213,7 @@ def met() -> list[Stored]:
     return list(getattr(_here, "met", ()))
 
 
-def _of_array(array: Any, store: Store) -> Any:
+def of_array(array: Any) -> Any:
     """Return how to pickle a large array whose memory numpy does not hand over; None for other objects.
 
     These are arrays of dates, slices with gaps, and subclasses such as numpy.memmap. numpy would copy
@@ -207,20 +221,36 @@ def _of_array(array: Any, store: Store) -> Any:
     """
     numpy: Any = sys.modules.get("numpy")
     kind = type(array)
-    if not issubclass(kind, getattr(numpy, "ndarray", ())) or kind in copyreg.dispatch_table:
+    if (
+        not issubclass(kind, getattr(numpy, "ndarray", ()))
+        or (store := getattr(_here, "store", None)) is None
+    ):
         return None
     if any(getattr(kind, name) is not getattr(numpy.ndarray, name) for name in _PICKLING):
         return None
     plain = numpy.asarray(array)
     if plain.nbytes < LEAST or plain.dtype.hasobject or not plain.dtype.isnative:
         return None
+    if kind is numpy.ndarray and _is_one_buffer(plain):
+        return None
     order = "F" if plain.flags.fnc else "C"
-    with memoryview(plain.ravel(order).view("u1")) as data:
-        stored = store.stored(data, None if plain.flags.forc else plain)
+    stored = store.stored(_bytes(plain, order)) if plain.flags.forc else store.stored_slice(plain)
     if stored is None:
         return None
     _here.met.append(stored)
     return _array, (kind, plain.shape, plain.dtype, Reference(stored, False), order)
+
+
+def _is_one_buffer(array: Any) -> bool:
+    axes = sorted(range(array.ndim), key=array.strides.__getitem__)
+    try:
+        return memoryview(array.transpose(axes)).f_contiguous
+    except ValueError:  # buffers have no format for dates
+        return False
+
+
+def _bytes(array: Any, order: str = "C") -> memoryview:
+    return memoryview(array.ravel(order).view("u1"))
 
 
 def _array(kind: Any, shape: tuple[int, ...], dtype: Any, data: memoryview, order: str) -> Any:
@@ -237,7 +267,7 @@ def reduced(obj: Any, reduction: Any) -> Any:
         _here.met.append(obj)
     make, arguments, *rest = reduction
     if type(arguments) is not tuple or not any(type(one) is PickleBuffer for one in arguments):
-        return _of_array(obj, _here.store) or reduction
+        return reduction
     return make, tuple(map(_referred, arguments)), *rest
 
 

@@ -240,7 +240,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             reducer = self._reducers[kind]
         except KeyError:
             reducer = self._reducers[kind] = _reducer(self.dispatch_table, kind)
-        reduced = obj.__reduce_ex__(self._protocol) if reducer is None else reducer(obj)
+        reduced = reducer(obj) if reducer else mapped_data.of_array(obj) or obj.__reduce_ex__(self._protocol)
         return mapped_data.reduced(obj, reduced)
 
 
@@ -255,9 +255,6 @@ class _Pickler(ByValue):
     def completed(self, obj: Any, reduced: Any) -> Any:
         hints = rebuilding.hints_of(obj) if self.hints else rebuilding.NO_HINTS
         self.has_hints = self.has_hints or any(hints)
-        if isinstance(obj, type) and isinstance(slot := vars(obj).get("__slots__"), str) and len(reduced) > 5:
-            # cloudpickle rebuilds the class without the slot, and then fails to pickle a string here.
-            reduced[2][0]["__slots__"] = (slot,)
         return rebuilding.completed(obj, reduced, hints)
 
 

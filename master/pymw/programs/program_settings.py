@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable
 from operator import itemgetter
 from typing import Any
 
@@ -87,15 +87,16 @@ class WithSettings:
         self._references.append((module, references))
         return data
 
-    def imports(self, packages: Container[str]) -> Iterator[Import]:
-        """Yield what loading the settings of some packages imports; tasks can do without it.
+    def imports(self) -> dict[str, list[Import]]:
+        """Return what loading the settings imports, by package; tasks can do without it.
 
         Known only after this was pickled.
         """
+        found: dict[str, list[Import]] = {}
         for module, references in self._references:
-            if module in packages:
-                for imported in (*map(Import, references.modules), *references.imports()):
-                    yield imported._replace(certain=False)
+            for imported in (*map(Import, references.modules), *references.imports()):
+                found.setdefault(module, []).append(imported._replace(certain=False))
+        return found
 
 
 WithSettings.__module__ = "builtins"  # not part of the pickle, so that workers do not need this module

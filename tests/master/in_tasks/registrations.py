@@ -10,6 +10,7 @@ import sqlite3
 import sys
 from pathlib import Path
 
+import accessors  # noqa: F401  it registers one, and only an argument needs pandas
 import dialects  # noqa: F401  it registers one, and no task imports it
 import pandas as pd
 import pymw
@@ -89,5 +90,6 @@ if __name__ == "__main__":
             future = master.submit(look)
             assert future.result(60) == expected, future.result()
             assert not future.stderr, future.stderr
+        assert master.submit(lambda column: column.listed, pd.Series([1, 2])).result(60) == [1, 2]
     assert Path(__file__).with_name("work").read_text(encoding="utf-8") == "done\n"
     print("right")

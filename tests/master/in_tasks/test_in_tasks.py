@@ -52,6 +52,9 @@ def test_what_a_program_registers_in_libraries_is_there_and_nothing_else_runs_ag
     tmp_path: Path, interface: str
 ) -> None:
     (tmp_path / "dialects.py").write_text("import csv\ncsv.register_dialect('bars', delimiter='|')\n")
+    (tmp_path / "accessors.py").write_text(
+        "import pandas\npandas.api.extensions.register_series_accessor('listed')(list)\n"
+    )
     run(tmp_path, "registrations.py", interface)
 
 

@@ -37,6 +37,17 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if raised.has_form(type(obj)):
             self.has_errors = True
             return raised.by_class(obj, self._can_pickle)
+        slot = vars(obj).get("__slots__") if isinstance(obj, type) else None
+        if not isinstance(slot, str) or slot in vars(obj):
+            return self._reduce(obj)
+        # cloudpickle has rebuilt this class without its slot, but raises KeyError if a single one is missing.
+        setattr(obj, slot, None)
+        try:
+            return self._reduce(obj)
+        finally:
+            delattr(obj, slot)
+
+    def _reduce(self, obj: Any) -> Any:
         if type(obj) in _NAMED and "<locals>" not in obj.__qualname__:
             if obj not in _reduced:
                 _reduced[obj] = _reduce_class(obj, super().reducer_override(obj))

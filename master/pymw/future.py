@@ -361,7 +361,8 @@ class Future(concurrent.futures.Future[T]):
         self._result, self._exception, self.end = value, error, end
         self._state = state
         self.call = None  # arguments may be large
-        if self.bundle is not None and self.bundle.without_arguments:
+        # Not on cancelling: an interface may be handing the task over just now.
+        if state != CANCELLED and self.bundle is not None and self.bundle.without_arguments:
             self.bundle = self.bundle.without_arguments
         return True
 

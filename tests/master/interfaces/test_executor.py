@@ -223,7 +223,7 @@ def test_workers_that_come_later_are_used() -> None:
 def test_a_cluster_without_workers_is_named(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(executor_module, "_PATIENCE", 0.1)
+    monkeypatch.setattr(executor_module, "_WARNING_DELAY", 0.1)
     cluster, may_end = Cluster(), threading.Event()
     with cluster, pymw.Master(cluster) as master:
         future = master.submit(may_end.wait)

@@ -402,6 +402,29 @@ def test_a_worker_looks_like_one_of_multiprocessing():
         assert pool.submit(look).result(SOON) == (True, os.getpid(), True)
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows has no resource tracker")
+def test_shared_memory_is_tracked_by_the_program_and_outlives_a_worker(tmp_path):
+    done = run(
+        tmp_path,
+        """
+        import os, pymw
+        from multiprocessing import resource_tracker, shared_memory
+
+        def tracker(name):
+            opened = shared_memory.SharedMemory(name)
+            opened.buf[0] = 7
+            return os.fstat(resource_tracker.getfd()).st_ino
+
+        memory = shared_memory.SharedMemory(create=True, size=1)
+        with pymw.Executor(1) as pool:
+            is_same = pool.submit(tracker, memory.name).result() == os.fstat(resource_tracker.getfd()).st_ino
+        print(is_same, memory.buf[0])
+        memory.unlink()
+        """,
+    )
+    assert (done.stdout, done.stderr) == ("True 7\n", "")
+
+
 def test_workers_can_be_killed():
     pool = pymw.Executor(1)
     process = pool.submit(os.getpid).result(SOON)

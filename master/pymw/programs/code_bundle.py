@@ -266,10 +266,6 @@ def pickled(
     for_settings = sent.imports()
     used = {"builtins", *references.packages()}
     needed.find(one for package, imports in for_settings.items() if package in used for one in imports)
-    if older_workers.needs_more(data, needed.shipped.values()):
-        data = older_workers.with_pickle(data)
-    if settings:
-        data = older_workers.with_settings(data)
     found = data_files.read(files)
     result = _bundle(
         needed,
@@ -278,7 +274,7 @@ def pickled(
         bundle.PICKLE,
         python,
         identity,
-        function=data,
+        function=_for_older_workers(data, needed, settings),
         cloudpickle=cloudpickle.__version__,
         file_facts=found.facts,
     )
@@ -291,6 +287,13 @@ def pickled(
         function=function,
         for_settings=for_settings,
     )
+
+
+def _for_older_workers(data: bytes, needed: Modules, settings: Settings) -> bytes:
+    """Return a function's pickle with the parts of the worker that older app versions lack."""
+    if older_workers.needs_more(data, needed.shipped.values()):
+        data = older_workers.with_pickle(data)
+    return older_workers.with_settings(data) if settings else data
 
 
 def _warn_of_generators(entry: str, met: References) -> None:

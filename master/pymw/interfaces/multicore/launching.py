@@ -138,6 +138,9 @@ else:
         stderr = os.dup(2) if has_stderr else os.open(os.devnull, os.O_RDWR)
         setup = {"shared": shared.fileno(), "crash": crash.fileno(), "line": line.fileno(), "stderr": stderr}
         try:
+            # A worker's own tracker would remove the program's SharedMemory when that worker ends.
+            if "multiprocessing.shared_memory" in sys.modules:
+                setup["tracker"] = sys.modules["multiprocessing.resource_tracker"].getfd()
             with forks.delayed:
                 popen = subprocess.Popen(
                     [sys.executable, *interpreter_options(), "-c", BOOT],

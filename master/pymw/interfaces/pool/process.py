@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import faulthandler
+import importlib
 import multiprocessing
 import os
 import signal
@@ -47,6 +48,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     now was the crash file; None if it still is the terminal's. key: multiprocessing's, if the master has
     loaded that. shown: the levels of the master's loggers, None if it does not show the output and logs of
     tasks. number: of this process among the program's workers. master: the master's process id.
+    tracker: the pipe to the master's resource tracker, if it uses shared memory.
     life: a pipe that ends with the master, if stdin does not. initializer: the function to call first, as
     arguments of `batch.run`. initargs: its arguments if they are inherited.
     """
@@ -63,6 +65,9 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # the master may ignore it, but tasks start processes
     if "key" in setup:
         multiprocessing.current_process().authkey = setup["key"]
+    if "tracker" in setup:
+        tracking: Any = importlib.import_module("multiprocessing.resource_tracker")
+        tracking._resource_tracker._fd = _descriptor(setup["tracker"])  # as multiprocessing.spawn does
     os.environ.pop(names.SLOT_VARIABLE, None)
     crash = os.fdopen(_descriptor(setup["crash"]), "r+b", buffering=0)
     crash.truncate(0)

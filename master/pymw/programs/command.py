@@ -63,7 +63,7 @@ class Command:
         """Files of the line that are input where tasks run in the program's folder; None: all that exist."""
         self.__name__: str = self._here.__name__
 
-    def __call__(self, *args: Any, **kwargs: Any) -> SimpleNamespace:
+    def __call__(self, /, *args: Any, **kwargs: Any) -> SimpleNamespace:
         """Run the program here, in the current folder, and return the same value as a task.
 
         Raises CommandFailed, LoadError if it cannot be started, TypeError for wrong arguments.
@@ -205,7 +205,7 @@ class Command:
         is_input = is_program or self._is_input(named)
         if worker.FIELD.search(named) or not is_input or not is_file(named):
             if is_program:
-                raise FunctionError(f"there is no program {word}")
+                raise FunctionError(f"cannot find the program {word}")
             return word
         inside = _name_inside(path)
         files.setdefault(inside, str(path))

@@ -25,6 +25,9 @@ LEAST = 1 << 20  # bytes; smaller data are part of the pickle
 _MOST = 100  # arrays that are stored at once: each needs two file descriptors
 _BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
 _MOST_WRITTEN = 1 << 30  # bytes at once, as systems take no more than 2 GB
+_PICKLING = ("__reduce__", "__reduce_ex__", "__setstate__")
+
+_Key = tuple[int, ...]  # address and size; for an array with gaps also its shape and strides
 
 
 class Stored:
@@ -52,12 +55,12 @@ class Stored:
         self._mapped = mmap.mmap(self._file.fileno(), self.size, access=mmap.ACCESS_READ)
         weakref.finalize(self, self._mapped.close).atexit = False  # before the file, which Windows keeps else
 
-    def holds(self, data: memoryview) -> bool:
-        """Return whether the data are still what was copied."""
-        with memoryview(self._mapped) as mapped:
+    def holds(self, data: memoryview, start: int = 0) -> bool:
+        """Return whether the data are still what was copied to this position."""
+        with memoryview(self._mapped)[start : start + len(data)] as mapped:
             if "numpy" in sys.modules:  # which knows addresses
-                return _compared(_address(mapped), _address(data), self.size) == 0
-            parts = range(0, self.size, _BLOCK)
+                return _compared(_address(mapped), _address(data), len(mapped)) == 0
+            parts = range(0, len(data), _BLOCK)
             return all(bytearray(mapped[at : at + _BLOCK]) == data[at : at + _BLOCK] for at in parts)
 
 
@@ -104,8 +107,8 @@ class Store:
     def __init__(self, folder: Callable[[], str]) -> None:
         self._folder = folder
         self._lock = threading.Lock()
-        # By address and size. An entry is only a guess: what is there now is compared.
-        self._known: weakref.WeakValueDictionary[tuple[int, int], Stored] = weakref.WeakValueDictionary()
+        # An entry is only a guess: what is there now is compared.
+        self._known: weakref.WeakValueDictionary[_Key, Stored] = weakref.WeakValueDictionary()
         self._owned: dict[int, _Owned] = {}  # by id of the array
 
     @contextmanager
@@ -120,31 +123,48 @@ class Store:
             vars(_here).update(before)
 
     def stored(self, data: memoryview) -> Stored | None:
-        """Return where data are, which are copied if they are new or have changed.
+        """Return where data are stored, after copying them if they are new or have changed.
 
         None if they do not fit.
         """
-        owner = _owner(data.obj)
         key = _address(data), len(data)
+        return self._stored(_owner(data.obj), key, lambda known: known.holds(data), lambda: data)
+
+    def stored_slice(self, array: Any) -> Stored | None:
+        """Do the same with the elements of an array with gaps."""
+        key = array.__array_interface__["data"][0], array.nbytes, *array.shape, *array.strides
+        row = array.nbytes // len(array)
+        rows = max(1, LEAST // row)  # piece by piece: a copy of all would take several times as long
+
+        def is_in(known: Stored) -> bool:
+            return all(
+                known.holds(_bytes(array[at : at + rows]), at * row) for at in range(0, len(array), rows)
+            )
+
+        return self._stored(_owner(array), key, is_in, lambda: _bytes(array))
+
+    def _stored(
+        self, owner: Any, key: _Key, is_in: Callable[[Stored], bool], data: Callable[[], memoryview]
+    ) -> Stored | None:
         with self._lock:
             known, owned = self._known.get(key), self._owned.get(id(owner))
             if known is not None:
                 # As long as their owner is the same object, no other data have come to this address.
                 is_seen = known in _here.seen and owned is not None and owned.stored.get(key) is known
-                if is_seen or known.holds(data):
+                if is_seen or is_in(known):
                     _here.seen.add(known)
                     return known
             if len(self._known) >= _MOST:
                 return None
             try:
-                known = self._known[key] = Stored(data, self._folder)
+                known = self._known[key] = Stored(data(), self._folder)
             except OSError:
                 return None
             self._keep_for(owner, key, known)
             _here.seen.add(known)
         return known
 
-    def _keep_for(self, owner: Any, key: tuple[int, int], stored: Stored) -> None:
+    def _keep_for(self, owner: Any, key: _Key, stored: Stored) -> None:
         """Keep the copy as long as the program has the array that the data are part of."""
         number = id(owner)
         owned = self._owned.get(number)
@@ -166,15 +186,15 @@ class Store:
 
 
 class _Owned(NamedTuple):
-    """The stored parts of an array that the program has. stored: by address and size."""
+    """The stored parts of an array that the program has."""
 
     owner: weakref.ref[Any]
-    stored: dict[tuple[int, int], Stored]
+    stored: dict[_Key, Stored]
 
 
 def _owner(data: Any) -> Any:
     """Return the array that the memory of an array belongs to."""
-    while type(base := getattr(data, "base", None)) is type(data):
+    while hasattr(base := getattr(data, "base", None), "__array_interface__"):
         data = base
     return data
 
@@ -189,14 +209,62 @@ def stored_here(data: memoryview) -> Stored | None:
 
 
 def met() -> list[Stored]:
-    """Return what this thread's pickles refer to so far."""
+    """Return what this thread's pickles refer to so far, and must keep alive."""
     return list(getattr(_here, "met", ()))
 
 
-def reduced(reduction: Any) -> Any:
+def of_array(array: Any) -> Any:
+    """Return how to pickle a large array whose memory numpy does not hand over; None for other objects.
+
+    These are arrays of dates, slices with gaps, and subclasses such as numpy.memmap. numpy would copy
+    their bytes into the pickle. Both ways give a writable array without gaps.
+    """
+    numpy: Any = sys.modules.get("numpy")
+    kind = type(array)
+    if (
+        not issubclass(kind, getattr(numpy, "ndarray", ()))
+        or (store := getattr(_here, "store", None)) is None
+    ):
+        return None
+    if any(getattr(kind, name) is not getattr(numpy.ndarray, name) for name in _PICKLING):
+        return None
+    plain = numpy.asarray(array)
+    if plain.nbytes < LEAST or plain.dtype.hasobject or not plain.dtype.isnative:
+        return None
+    if kind is numpy.ndarray and _is_one_buffer(plain):
+        return None
+    order = "F" if plain.flags.fnc else "C"
+    stored = store.stored(_bytes(plain, order)) if plain.flags.forc else store.stored_slice(plain)
+    if stored is None:
+        return None
+    _here.met.append(stored)
+    return _array, (kind, plain.shape, plain.dtype, Reference(stored, False), order)
+
+
+def _is_one_buffer(array: Any) -> bool:
+    axes = sorted(range(array.ndim), key=array.strides.__getitem__)
+    try:
+        return memoryview(array.transpose(axes)).f_contiguous
+    except ValueError:  # buffers have no format for dates
+        return False
+
+
+def _bytes(array: Any, order: str = "C") -> memoryview:
+    return memoryview(array.ravel(order).view("u1"))
+
+
+def _array(kind: Any, shape: tuple[int, ...], dtype: Any, data: memoryview, order: str) -> Any:
+    # Not by the constructor of a subclass, whose arguments are unknown.
+    return sys.modules["numpy"].ndarray.__new__(kind, shape, dtype, data, order=order)
+
+
+def reduced(obj: Any, reduction: Any) -> Any:
     """Return what an object's `__reduce_ex__` has returned, with references to its large data."""
     if getattr(_here, "store", None) is None or type(reduction) is not tuple:
         return reduction
+    # A manager of multiprocessing deletes an object with its last proxy, and does not count pickled ones.
+    if isinstance(obj, getattr(sys.modules.get("multiprocessing.managers"), "BaseProxy", ())):
+        _here.met.append(obj)
     make, arguments, *rest = reduction
     if type(arguments) is not tuple or not any(type(one) is PickleBuffer for one in arguments):
         return reduction

@@ -10,6 +10,7 @@ import sqlite3
 import sys
 from pathlib import Path
 
+import accessors  # noqa: F401  it registers one, and only an argument needs pandas
 import dialects  # noqa: F401  it registers one, and no task imports it
 import pandas as pd
 import pymw
@@ -35,6 +36,14 @@ class Own:
         return int(self.table["a"].sum())
 
 
+def extend():
+    @pd.api.extensions.register_series_accessor("inner")
+    class Inner:
+        def __init__(self, column):
+            self.length = len(column)
+
+
+extend()
 sqlite3.register_adapter(Point, adapted)
 collections.abc.Sequence.register(Point)
 codecs.register_error("stars", lambda error: ("*", error.end))
@@ -60,6 +69,7 @@ def _(value: Point):
 
 def look():
     point = Point(1, 2)
+    assert pd.Series([1, 2]).inner.length == 2
     return [
         pd.DataFrame({"a": [1, 2]}).own.total(),
         sqlite3.connect(":memory:").execute("select ?", (point,)).fetchone(),
@@ -80,5 +90,6 @@ if __name__ == "__main__":
             future = master.submit(look)
             assert future.result(60) == expected, future.result()
             assert not future.stderr, future.stderr
+        assert master.submit(lambda column: column.listed, pd.Series([1, 2])).result(60) == [1, 2]
     assert Path(__file__).with_name("work").read_text(encoding="utf-8") == "done\n"
     print("right")

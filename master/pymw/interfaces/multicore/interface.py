@@ -17,9 +17,9 @@ from pymw_packager.user_path import user_path
 from pymw.errors import InterfaceError
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
-from pymw.interfaces.multicore.settings import Settings
 from pymw.interfaces.multicore.worker_pool import WorkerPool
 from pymw.programs import hash_seed
 from pymw.programs.code_bundle import CodeBundle
@@ -80,7 +80,8 @@ class MulticoreInterface(Interface):
         if initializer is not None:
             from pymw.interfaces.multicore.initializer import Initializer  # noqa: PLC0415
 
-            first = Initializer(initializer, initargs, context)
+            with self._storing():
+                first = Initializer(initializer, initargs, context)
         self._pool.settings = Settings(True, max_tasks, first)
 
     @property

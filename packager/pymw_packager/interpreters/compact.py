@@ -3,10 +3,12 @@
 python -X no_debug_ranges -I -S compact.py FOLDER PREFIX SOURCES      (SOURCES: a file, one name in each line)
 
 Each module below FOLDER loses its comments and docstrings, but no line: tracebacks name the same lines as
-ever. Those named in SOURCES stay sources; the others are compiled into a file beside, which takes their
-place, of the `unchecked-hash` kind (PEP 552): it holds no time, and Python asks for no source. PREFIX
-stands for FOLDER in tracebacks.
+ever. Those named in SOURCES stay sources, indented by one space a level; the others are replaced by compiled
+files of the `unchecked-hash` kind (PEP 552), which hold no time and need no source. PREFIX stands for FOLDER
+in tracebacks.
 """
+
+from __future__ import annotations  # for Python 3.8 and 3.9
 
 import ast
 import importlib.util
@@ -18,7 +20,7 @@ from pathlib import Path
 from types import CodeType
 
 UNCHECKED = (1).to_bytes(4, "little")
-# Nobody checks it; a true hash would be eight bytes that cannot be compressed.
+# Python never checks it; a true hash would be eight bytes that cannot be compressed.
 NO_HASH = bytes(8)
 
 # The table of lines since Python 3.11 (Objects/locations.md): a byte with kind and length, then the numbers.
@@ -43,7 +45,7 @@ def bare(source: bytes) -> str:
 
 
 def _remove_docstring(
-    lines: list[bytes], node: "ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef"
+    lines: list[bytes], node: ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef
 ) -> None:
     """Empty the docstring's lines; what has no other statement gets a `pass`."""
     if ast.get_docstring(node, clean=False) is None:
@@ -63,6 +65,23 @@ def _without_comments(text: str) -> str:
         if token.type == tokenize.COMMENT:
             row, column = token.start
             lines[row - 1] = lines[row - 1][:column].rstrip()
+    return "\n".join(lines)
+
+
+def narrow(text: str) -> str:
+    """Return a module's text with one space for each level of indentation, and none in continuation lines."""
+    lines = text.split("\n")
+    depth, last_row, begins_statement = 0, 0, True
+    for token in tokenize.generate_tokens(io.StringIO(text).readline):
+        if token.type in (tokenize.INDENT, tokenize.DEDENT):
+            depth += 1 if token.type == tokenize.INDENT else -1
+        elif token.type == tokenize.NEWLINE:
+            begins_statement = True
+        elif token.type not in (tokenize.NL, tokenize.ENDMARKER):
+            row, column = token.start
+            if row > last_row:  # otherwise the line begins inside a string, or is done
+                lines[row - 1] = " " * depth * begins_statement + lines[row - 1][column:]
+            last_row, begins_statement = token.end[0], False
     return "\n".join(lines)
 
 
@@ -123,7 +142,7 @@ def main() -> None:
         try:
             text = bare(path.read_bytes())
             if name in sources:
-                path.write_bytes(text.encode())
+                path.write_bytes(narrow(text).encode())
             else:
                 path.with_suffix(".pyc").write_bytes(compiled(text, f"{prefix}/{name}"))
                 path.unlink()

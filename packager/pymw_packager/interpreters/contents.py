@@ -3,6 +3,7 @@
 Modules are named by their paths below the library, without ending: `xml/dom` is that package, with all in it.
 """
 
+from collections.abc import Mapping
 from pathlib import PurePosixPath
 
 # What no task can use: tests, windows, help texts, means to install, a machine's own settings.
@@ -190,6 +191,31 @@ ASIAN_CODECS = frozenset([
 ])
 # fmt: on
 
+# The only modules that a lean library has compiled: what the worker and cloudpickle import for every task, in
+# any version of Python. optparse and shutil are such modules too, but would take the Windows payload over 3 MB.
+# fmt: off
+EVERY_TASK = frozenset([
+    "_colorize", "_compat_pickle", "_opcode_metadata", "_py_warnings", "_weakrefset", "annotationlib", "ast",
+    "base64", "collections", "contextlib", "copy", "copyreg", "ctypes/__init__", "ctypes/_endian",
+    "ctypes/wintypes", "dataclasses", "dis", "encodings/__init__", "encodings/aliases", "encodings/utf_8",
+    "enum", "fnmatch", "functools", "glob", "hashlib", "importlib/__init__", "inspect", "keyword",
+    "linecache", "locale", "logging/__init__", "opcode", "operator", "pickle", "platform", "re", "reprlib",
+    "selectors", "signal", "sre_compile", "sre_constants", "sre_parse", "string", "struct", "subprocess",
+    "threading", "token", "tokenize", "traceback", "types", "typing", "uuid", "warnings", "weakref",
+])
+# Inside the interpreter since Python 3.11 (Python/frozen.c), which then never reads their files.
+FROZEN = frozenset([
+    "_collections_abc", "_sitebuiltins", "abc", "codecs", "genericpath", "importlib/_bootstrap",
+    "importlib/_bootstrap_external", "importlib/machinery", "importlib/util", "io", "ntpath", "os",
+    "posixpath", "runpy", "site", "stat", "zipimport",
+])
+# Cannot be imported on Windows, or is used only on other systems.
+UNIX_ONLY = frozenset([
+    "asyncio/unix_events", "ctypes/_aix", "ctypes/macholib", "multiprocessing/forkserver",
+    "multiprocessing/popen_fork", "multiprocessing/popen_forkserver", "multiprocessing/popen_spawn_posix",
+])
+# fmt: on
+
 # Much in use among packages, or by what is left.
 LEAN_ALL_THE_SAME = frozenset(["_pylong", "http/cookies", "unittest"])
 
@@ -211,6 +237,8 @@ NOT_LEAN_EXTENSIONS = frozenset(
         "winsound",
     ]
 )
+# They only speed up modules that work without them, and that tasks seldom spend their time in.
+ACCELERATORS = frozenset(["_asyncio", "_elementtree", "_zoneinfo"])
 # The libraries that only these are linked to.
 NOT_LEAN_LIBRARIES = ("libcrypto", "libssl", "sqlite3", "libsqlite3")
 
@@ -224,3 +252,8 @@ def is_among(path: str, names: frozenset[str]) -> bool:
     """Return whether ``names`` has the module of a file, such as ``xml/dom/minidom.py``, or its package."""
     module = PurePosixPath(path).with_suffix("")
     return any(str(part) in names for part in (module, *module.parents))
+
+
+def without(modules: Mapping[str, bytes], names: frozenset[str]) -> dict[str, bytes]:
+    """Return a library's files except those of some modules and packages."""
+    return {path: content for path, content in modules.items() if not is_among(path, names)}

@@ -82,8 +82,8 @@ def assemble(
         system.unpack([package.name for package in packages])
         loader = system.install_python(minor, lean)
         modules = library.sources(Path(work, f"usr/lib/python{minor}"), its_own_system=True)
-        modules = library.lean(modules) if lean else modules | library.time_zones()
-        library.write(modules, minor, tree / runtime.layout("linux", minor).library, progress)
+        archive = tree / runtime.layout("linux", minor).library
+        library.write(modules | library.time_zones(), minor, archive, progress, is_lean=lean)
         runtime.mark_library(tree, "linux", minor)
         glibc = next(package.version.split("-")[0] for package in packages if package.name == "libc6")
         prefix = runtime.Prefix(tree, tree / DIST_PACKAGES, tree / platform.python)

@@ -62,8 +62,9 @@ RUNNING = f"{sys.version_info.major}.{sys.version_info.minor}"
 def is_wanted_extension(name: str, *, lean: bool = False) -> bool:
     """Return whether a runtime gets an extension module with this file name, such as ``_ssl.pyd``."""
     stem, _, suffix = name.partition(".")
-    left_out = contents.OMITTED_EXTENSIONS | (contents.NOT_LEAN_EXTENSIONS if lean else frozenset())
-    return suffix.endswith(("so", "pyd")) and stem not in left_out
+    if lean and stem in contents.NOT_LEAN_EXTENSIONS | contents.ACCELERATORS:
+        return False
+    return suffix.endswith(("so", "pyd")) and stem not in contents.OMITTED_EXTENSIONS
 
 
 def sources(folder: Path, its_own_system: bool = False) -> dict[str, bytes]:
@@ -108,8 +109,8 @@ def licence() -> bytes:
 
 def lean(modules: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return a library without `NOT_LEAN`: a task that imports such a module reads why it is not there."""
-    left_out = [path for path in modules if contents.is_among(path, contents.NOT_LEAN)]
-    kept = {path: source for path, source in modules.items() if path not in left_out}
+    kept = contents.without(modules, contents.NOT_LEAN)
+    left_out = modules.keys() - kept.keys()
     for name in sorted(contents.NOT_LEAN):
         if f"{name}.py" in left_out or f"{name}/__init__.py" in left_out:
             kept[f"{name}.py"] = MISSING.format(name.replace("/", ".")).encode()
@@ -136,7 +137,14 @@ def _files(folder: Traversable) -> Iterator[tuple[str, bytes]]:
             yield from ((f"{file.name}/{path}", data) for path, data in _files(file))
 
 
-def write(modules: Mapping[str, bytes], minor: str, archive: Path, progress: Callable[[str], None]) -> None:
+def write(
+    modules: Mapping[str, bytes],
+    minor: str,
+    archive: Path,
+    progress: Callable[[str], None],
+    *,
+    is_lean: bool = False,
+) -> None:
     """Write the modules, made small, as a zip. It is kept in the user's cache, as compiling them takes long.
 
     Args:
@@ -144,6 +152,7 @@ def write(modules: Mapping[str, bytes], minor: str, archive: Path, progress: Cal
         minor: the version of Python that will load them.
         archive: the zip; `runtime.layout` says where it is in a runtime.
         progress: called with each step, in a few words.
+        is_lean: leave out what `lean` does, and compile only what every task imports.
 
     Raises:
         InterpreterError: this machine has no Python of this version to compile them, or it cannot.
@@ -153,16 +162,22 @@ def write(modules: Mapping[str, bytes], minor: str, archive: Path, progress: Cal
         path: source.replace(*AS_IN_AN_ENVIRONMENT[path]) if path in AS_IN_AN_ENVIRONMENT else source
         for path, source in modules.items()
     }
-    as_source = contents.SELDOM | contents.LARGE
-    kept_sources = [name for name in modules if contents.is_among(name, as_source)]
+    if is_lean:
+        modules = lean(modules)
+        if int(minor.split(".")[1]) >= 11:
+            modules = contents.without(modules, contents.FROZEN)
+        kept_sources = list(contents.without(modules, contents.EVERY_TASK | contents.FROZEN))
+    else:
+        kept_sources = [name for name in modules if contents.is_among(name, contents.SELDOM | contents.LARGE)]
 
     def make(result: Path) -> None:
         with _made_small(modules, minor, f"python{minor}", kept_sources) as tree:
             pack(tree, result)
 
     version = subprocesses.run([compiler(minor), "-VV"], InterpreterError, f"Python {minor} does not start")
-    makers = [Path(file).read_bytes() for file in (__file__, compact.__file__, contents.__file__)]
-    key = results.digest([version, *makers, *(part for module in modules.items() for part in module)])
+    makers = [Path(file).read_bytes() for file in (__file__, compact.__file__)]
+    inputs = [part for module in sorted(modules.items()) for part in module]
+    key = results.digest([version, *makers, " ".join(sorted(kept_sources)), *inputs])
     archive.parent.mkdir(parents=True, exist_ok=True)
     shutil.copyfile(results.made("library.zip", key, make), archive)
 
@@ -254,7 +269,9 @@ def pack(tree: Path, archive: Path) -> None:
     """Write the files below ``tree`` as a stored zip; compressed as a whole, the payload is smaller."""
     archive.parent.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(archive, "w", zipfile.ZIP_STORED) as file:
-        for path in sorted(path for path in tree.rglob("*") if path.is_file()):
+        files = (path for path in tree.rglob("*") if path.is_file())
+        # Files of one kind compress better side by side.
+        for path in sorted(files, key=lambda path: (path.suffix, path.parts)):
             member = zipfile.ZipInfo(path.relative_to(tree).as_posix())
             member.create_system = 3  # Unix, wherever it is made
             file.writestr(member, path.read_bytes())

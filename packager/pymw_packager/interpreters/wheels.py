@@ -74,8 +74,10 @@ def assemble(
     with contextlib.suppress(MissingToolError):  # python.org's Python for Windows has them in LICENSE.txt
         debian.install_licences(tree)
     layout = runtime.layout(platform.system, minor)
-    modules = library.lean(library.running()) if lean else library.running() | library.time_zones()
-    library.write(modules, minor, tree / layout.library, progress)
+    modules = library.running() | library.time_zones()
+    if lean and platform.system == "windows":
+        modules = contents.without(modules, contents.UNIX_ONLY)
+    library.write(modules, minor, tree / layout.library, progress, is_lean=lean)
     runtime.mark_library(tree, platform.system, minor)
     requirements.install(platform, minor, pip_arguments, runtime.prefix(tree, platform, minor), progress)
     if platform.system == "windows":

@@ -44,9 +44,7 @@ def _build(wasm: Path, additions: Sequence[Any], progress: Progress, result: Pat
         sources.unpack(sources.archive("cpython", progress.say), folder, lambda name: name.startswith("Lib/"))
         for patch in sorted(module.CHANGES.glob("*.patch")):
             changes.apply(patch, folder, only="Lib/")
-        modules = common.sources(folder / "Lib")
-        modules = {name: text for name, text in modules.items() if not contents.is_among(name, OMITTED)}
-        modules |= common.time_zones()
+        modules = contents.without(common.sources(folder / "Lib"), OMITTED) | common.time_zones()
         ours = module.GUEST.rglob("*.py")
         modules |= {file.relative_to(module.GUEST).as_posix(): file.read_bytes() for file in ours}
         for package in additions:

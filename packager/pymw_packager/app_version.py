@@ -16,14 +16,13 @@ from pathlib import Path
 from pymw_platforms import BROWSER, Platform, PlatformError
 
 from pymw_packager import (
+    earlier_builds,
     in_launcher,
     interpreters,
     launcher_config,
     native_programs,
-    package_versions,
     payload,
     task_keys,
-    updated_python,
     worker_archive,
 )
 from pymw_packager.errors import FormatError, ImmutableError, PackagerError, UsageError
@@ -135,10 +134,10 @@ def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
         new_folder.mkdir()
         requirements = _with_versions(recipe, destination, workshop / "versions.txt")
         runtime = _runtime(replace(recipe, requirements=requirements), workshop / "runtime", progress)
-        packages = package_versions.of_runtime(runtime.folder) if runtime else {}
+        packages = earlier_builds.versions_in_runtime(runtime.folder) if runtime else {}
         # To build an app version again where it stands stays harmless.
         if packages and not recipe.allow_different_versions and not destination.exists():
-            package_versions.require_same(packages, recipe.platform.name, destination.parent)
+            earlier_builds.require_same_versions(packages, recipe.platform.name, destination.parent)
         if recipe.runtime:
             _add_task_runtime(recipe, workshop / "runtime", progress)
         entry = _pack(recipe, runtime, workshop / "runtime", new_folder, progress)
@@ -187,7 +186,7 @@ def _with_versions(recipe: Recipe, destination: Path, constraints: Path) -> tupl
     """
     if not recipe.requirements:
         return ()
-    chosen = package_versions.already_chosen(destination.parent, destination, recipe.allow_different_versions)
+    chosen = earlier_builds.chosen_versions(destination.parent, destination, recipe.allow_different_versions)
     constraints.write_text(
         "".join(f"{name}=={version}\n" for name, version in chosen.items()), encoding="utf-8"
     )
@@ -345,7 +344,7 @@ def _install(new_folder: Path, destination: Path, launcher: str) -> bool:
     files = {name for name in files if not name.endswith(".sig")}  # BOINC's signatures come in later
     _, differing, missing = filecmp.cmpfiles(new_folder, destination, files, shallow=False)
     others = sorted(differing + missing)
-    if others and not updated_python.is_all_that_differs(destination, new_folder, launcher, others):
+    if others and not earlier_builds.differ_only_in_python(destination, new_folder, launcher, others):
         raise ImmutableError(
             f"{destination} holds another build of this version (it differs in {', '.join(others)}), "
             "and BOINC never takes a second file of the same name: give a higher --app-version."

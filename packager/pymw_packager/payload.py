@@ -136,7 +136,7 @@ def read(path: Path) -> Iterator[tuple[Member, IO[bytes] | None]]:
 
 
 def _decompressed(path: Path, file: IO[bytes]) -> Any:
-    if path.suffix == ".gz":  # for browsers: wasi/gzip.py
+    if path.suffix == ".gz":  # for browsers
         return gzip.open(file)
     return zstandard.ZstdDecompressor(max_window_size=1 << WINDOW_LOG).stream_reader(file)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from pymw_packager import interpreters
-from pymw_packager.interpreters import mac32 as source
+from pymw_packager.interpreters import archive
 from pymw_platforms import load
 
 from tests.launcher.application import Application
@@ -84,7 +84,7 @@ def python37(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (library / "os.py").write_text('"""Help."""\nname = "posix"  # comment\n')
     (library.with_name("LICENSE")).write_text("as it says")
     return interpreters.build(
-        load(source.NAME), str(library.parent), None, [], folder / "runtime", lambda text: None
+        load(archive.MAC32), str(library.parent), None, [], folder / "runtime", lambda text: None
     ).folder
 
 
@@ -113,7 +113,9 @@ def test_a_framework_for_these_macs_becomes_a_runtime(python37: Path, tmp_path: 
     shutil.copy2(python37 / "libpython3.7.dylib", home / "Python")
     (home / "lib" / "libpython3.7.dylib").symlink_to("../Python")
     (home / "lib" / "python3.7" / "os.py").write_text("")
-    made = interpreters.build(load(source.NAME), str(home), None, [], tmp_path / "runtime", lambda text: None)
+    made = interpreters.build(
+        load(archive.MAC32), str(home), None, [], tmp_path / "runtime", lambda text: None
+    )
     assert made.version == "3.7.6"
     files = {path.relative_to(made.folder).as_posix() for path in made.folder.rglob("*") if path.is_file()}
     assert {"python", "libpython3.7.dylib", "lib/python3.7/os.py"} <= files

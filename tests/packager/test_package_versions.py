@@ -5,7 +5,7 @@ import types
 from pathlib import Path
 
 import pytest
-from pymw_packager import interpreters, package_versions
+from pymw_packager import earlier_builds, interpreters
 from pymw_packager.interpreters import library
 from pymw_platforms import load
 
@@ -52,7 +52,11 @@ def test_versions_are_read_from_wheels_and_from_debian_s_packages(tmp_path: Path
         "Lib/site-packages/numpy/core/lib/pkg-info",
     ):
         (tmp_path / name).mkdir(parents=True)
-    assert package_versions.of_runtime(tmp_path) == {"numpy": "1.24.2", "old": "2.0", "some-name": "1.0rc1"}
+    assert earlier_builds.versions_in_runtime(tmp_path) == {
+        "numpy": "1.24.2",
+        "old": "2.0",
+        "some-name": "1.0rc1",
+    }
 
 
 def test_a_python_of_another_version_than_this_one_is_said_unless_it_was_asked_for(tmp_path: Path) -> None:

@@ -8,8 +8,8 @@ import textwrap
 import time
 from pathlib import Path
 
+from pymw_packager import cache
 from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import cache
 
 from tests.bench.packages import QUICK_PACKAGE, VERSION, Packages
 from tests.bench.require import require

@@ -14,6 +14,7 @@ from pymw_platforms import all_platforms
 
 from tests.bench.packages import QUICK_PACKAGE
 
+ROOT = Path(__file__).parents[2]
 WINDOWS = ["--platform", "windows_intelx86"]
 
 
@@ -55,8 +56,17 @@ def test_the_wheel_carries_the_programs_of_every_platform(wheel: Path) -> None:
         assert f"pymw_platforms/{platform.name}.toml" in names
         assert f"pymw_platforms/programs/launcher-{platform.name}{platform.suffix}" in names
         assert f"pymw_platforms/programs/python-{platform.name}{platform.suffix}" in names
+    native = ROOT / "platforms"
+    files = [path for path in (native / "wasi").rglob("*") if path.is_file() and path.suffix != ".pyc"]
+    assert files
+    assert {f"pymw_platforms/{path.relative_to(native).as_posix()}" for path in files} <= names
     packages = {name.split("/")[0] for name in names if ".dist-info" not in name}
     assert packages == {"pymw", "pymw_packager", "pymw_platforms", "pymw_worker"}
+
+
+def test_it_finds_the_built_wasi_runtime(installed: Path, environment: dict[str, str]) -> None:
+    code = "from pymw_packager.wasi import built; print(built.MODULE.is_file())"
+    assert run([installed / "python", "-c", code], **environment) == "True\n"
 
 
 def test_no_compiler_is_in_reach(installed: Path, environment: dict[str, str]) -> None:

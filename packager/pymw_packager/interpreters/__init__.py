@@ -48,14 +48,7 @@ def build(
         PackagerError: one sentence that says what is wrong and what to do.
     """
     # They import all that installs packages, which commands that build nothing do without.
-    from pymw_packager.interpreters import (  # noqa: PLC0415
-        archive,
-        debian,
-        freeze,
-        lean_packages,
-        library,
-        wheels,
-    )
+    from pymw_packager.interpreters import archive, debian, freeze, library, package_imports, wheels  # noqa: PLC0415
 
     source = platform.interpreter if source == "auto" else source
     sources = {"wheels": wheels.assemble, "debian": debian.assemble, "freeze": freeze.assemble}
@@ -69,7 +62,7 @@ def build(
     with staged(destination) as tree:
         version = assemble(platform, python_version, requirements, tree, progress)
         for folder in tree.glob("[Ll]ib/**/*-packages") if lean else ():
-            lean_packages.require_importable(folder)
+            package_imports.require_importable(folder)
     runtime = Runtime(destination, platform.python, version)
     if python_version is None and runtime.minor != library.RUNNING:
         # Each source takes the running Python's version if it has that.

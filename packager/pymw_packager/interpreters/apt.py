@@ -14,10 +14,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import cache
 
 FRESH = 3600  # seconds for which indexes are considered up to date
 

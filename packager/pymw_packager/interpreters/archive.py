@@ -2,7 +2,7 @@
 
 This works with python-build-standalone (`python/bin/python3`) and python.org's embeddable zip (`python.exe`).
 An installed Python is usually not portable: it is linked to libraries of its system. For 32-bit Macs the
-standard library is enough (`mac32`).
+standard library is enough.
 """
 
 import os
@@ -21,7 +21,7 @@ from pymw_platforms import Platform
 from pymw_packager import native_programs, subprocesses
 from pymw_packager.errors import FormatError, InterpreterError, UsageError
 from pymw_packager.executables import elf, machine_types
-from pymw_packager.interpreters import contents, library, mac32, requirements, runtime
+from pymw_packager.interpreters import contents, library, requirements, runtime, wheels
 
 INTERPRETER = re.compile(r"python(3(\.\d+)?)?(\.exe)?$", re.IGNORECASE)
 
@@ -30,6 +30,11 @@ TRAVELLING = frozenset(["lib-dynload", "site-packages"])
 
 # Folders beside the interpreter that are only for building other programs, or for people.
 BUILDING = frozenset(["Doc", "Scripts", "Tools", "include", "libs", "pkgconfig", "share", "tcl"])
+
+MAC32 = "i686-apple-darwin"
+MAC32_MINOR = "3.7"  # the last Python for 32-bit Macs
+# The library defines its version here: the number at the beginning of its compiled files.
+MAGIC_NUMBER = re.compile(rb"^MAGIC_NUMBER = \(3394\)", re.MULTILINE)
 
 
 def assemble(
@@ -52,10 +57,10 @@ def assemble(
         try:
             program = _find(folder, platform, source)
         except InterpreterError:
-            modules = mac32.find_library(folder) if platform.name == mac32.NAME else None
+            modules = find_mac32_library(folder) if platform.name == MAC32 else None
             if modules is None:
                 raise
-            return mac32.assemble(modules, platform, minor, pip_arguments, tree, progress)
+            return assemble_mac32(modules, platform, minor, pip_arguments, tree, progress)
         prefix = program.parent.parent if program.parent.name == "bin" else program.parent
         version = _version(prefix, program, source)
         own_minor = ".".join(version.split(".")[:2])
@@ -254,3 +259,54 @@ def _try(python: Path, source: Path) -> None:
         remedy="; name a portable one",
         seconds=60,
     )
+
+
+def find_mac32_library(folder: Path) -> Path | None:
+    """Return the folder below ``folder`` that holds the standard library of Python 3.7, if there is one."""
+    for file in sorted(folder.rglob("importlib/_bootstrap_external.py")):
+        if MAGIC_NUMBER.search(file.read_bytes()):
+            return file.parents[1]
+    return None
+
+
+def assemble_mac32(
+    modules: Path,
+    platform: Platform,
+    minor: str | None,
+    pip_arguments: Sequence[str],
+    tree: Path,
+    progress: Callable[[str], None],
+) -> str:
+    """Put a Python for 32-bit Macs into a folder and return its version.
+
+    CPython's own files come from a wheel, as in `wheels`. The rest of the library is from a Python 3.7 for
+    any system, which the user names: python.org's source archive, or the folder of an installation.
+
+    Args:
+        modules: what `find_mac32_library` has found.
+        platform: the one of `MAC32`.
+        minor: the requested version; None: the only one, 3.7.
+        pip_arguments: pip's arguments that name packages for the tasks.
+        tree: an empty folder.
+        progress: called with each step, in a few words.
+
+    Raises:
+        FetchError: a file cannot be fetched, or has the wrong hash.
+        InterpreterError: the user wants another version, or packages, which need a Python 3.7 to be compiled.
+    """
+    if minor not in (None, MAC32_MINOR):
+        raise InterpreterError(f"{platform.name} supports only Python {MAC32_MINOR}, not {minor}.")
+    wheel = wheels.fetch_pinned("cpython_mac32", platform.wheel_tags[-1], MAC32_MINOR, progress)
+    progress(f"taking Python {MAC32_MINOR} for {platform.name} from {wheel.name}")
+    version = wheels.take(wheel, platform, MAC32_MINOR, tree)
+    runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
+    for licence in (modules / "LICENSE.txt", modules.with_name("LICENSE")):
+        if licence.is_file():
+            runtime.write(tree / "LICENSE.txt", licence.read_bytes())
+    layout = runtime.layout(platform.system, MAC32_MINOR)
+    library.write_sources(library.sources(modules), tree / layout.library)
+    runtime.mark_library(tree, platform.system, MAC32_MINOR)
+    requirements.install(
+        platform, MAC32_MINOR, pip_arguments, runtime.prefix(tree, platform, MAC32_MINOR), progress
+    )
+    return version

@@ -192,7 +192,7 @@ ASIAN_CODECS = frozenset([
 # fmt: on
 
 # The only modules that a lean library has compiled: what the worker and cloudpickle import for every task, in
-# any version of Python. optparse and shutil are such modules too, but would take the Windows payload over 3 MB.
+# any version of Python. So are optparse and shutil, but they would take the Windows payload over 3 MB.
 # fmt: off
 EVERY_TASK = frozenset([
     "_colorize", "_compat_pickle", "_opcode_metadata", "_py_warnings", "_weakrefset", "annotationlib", "ast",

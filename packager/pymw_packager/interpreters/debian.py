@@ -15,7 +15,7 @@ from pymw_platforms import Platform
 from pymw_packager import licences, native_programs, subprocesses
 from pymw_packager.errors import InterpreterError, NoWheelError
 from pymw_packager.executables import elf
-from pymw_packager.interpreters import apt, library, requirements, runtime
+from pymw_packager.interpreters import apt, installation, library, requirements, runtime
 
 # Loaded by the C library itself when a thread is cancelled or a stack is unwound; nothing is linked to it.
 UNWINDER = "libgcc_s.so.1"
@@ -98,7 +98,7 @@ def assemble(
             complete = [COMPLETE_ON_PYPI[name] for name in needed if name in COMPLETE_ON_PYPI]
             requirements.install(platform, minor, complete, prefix, progress, glibc=glibc)
             system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages)
-            requirements.finish(prefix.packages, minor)
+            installation.finish(prefix.packages, minor)
         system.install_libraries(loader)
         system.install_licences()
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)

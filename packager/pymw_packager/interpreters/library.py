@@ -21,10 +21,9 @@ if sys.version_info >= (3, 11):
 else:
     from importlib.abc import Traversable
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import InterpreterError
 from pymw_packager.interpreters import compact, contents, runtime
-from pymw_packager.wasi import results
 
 # What a lean library has in the place of a module.
 MISSING = (
@@ -177,9 +176,9 @@ def write(
     version = subprocesses.run([compiler(minor), "-VV"], InterpreterError, f"Python {minor} does not start")
     makers = [Path(file).read_bytes() for file in (__file__, compact.__file__)]
     inputs = [part for module in sorted(modules.items()) for part in module]
-    key = results.digest([version, *makers, " ".join(sorted(kept_sources)), *inputs])
+    key = cache.digest([version, *makers, " ".join(sorted(kept_sources)), *inputs])
     archive.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(results.made("library.zip", key, make), archive)
+    shutil.copyfile(cache.made("library.zip", key, make), archive)
 
 
 def write_sources(modules: Mapping[str, bytes], archive: Path) -> None:

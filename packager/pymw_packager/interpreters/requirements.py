@@ -5,10 +5,7 @@ the machine that it runs on; `markers` judges them by the target platform, and r
 left out by name. Those without a wheel are built (`own_wheels`).
 """
 
-import contextlib
-import csv
 import re
-import shutil
 import tempfile
 import zipfile
 from collections.abc import Callable, Sequence
@@ -17,9 +14,8 @@ from pathlib import Path
 from installer.exceptions import InstallerError
 from pymw_platforms import Platform
 
-from pymw_packager import subprocesses
-from pymw_packager.errors import FetchError, FormatError, InterpreterError, NoWheelError
-from pymw_packager.interpreters import library, markers, own_tests, own_wheels, pip, wheel_files
+from pymw_packager.errors import FetchError, FormatError, NoWheelError
+from pymw_packager.interpreters import installation, markers, own_wheels, pip
 from pymw_packager.interpreters.runtime import Prefix
 
 # Before PEP 600 the tags of the oldest C libraries had their own names.
@@ -71,11 +67,11 @@ def install(
             wheels = _Order(platform, minor, free, tags, problem, Path(work)).wheels(progress)
         for wheel in wheels:
             try:
-                wheel_files.unpack(wheel, platform, prefix)
+                installation.unpack(wheel, platform, prefix)
             except (InstallerError, ValueError, KeyError, zipfile.BadZipFile) as error:
                 raise FormatError(f"{wheel.name} is not a wheel as it should be: {error}.") from error
     if prefix.packages.is_dir():
-        finish(prefix.packages, minor)
+        installation.finish(prefix.packages, minor)
 
 
 def without_constraints(pip_arguments: Sequence[str]) -> list[str]:
@@ -193,36 +189,6 @@ class _Order:
         )
 
 
-def finish(folder: Path, minor: str) -> None:
-    """Remove from installed packages what no task needs, and compile the rest.
-
-    Raises:
-        InterpreterError: this machine has no Python of this version, or a package is not for it.
-    """
-    for folder_of_tests in own_tests.unneeded(folder):
-        shutil.rmtree(folder_of_tests)
-    for record in folder.glob("*.dist-info/RECORD"):
-        _keep_what_travels(record, folder)
-    python = library.compiler(minor)
-    # A package may carry files for other versions of Python, which do not compile.
-    with contextlib.suppress(InterpreterError):
-        library.compile_tree(folder, python, "site-packages")
-    for module in sorted([*folder.glob("*.py"), *folder.glob("*/__init__.py")]):
-        name = module.relative_to(folder).parts[0].removesuffix(".py")
-        if name.isidentifier() and not list(module.parent.glob(f"__pycache__/{module.stem}.*")):
-            _require_compiled(module, name, python, minor)
-
-
-def _require_compiled(module: Path, name: str, python: str, minor: str) -> None:
-    """Raise InterpreterError if what `import NAME` runs does not compile, with the reason."""
-    subprocesses.run(
-        [python, "-I", "-S", "-m", "py_compile", module],
-        InterpreterError,
-        f"{name} cannot be imported by Python {minor}",
-        remedy="; name another version of it, or another --python-version",
-    )
-
-
 def download(pinned: Path, tag: str, minor: str, folder: Path) -> None:
     """Download the wheels that a file names, with their hashes, for one platform tag.
 
@@ -258,17 +224,3 @@ def _manylinux(architecture: str, newest: int) -> list[str]:
 def _options(tags: Sequence[str], minor: str) -> list[str]:
     options = ["--only-binary", ":all:", "--implementation", "cp", "--python-version", minor]
     return options + [option for tag in tags for option in ("--platform", tag)]
-
-
-def _keep_what_travels(record: Path, folder: Path) -> None:
-    """Let the list of a package's files, in which some look for their libraries, name those that are there.
-
-    Their hashes and sizes, which only installers read, would take much room.
-    """
-    with record.open(encoding="utf-8", newline="") as stream:
-        names = sorted(row[0] for row in csv.reader(stream) if row)
-    # Commands are named as paths that lead out of the folder.
-    there = [name for name in names if ".." not in Path(name).parts and folder in (folder / name).parents]
-    there = [name for name in there if (folder / name).is_file()]
-    with record.open("w", encoding="utf-8", newline="") as stream:
-        csv.writer(stream, lineterminator="\n").writerows((name, "", "") for name in there)

@@ -8,25 +8,24 @@ its minor version can be built.
 
 import contextlib
 import re
+import sys
+import tempfile
 import zipfile
 from collections.abc import Callable, Iterator, Sequence
+from importlib import resources
 from pathlib import Path, PurePosixPath
 
 from pymw_platforms import Platform
 
-from pymw_packager import native_programs
+from pymw_packager import cache, native_programs
 from pymw_packager.errors import FormatError, InterpreterError, MissingToolError
 from pymw_packager.executables import macho
-from pymw_packager.interpreters import (
-    contents,
-    debian,
-    library,
-    pinned,
-    requirements,
-    runtime,
-    stable_abi,
-    visual_cpp,
-)
+from pymw_packager.interpreters import contents, debian, library, requirements, runtime, stable_abi
+
+if sys.version_info >= (3, 11):
+    import tomllib
+else:
+    import tomli as tomllib
 
 FOLDER = "deploy_libs/"
 
@@ -34,6 +33,10 @@ FOLDER = "deploy_libs/"
 FREE_THREADED = re.compile(r"\.(?:cp|cpython-)3\d+t-")
 # Windows' own C runtime, and libraries that only tkinter and curses use.
 FOREIGN = re.compile(r"(api-ms-win-|ucrtbase|tcl\d|tk\d|libncurses|libpanel)", re.IGNORECASE)
+
+VISUAL_CPP = re.compile(r"(^|/)((msvcp|vcruntime|concrt|vcomp)140\w*\.dll)$", re.IGNORECASE)
+# The wheels with these libraries are tagged for one version of Python, but work with any.
+VISUAL_CPP_TAG = "3.11"
 
 
 def assemble(
@@ -66,7 +69,7 @@ def assemble(
             f"{minor}; run pymw-package with Python {minor}, or name an interpreter with --interpreter PATH."
         )
     tag = "macosx_11_0_universal2" if platform.system == "macos" else platform.wheel_tags[0]
-    wheel = pinned.fetch("cpython", tag, minor, progress)
+    wheel = fetch_pinned("cpython", tag, minor, progress)
     progress(f"taking Python {minor} for {platform.name} from {wheel.name}")
     version = take(wheel, platform, minor, tree, lean=lean)
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
@@ -81,7 +84,7 @@ def assemble(
     runtime.mark_library(tree, platform.system, minor)
     requirements.install(platform, minor, pip_arguments, runtime.prefix(tree, platform, minor), progress)
     if platform.system == "windows":
-        visual_cpp.install(platform, tree / layout.packages, tree, wheel, progress)
+        install_visual_cpp(platform, tree / layout.packages, tree, wheel, progress)
         stable_abi.install(tree / layout.packages, tree, minor)
     return version
 
@@ -133,3 +136,82 @@ def _place(platform: Platform, minor: str, name: str) -> str:
     if name.lower().startswith(("python3", "libpython3", "vcruntime")):
         return name
     return f"{runtime.layout(platform.system, minor).extensions}/{name}"
+
+
+def fetch_pinned(kind: str, tag: str, minor: str, progress: Callable[[str], None]) -> Path:
+    """Return a wheel that `wheels.toml` pins by its SHA-256, from the cache or fetched.
+
+    Args:
+        kind: a table of `wheels.toml`, such as ``cpython``.
+        tag: the wheel's platform tag, such as ``win32``.
+        minor: the version of Python that the wheel is tagged with, such as ``3.11``.
+        progress: called with each step, in a few words.
+
+    Raises:
+        InterpreterError: wheels.toml names no wheel for this version and platform.
+        FetchError: it cannot be fetched, or has the wrong hash.
+    """
+    text = resources.files(__package__).joinpath("wheels.toml").read_text(encoding="utf-8")
+    wheels = tomllib.loads(text)[kind]
+    sha256 = wheels.get(tag, {}).get(minor)
+    if sha256 is None:
+        raise InterpreterError(
+            f"no wheel has Python {minor} for {tag}; name a Python with --interpreter PATH."
+        )
+    python = f"cp{minor.replace('.', '')}"
+    abi = f"{python}m" if minor in ("3.6", "3.7") else python
+    name = f"{wheels['project']}-{wheels['version']}-{python}-{abi}-{tag}.whl"
+    cached = cache.find("wheels", name, sha256)
+    if cached is not None:
+        return cached
+    progress(f"fetching {name}")
+    with tempfile.TemporaryDirectory(prefix="pymw-wheels-") as folder:
+        requirements_file = Path(folder, "wanted.txt")
+        pin = f"{wheels['project']}=={wheels['version']} --hash=sha256:{sha256}\n"
+        requirements_file.write_text(pin, encoding="utf-8")
+        requirements.download(requirements_file, tag, minor, Path(folder))
+        return cache.keep(Path(folder, name), "wheels", sha256)
+
+
+def install_visual_cpp(
+    platform: Platform, packages: Path, tree: Path, cpython: Path, progress: Callable[[str], None]
+) -> None:
+    """Add the Visual C++ libraries that packages need beside ``python.exe``; a fresh Windows lacks them.
+
+    CPython includes VCRUNTIME140.dll. Packages written in C++ may also need MSVCP140.dll, and 64-bit ones
+    VCRUNTIME140_1.dll. Most wheels include these under unique names; numpy's 32-bit ones do not.
+
+    Args:
+        platform: a Windows platform.
+        packages: the folder of the packages.
+        tree: the runtime.
+        cpython: the wheel with CPython's own files, which has the 32-bit ones.
+        progress: called with each step, in a few words.
+
+    Raises:
+        FetchError: the wheel with the 64-bit ones cannot be fetched.
+    """
+    files = [file for file in packages.rglob("*") if file.suffix in (".pyd", ".dll")]
+    if not files:
+        return
+    wheel = cpython
+    if platform.bits == 64:
+        wheel = fetch_pinned("visual_cpp", platform.wheel_tags[0], VISUAL_CPP_TAG, progress)
+    # To Windows, names that differ only in case are one file. CPython's own is replaced, so that all
+    # libraries are from one release.
+    present = {path.name.lower(): path.name for path in tree.iterdir()}
+    for name, content in _needed_libraries(wheel, b"\0".join(file.read_bytes().lower() for file in files)):
+        runtime.write(tree / present.get(name.lower(), name), content)
+
+
+def _needed_libraries(wheel: Path, text: bytes) -> Iterator[tuple[str, bytes]]:
+    """Yield name and content of each library that the lower-case text names, and of those that these name."""
+    with zipfile.ZipFile(wheel) as archive:
+        available = {
+            match[2]: name for name in sorted(archive.namelist()) if (match := VISUAL_CPP.search(name))
+        }
+        while names := [name for name in available if name.lower().encode() in text]:
+            for name in names:
+                content = archive.read(available.pop(name))
+                text += b"\0" + content.lower()
+                yield name, content

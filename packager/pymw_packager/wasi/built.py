@@ -11,10 +11,11 @@ from pathlib import Path
 import zstandard
 from pymw_platforms import Platform, load
 
+from pymw_packager import cache
 from pymw_packager.errors import FormatError
 from pymw_packager.files import sha256_of, write_bytes
 from pymw_packager.progress import PlainProgress
-from pymw_packager.wasi import licences, module, native, results
+from pymw_packager.wasi import licences, module, native
 
 FOLDER = module.HOME / "built"
 MODULE = FOLDER / "pymw.wasm.zst"
@@ -54,7 +55,7 @@ def _unpacked(file: Path, name: str) -> Path:
     def unpack(result: Path) -> None:
         result.write_bytes(zstandard.decompress(file.read_bytes()))
 
-    return results.made(name, sha256, unpack)
+    return cache.made(name, sha256, unpack)
 
 
 def main() -> None:

@@ -3,7 +3,9 @@
 The bytes depend only on the sources, the flags and zig's version.
 """
 
+import hashlib
 import os
+import re
 import sys
 import tempfile
 from collections.abc import Iterable, Sequence
@@ -12,11 +14,9 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import PackagerError
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import results
-from pymw_packager.wasi.includes import Includes
 from pymw_packager.zig import zig_cache, zig_version
 
 # No names of this machine, no dates, no warnings about other people's code; and nothing that gives one target
@@ -32,6 +32,11 @@ FLAGS = (
 )
 # For the largest file on a slow and busy machine.
 SECONDS = 3600
+
+INCLUDE = re.compile(
+    rb'^[ \t]*#[ \t]*include(?:_next)?[ \t]*(?:["<]([^">\n]+)[">]|([A-Za-z_]))', re.MULTILINE
+)
+HEADERS = (".h", ".inc", ".c")
 
 
 @dataclass(frozen=True)
@@ -54,7 +59,7 @@ def compile_units(
         text: what progress shows.
         progress: shows the bytes of sources that are done.
     """
-    includes = Includes(folder)
+    includes = _Includes(folder)
     sizes = {unit: (folder / unit.source).stat().st_size for unit in units}
     with progress.bar(text, sum(sizes.values())) as advance:
         pool = ThreadPoolExecutor(os.cpu_count())
@@ -90,12 +95,12 @@ def build_program(
     program.chmod(0o755)
 
 
-def _object(folder: Path, unit: Unit, flags: Sequence[str], includes: Includes) -> Path:
+def _object(folder: Path, unit: Unit, flags: Sequence[str], includes: "_Includes") -> Path:
     """Return the object of one unit, from the cache or compiled."""
     arguments = [*FLAGS, *flags, *unit.flags, "-c", unit.source]
     folders = [flag[2:] for flag in arguments if flag.startswith("-I")]
-    key = results.digest([zig_version(), *arguments, includes.digest(unit.source, folders)])
-    return results.made("object.o", key, partial(_compile, folder, unit, arguments))
+    key = cache.digest([zig_version(), *arguments, includes.digest(unit.source, folders)])
+    return cache.made("object.o", key, partial(_compile, folder, unit, arguments))
 
 
 def _compile(folder: Path, unit: Unit, arguments: Sequence[str], result: Path) -> None:
@@ -114,3 +119,46 @@ def _zig(arguments: Sequence[str], problem: str, folder: Path | None = None) -> 
             folder=folder,
             seconds=SECONDS,
         )
+
+
+class _Includes:
+    """Finds what a C file includes, so that it is compiled again only when one of these files changes.
+
+    Conditions are ignored: what any configuration would include counts. Each file is read once.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._read: dict[Path, tuple[str, list[str], bool]] = {}
+
+    def digest(self, source: str, folders: Sequence[str]) -> str:
+        """Return one hash of a source and all that it includes, however indirectly.
+
+        Args:
+            source: its path below the folder.
+            folders: in which includes are looked for, by their paths below the folder or absolute ones.
+        """
+        roots = [self._folder / name for name in folders]
+        found: dict[Path, str] = {}
+        to_read = [self._folder / source]
+        while to_read:
+            file = to_read.pop()
+            if file in found:
+                continue
+            found[file], names, any_file = self._facts(file)
+            for name in names:
+                candidates = (root / name for root in (file.parent, *roots))
+                to_read += [path for path in candidates if path.is_file()][:1]
+            if any_file:  # a macro names it
+                to_read += [path for path in self._folder.rglob("*") if path.suffix in HEADERS]
+        return hashlib.sha256("".join(sorted(found.values())).encode()).hexdigest()
+
+    def _facts(self, file: Path) -> tuple[str, list[str], bool]:
+        """Return a file's hash, the names that it includes, and whether it includes what a macro names."""
+        if file not in self._read:
+            content = file.read_bytes()
+            matches = INCLUDE.findall(content)
+            names = [name.decode(errors="replace") for name, _ in matches if name]
+            facts = (hashlib.sha256(content).hexdigest(), names, any(macro for _, macro in matches))
+            self._read[file] = facts
+        return self._read[file]

@@ -7,11 +7,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from pymw_packager import cache
 from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import compact, contents, runtime
 from pymw_packager.interpreters import library as common
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import changes, module, results, sources, webassembly
+from pymw_packager.wasi import module, sources, webassembly
 from pymw_packager.wasi.facts import LIBRARY, PYTHON
 
 # What is made of modules that this Python cannot have.
@@ -34,8 +35,8 @@ def build(wasm: Path, packages: Sequence[str], progress: Progress) -> Path:
     zones = [part for name, data in sorted(common.time_zones().items()) for part in (name, data)]
     additions = [module.addition(name) for name in packages]
     parts = [path.read_bytes() for path in (*ours, *makers)]
-    key = results.digest([sha256_of(wasm), *parts, *zones, *(package.digest() for package in additions)])
-    return results.made(LIBRARY, key, partial(_build, wasm, additions, progress))
+    key = cache.digest([sha256_of(wasm), *parts, *zones, *(package.digest() for package in additions)])
+    return cache.made(LIBRARY, key, partial(_build, wasm, additions, progress))
 
 
 def _build(wasm: Path, additions: Sequence[Any], progress: Progress, result: Path) -> None:
@@ -43,7 +44,7 @@ def _build(wasm: Path, additions: Sequence[Any], progress: Progress, result: Pat
         folder = Path(work)
         sources.unpack(sources.archive("cpython", progress.say), folder, lambda name: name.startswith("Lib/"))
         for patch in sorted(module.CHANGES.glob("*.patch")):
-            changes.apply(patch, folder, only="Lib/")
+            sources.apply_patch(patch, folder, only="Lib/")
         modules = contents.without(common.sources(folder / "Lib"), OMITTED) | common.time_zones()
         ours = module.GUEST.rglob("*.py")
         modules |= {file.relative_to(module.GUEST).as_posix(): file.read_bytes() for file in ours}

@@ -6,8 +6,9 @@ from functools import partial
 from importlib import resources
 from pathlib import Path
 
+from pymw_packager import cache
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import module, results, sources
+from pymw_packager.wasi import module, sources
 from pymw_packager.zig import zig_version
 
 NAME = "LICENSE.txt"
@@ -45,8 +46,8 @@ def build(packages: Sequence[str], progress: Progress) -> Path:
     """
     names = (*SOURCES, *packages)
     pins = [sources.pinned()[name]["sha256"] for name in names]
-    key = results.digest([NAME, *pins, zig_version(), *C_LIBRARY, repr(LICENCES)])
-    return results.made(NAME, key, partial(_write, names, progress))
+    key = cache.digest([NAME, *pins, zig_version(), *C_LIBRARY, repr(LICENCES)])
+    return cache.made(NAME, key, partial(_write, names, progress))
 
 
 def _write(names: Sequence[str], progress: Progress, result: Path) -> None:

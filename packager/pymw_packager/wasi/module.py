@@ -14,8 +14,9 @@ from importlib import resources
 from pathlib import Path
 from typing import Any
 
+from pymw_packager import cache
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import changes, compiler, results, sources, webassembly
+from pymw_packager.wasi import compiler, sources, webassembly
 from pymw_packager.wasi.compiler import Unit
 from pymw_packager.wasi.facts import VERSION
 from pymw_packager.zig import zig_version
@@ -25,7 +26,9 @@ if sys.version_info >= (3, 11):
 else:
     import tomli as tomllib
 
-HOME = Path(str(resources.files(__package__)))
+# The native code: the wheel has it inside pymw_platforms, a checkout beside it.
+_PLATFORMS = Path(str(resources.files("pymw_platforms")))
+HOME = _PLATFORMS / "wasi" if (_PLATFORMS / "wasi").is_dir() else _PLATFORMS.with_name("wasi")
 FILES = HOME / f"cpython-{VERSION}.toml"
 CHANGES = HOME / "changes" / f"cpython-{VERSION}"
 GUEST = HOME / "guest"
@@ -70,16 +73,18 @@ def build(packages: Sequence[str], progress: Progress) -> Path:
         packages: with compiled parts, which it has.
         progress: shows the steps.
     """
-    return results.made("pymw.wasm", inputs(packages), partial(compiled, packages, progress))
+    return cache.made("pymw.wasm", inputs(packages), partial(compiled, packages, progress))
 
 
 def inputs(packages: Sequence[str] = ()) -> str:
     """Return the hash of all that the module is made of."""
     additions = [addition(name) for name in packages]
-    ours = results.digest_of_files(HOME, [FILES, HOME / "module.py", *_ours()])
+    ours = cache.digest_of_files(HOME, [FILES, *_ours()])
     pins = [sources.pinned()[name]["sha256"] for name in ("cpython", *LIBRARIES)]
     added = [part for package in additions for part in (package.digest(), *package.LINK)]
-    return results.digest([zig_version(), *FLAGS, *LINK, *REACTOR, ours, *pins, *added])
+    return cache.digest(
+        [zig_version(), *FLAGS, *LINK, *REACTOR, Path(__file__).read_bytes(), ours, *pins, *added]
+    )
 
 
 def addition(package: str) -> Any:
@@ -129,7 +134,7 @@ def _prepare(folder: Path, facts: Mapping[str, Any], progress: Progress) -> None
     for name in LIBRARIES:
         sources.unpack(sources.archive(name, progress.say), folder / name, lambda name: "/" not in name)
     for patch in sorted(CHANGES.glob("*.patch")):
-        changes.apply(patch, folder)
+        sources.apply_patch(patch, folder)
     (folder / "guest").mkdir()
     for file in _ours():
         if file.parent == GUEST:

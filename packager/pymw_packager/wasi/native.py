@@ -9,11 +9,11 @@ from typing import Any
 
 from pymw_platforms import BROWSER, Platform
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import FormatError, MissingToolError, PackagerError
 from pymw_packager.files import sha256_of
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import calls, compiler, module, nans, results, sources, webassembly
+from pymw_packager.wasi import calls, compiler, module, nans, sources, webassembly
 from pymw_packager.wasi.compiler import Unit
 from pymw_packager.wasi.facts import PROGRAM, VERSION
 from pymw_packager.zig import SYSTEM_FLAGS, zig_version
@@ -76,15 +76,15 @@ def build(platform: Platform, wasm: Path, progress: Progress) -> Path:
         progress: shows the steps.
     """
     if platform.name == BROWSER:  # it runs the module itself
-        key = results.digest([sha256_of(wasm), Path(nans.__file__).read_bytes()])
-        return results.made(PROGRAM, key, lambda result: _write_module(wasm, result))
-    key = results.digest([zig_version(), _wabt_version(), inputs(platform, wasm)])
-    return results.made(program_name(platform), key, partial(compiled, platform, wasm, progress))
+        key = cache.digest([sha256_of(wasm), Path(nans.__file__).read_bytes()])
+        return cache.made(PROGRAM, key, lambda result: _write_module(wasm, result))
+    key = cache.digest([zig_version(), _wabt_version(), inputs(platform, wasm)])
+    return cache.made(program_name(platform), key, partial(compiled, platform, wasm, progress))
 
 
 def inputs(platform: Platform, wasm: Path) -> str:
     """Return the hash of all that a program is made of, apart from the compilers."""
-    host = results.digest_of_files(HOST, [path for path in HOST.rglob("*") if path.is_file()])
+    host = cache.digest_of_files(HOST, [path for path in HOST.rglob("*.*") if path.suffix != ".md"])
     pin = sources.pinned()["zstd"]["sha256"]
     flags = [
         *compiler.FLAGS,
@@ -95,7 +95,7 @@ def inputs(platform: Platform, wasm: Path) -> str:
         *([WINDOWS_MATH.read_text(encoding="utf-8")] if platform.system == "windows" else []),
         *([Path(calls.__file__).read_text(encoding="utf-8")] if _has_few_registers(platform) else []),
     ]
-    return results.digest([*flags, host, pin, sha256_of(wasm)])
+    return cache.digest([*flags, host, pin, sha256_of(wasm)])
 
 
 def _write_module(wasm: Path, result: Path) -> None:

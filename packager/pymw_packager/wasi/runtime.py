@@ -17,19 +17,28 @@ from pathlib import Path
 import zstandard
 from pymw_platforms import BROWSER, Platform, load
 
-from pymw_packager import payload
+from pymw_packager import cache, payload
 from pymw_packager.errors import FormatError, UsageError
 from pymw_packager.files import error_context, sha256_of
-from pymw_packager.interpreters import cache, runtime
+from pymw_packager.interpreters import runtime
 from pymw_packager.names import WASI, content_name
 from pymw_packager.payload import Payload
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import built, gzip, library, licences, module, native, results
+from pymw_packager.wasi import built, library, licences, module, native, webassembly
 from pymw_packager.wasi.facts import LIBRARY, PROGRAM
 
 SUMS = "SHA256SUMS"
 # Zig compiles for 32-bit Macs, but does not link.
 WITHOUT = frozenset(["i686-apple-darwin"])
+
+_GZIP = """
+import zlib
+packer = zlib.compressobj(9, zlib.DEFLATED, 31)
+with open("/files/plain", "rb") as plain, open("/files/packed", "wb") as packed:
+    while piece := plain.read(1 << 20):
+        packed.write(packer.compress(piece))
+    packed.write(packer.flush())
+"""
 
 
 def exists(platform: Platform) -> bool:
@@ -59,7 +68,7 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
         licences.build(packages, progress) if packages else built.LICENCES,
     ]
     digests = [sha256_of(file) for file in files]
-    place = cache.folder(f"{results.KIND}/runtimes") / results.digest(digests)
+    place = cache.folder(f"{cache.BUILT}/runtimes") / cache.digest(digests)
     if place.is_dir() and [sha256_of(place / file.name) for file in files] == digests:
         return place
     with tempfile.TemporaryDirectory(prefix=".runtime-", dir=place.parent) as work:
@@ -79,19 +88,19 @@ def pack(tree: Path, stem: str, folder: Path, platform: Platform, progress: Prog
     """Write a payload as `payload.pack` does, or copy one that is kept: compressing takes half a minute."""
     files = [path for path in tree.rglob("*") if path.is_file()]
     modes = [f"{path.stat().st_mode & 0o100}" for path in sorted(files)]
-    key = results.digest([zstandard.__version__, stem, results.digest_of_files(tree, files), *modes])
+    key = cache.digest([zstandard.__version__, stem, cache.digest_of_files(tree, files), *modes])
 
     def make(result: Path) -> None:
         if platform.name == BROWSER:
             plain = result.with_suffix(".tar")
             with plain.open("wb") as file:
                 payload.write_tar(tree, file, platform, progress, f"compressing {stem}")
-            gzip.compress(plain, tree / WASI, result)
+            _gzip(plain, tree / WASI, result)
         else:
             payload.pack(tree, stem, result.parent, platform, progress).path.replace(result)
 
     suffix = ".tar.gz" if platform.name == BROWSER else ".tar.zst"
-    kept = results.made(f"{stem}{suffix}", key, make)
+    kept = cache.made(f"{stem}{suffix}", key, make)
     sha256 = sha256_of(kept)
     path = folder / content_name(stem, sha256, suffix)
     shutil.copyfile(kept, path)
@@ -150,3 +159,19 @@ def read(archive: Path, platform: Platform, packages: Sequence[str], destination
         if hashlib.sha256(content).hexdigest() != sums.get(name):
             raise FormatError(f"{archive} is damaged: {name} has another SHA-256 than it should.")
         runtime.write(destination / Path(name).name, content, executable=name == program)
+
+
+def _gzip(file: Path, runtime: Path, result: Path) -> None:
+    """Compress a file for web pages. runtime: the folder with the module and its library.
+
+    The runtime itself does it, since the zlib of another machine may write other bytes.
+    """
+    with tempfile.TemporaryDirectory(prefix="pymw-gzip-") as work:
+        shutil.copyfile(file, Path(work, "plain"))
+        library = Path(work, "lib")
+        library.mkdir()
+        shutil.copyfile(runtime / LIBRARY, library / LIBRARY)
+        folders = {"/files": Path(work), "/lib": library}
+        program = webassembly.Program(runtime / PROGRAM)
+        program.run(["python", "-c", _GZIP], folders, f"{file.name} could not be compressed")
+        shutil.copyfile(Path(work, "packed"), result)

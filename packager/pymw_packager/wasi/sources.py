@@ -1,17 +1,17 @@
-"""Provides what the wasi runtime is built from: pinned archives, from Debian or named by the user."""
+"""Provides the wasi runtime's sources: fetches pinned archives, unpacks them and applies our patches."""
 
+import re
 import sys
 import tarfile
 import tempfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from importlib import resources
 from pathlib import Path
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import FetchError, FormatError, MissingToolError, UsageError
 from pymw_packager.files import error_context, sha256_of
-from pymw_packager.interpreters import apt, cache
-from pymw_packager.wasi.numpy import sdist
+from pymw_packager.interpreters import apt, pip
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -20,6 +20,21 @@ else:
 
 KIND = "sources"
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
+
+# pip asks the build backend for an archive's metadata, even if it only downloads it. numpy's own backend
+# would have to be built first; this one answers what pip compares.
+BACKEND = """\
+import pathlib
+
+def prepare_metadata_for_build_wheel(folder, config_settings=None):
+    name = "{project}-{version}.dist-info"
+    pathlib.Path(folder, name).mkdir()
+    text = "Metadata-Version: 2.1\\nName: {project}\\nVersion: {version}\\n"
+    pathlib.Path(folder, name, "METADATA").write_text(text, encoding="utf-8")
+    return name
+"""
+
+HUNK = re.compile(r"@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@")
 
 
 def pinned() -> dict[str, dict[str, str]]:
@@ -76,7 +91,7 @@ def _by_hand(source: Mapping[str, str]) -> str:
 def _download(source: Mapping[str, str], folder: Path) -> None:
     """Fetch a source package's archive into a folder; apt checks Debian's signature."""
     if "project" in source:
-        sdist.download(source["project"], source["version"], source["sha256"], folder)
+        _download_sdist(source["project"], source["version"], source["sha256"], folder)
         return
     if not KEYRING.is_file():
         raise MissingToolError(
@@ -130,3 +145,82 @@ def unpack(archive: Path, folder: Path, is_wanted: Callable[[str], bool] = lambd
                     file.write_bytes(content.read())
     except (tarfile.TarError, EOFError) as error:
         raise FormatError(f"{archive.name} is damaged: {error}.") from error
+
+
+def _download_sdist(project: str, version: str, sha256: str, folder: Path) -> None:
+    """Download a project's source archive into a folder.
+
+    Raises:
+        FetchError: pip could not fetch it, or it has another hash.
+    """
+    with tempfile.TemporaryDirectory(prefix="pymw-backend-") as work:
+        Path(work, "mesonpy.py").write_text(
+            BACKEND.format(project=project, version=version), encoding="utf-8"
+        )
+        wanted = Path(work, "wanted.txt")
+        wanted.write_text(f"{project}=={version} --hash=sha256:{sha256}\n", encoding="utf-8")
+        pip.run(
+            [
+                *("download", "--no-deps", "--no-build-isolation", "--no-binary", project),
+                *("--require-hashes", "-r", str(wanted), "--dest", str(folder)),
+            ],
+            f"pip could not fetch the sources of {project} {version}",
+            {"PYTHONPATH": work},
+        )
+
+
+def apply_patch(patch: Path, folder: Path, only: str = "") -> None:
+    """Change the files that a patch names by `a/PATH` and `b/PATH`; every line must fit exactly.
+
+    Args:
+        patch: a unified diff.
+        folder: of the sources.
+        only: the beginning of the paths to change; the patch's other files are skipped.
+
+    Raises:
+        FormatError: a file is missing, or is not as the patch expects it.
+    """
+    for name, hunks in _patched_files(patch):
+        file = folder / name
+        if not name.startswith(only):
+            continue
+        try:
+            old = file.read_text(encoding="utf-8").split("\n") if file.exists() else [""]
+            file.write_text("\n".join(_changed(old, hunks)), encoding="utf-8", newline="\n")
+        except (OSError, ValueError) as error:
+            raise FormatError(f"{patch.name} does not fit {name}: {error}.") from error
+
+
+def _patched_files(patch: Path) -> Iterator[tuple[str, list[tuple[int, list[str]]]]]:
+    """Yield the path of each changed file, and its hunks: the first old line's number, and the lines."""
+    name, hunks = "", list[tuple[int, list[str]]]()
+    lines = iter(patch.read_text(encoding="utf-8").split("\n"))
+    for line in lines:
+        if line.startswith("+++ "):
+            if hunks:
+                yield name, hunks
+            name, hunks = line[4:].split("\t")[0].partition("/")[2], []
+        elif match := HUNK.match(line):
+            old, new = int(match[2] or 1), int(match[4] or 1)
+            hunk: list[str] = []
+            while old or new:
+                hunk.append(next(lines) or " ")  # editors cut the space of an empty line
+                old -= hunk[-1][0] in " -"
+                new -= hunk[-1][0] in " +"
+            hunks.append((int(match[1]), hunk))
+    if hunks:
+        yield name, hunks
+
+
+def _changed(old: list[str], hunks: list[tuple[int, list[str]]]) -> list[str]:
+    """Return a file's lines with the hunks applied; raise ValueError where they do not fit."""
+    new: list[str] = []
+    done = 0
+    for number, hunk in hunks:
+        start = max(number - 1, 0)
+        expected = [line[1:] for line in hunk if line[0] in " -"]
+        if start < done or old[start : start + len(expected)] != expected:
+            raise ValueError(f"the lines at {number} are others than it expects")
+        new += old[done:start] + [line[1:] for line in hunk if line[0] in " +"]
+        done = start + len(expected)
+    return new + old[done:]

@@ -5,8 +5,8 @@ import threading
 from pathlib import Path
 
 import pytest
+from pymw_packager import cache
 from pymw_packager.errors import FetchError
-from pymw_packager.interpreters import cache
 
 CONTENT = b"a wheel" * 1000
 SHA256 = hashlib.sha256(CONTENT).hexdigest()

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 import pymw_platforms
-from pymw_packager.interpreters import Runtime, debian, library, requirements, runtime, wheel_files
+from pymw_packager.interpreters import Runtime, debian, installation, library, requirements, runtime
 from pymw_packager.interpreters.runtime import Prefix
 
 from tests.bench.wine import Wine
@@ -20,7 +20,7 @@ FILES = {
 
 
 def install(wheel: Path, platform: str, prefix: Prefix) -> None:
-    wheel_files.unpack(wheel, pymw_platforms.load(platform), prefix)
+    installation.unpack(wheel, pymw_platforms.load(platform), prefix)
     assert (prefix.folder / "share/tool/table.txt").read_text() == "1 2 3"
 
 

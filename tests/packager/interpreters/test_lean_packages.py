@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from pymw_packager.errors import UsageError
-from pymw_packager.interpreters import lean_packages
+from pymw_packager.interpreters import package_imports
 
 
 def write(folder: Path, files: dict[str, str]) -> Path:
@@ -24,7 +24,7 @@ def test_what_is_imported_in_any_case_must_be_there(importing: str, tmp_path: Pa
     with pytest.raises(
         UsageError, match=r"^tool needs [\w.]+, which a lean Python lacks; leave out --lean, or tool"
     ):
-        lean_packages.require_importable(tmp_path)
+        package_imports.require_importable(tmp_path)
 
 
 def test_what_a_package_can_do_without_does_not_count(tmp_path: Path) -> None:
@@ -37,4 +37,4 @@ def test_what_a_package_can_do_without_does_not_count(tmp_path: Path) -> None:
             "tool-1.0.dist-info/METADATA": "",
         },
     )
-    lean_packages.require_importable(tmp_path)
+    package_imports.require_importable(tmp_path)

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from pymw_packager.interpreters import own_tests
+from pymw_packager.interpreters import package_imports
 
 
 def write(folder: Path, files: dict[str, str]) -> None:
@@ -13,7 +13,7 @@ def write(folder: Path, files: dict[str, str]) -> None:
 
 
 def unneeded(folder: Path) -> list[str]:
-    return [place.relative_to(folder).as_posix() for place in own_tests.unneeded(folder)]
+    return [place.relative_to(folder).as_posix() for place in package_imports.unneeded_tests(folder)]
 
 
 def test_tests_of_tests_go_with_them(tmp_path: Path) -> None:

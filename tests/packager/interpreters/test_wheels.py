@@ -7,12 +7,11 @@ from pathlib import Path
 
 import pymw_platforms
 import pytest
-from pymw_packager import interpreters
+from pymw_packager import cache, interpreters
 from pymw_packager.errors import FetchError, InterpreterError
 from pymw_packager.executables import machine_types
 from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import Runtime, cache, library, pinned, wheels
-from pymw_packager.wasi import results
+from pymw_packager.interpreters import Runtime, library, wheels
 
 from tests.bench.wine import Wine
 from tests.packager.interpreters import probing
@@ -69,7 +68,7 @@ def test_the_same_inputs_make_the_same_bytes_wherever_they_are_made(
     monkeypatch.setenv("TMPDIR", str(tmp_path / "another temporary folder"))
     monkeypatch.setattr("tempfile.tempdir", None)
     monkeypatch.setenv("PYTHONHASHSEED", "4711")
-    monkeypatch.setattr(results, "find", lambda name, key: None)  # nothing that is kept
+    monkeypatch.setattr(cache, "BUILT", str(tmp_path / "built"))  # an empty folder: nothing is reused
     platform = pymw_platforms.load("windows_intelx86")
     again = interpreters.build(platform, "auto", MINOR, [], tmp_path / "again", lambda step: None)
     assert contents(again.folder) == contents(windows_runtime.folder)
@@ -118,7 +117,7 @@ def test_without_a_network_it_says_so_in_one_sentence(
     monkeypatch.setenv("PIP_INDEX_URL", "http://127.0.0.1:9/simple")
     monkeypatch.setenv("PIP_NO_CACHE_DIR", "1")
     with pytest.raises(FetchError, match=r"pip could not fetch .*win32: .*\.$"):
-        pinned.fetch("cpython", "win32", MINOR, lambda step: None)
+        wheels.fetch_pinned("cpython", "win32", MINOR, lambda step: None)
     assert list(tmp_path.rglob("*.whl")) == []
 
 

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from pymw_packager.errors import FormatError
-from pymw_packager.wasi import changes
+from pymw_packager.wasi import sources
 
 LINES = st.lists(st.sampled_from(["a", "b", "c", "", "--- x", "+++ y", " z"]), min_size=1, max_size=30)
 
@@ -27,7 +27,7 @@ def test_what_diff_writes_gives_the_new_file(
     file, patch = folder / "file.c", folder / "change.patch"
     file.write_text("".join(f"{line}\n" for line in old))
     patch.write_text(patch_of(old, new, "file.c"))
-    changes.apply(patch, folder)
+    sources.apply_patch(patch, folder)
     assert file.read_text() == "".join(f"{line}\n" for line in new)
 
 
@@ -37,7 +37,7 @@ def test_another_version_of_the_file_is_refused(tmp_path: Path) -> None:
     for other in (["moved", *old], [*old[:8], "8.5", *old[9:]]):
         (tmp_path / "file.c").write_text("".join(f"{line}\n" for line in other))
         with pytest.raises(FormatError, match=r"change.patch does not fit file.c: the lines at 8 are others"):
-            changes.apply(tmp_path / "change.patch", tmp_path)
+            sources.apply_patch(tmp_path / "change.patch", tmp_path)
 
 
 def test_a_new_file_and_what_is_not_there_to_change(tmp_path: Path) -> None:
@@ -47,5 +47,5 @@ def test_a_new_file_and_what_is_not_there_to_change(tmp_path: Path) -> None:
         + patch_of(["a"], ["b"], "Python/x.c")
     )
     (tmp_path / "Lib").mkdir()
-    changes.apply(patch, tmp_path, only="Lib/")
+    sources.apply_patch(patch, tmp_path, only="Lib/")
     assert (tmp_path / "Lib/new.py").read_text() == "one\ntwo\n"

@@ -15,14 +15,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path, PurePosixPath
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import PackagerError
 from pymw_packager.interpreters import pip
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import changes, results, sources
+from pymw_packager.wasi import module, sources
 from pymw_packager.zig import zig_cache, zig_version
 
-HOME = Path(__file__).parent
+HOME = module.HOME / "numpy"
 VERSION = "2.3.5"
 # The tools that numpy's build needs beside its own copy of meson.
 TOOLS = ("cython==3.3.0", "ninja==1.13.2")
@@ -98,10 +98,14 @@ class Source:
 
 def digest() -> str:
     """Return the hash of all that numpy's files depend on, without fetching anything."""
-    files = [*HOME.glob("*.py"), *ours(), *HOME.glob("changes/*.patch")]
-    return results.digest(
-        [results.digest_of_files(HOME, files), zig_version(), sources.pinned()["numpy"]["sha256"]]
-    )
+    return _digest(sorted(Path(__file__).parent.glob("*.py")), ours())
+
+
+def _digest(makers: list[Path], files: list[Path]) -> str:
+    """Return the hash of Python files that build, of our own sources, and of numpy with our patches."""
+    native = cache.digest_of_files(HOME, [*files, *HOME.glob("changes/*.patch")])
+    pin = sources.pinned()["numpy"]["sha256"]
+    return cache.digest([*map(Path.read_bytes, makers), native, zig_version(), pin])
 
 
 def ours() -> list[Path]:
@@ -111,9 +115,8 @@ def ours() -> list[Path]:
 
 def archive(progress: Progress) -> Path:
     """Return the archive of the prepared sources, from the cache or made."""
-    changed = results.digest_of_files(HOME, [Path(__file__), *HOME.glob("changes/*.patch")])
-    key = results.digest([changed, zig_version(), sources.pinned()["numpy"]["sha256"]])
-    return results.made(f"numpy-{VERSION}.tar", key, partial(_prepare, progress))
+    key = _digest([Path(__file__)], [])
+    return cache.made(f"numpy-{VERSION}.tar", key, partial(_prepare, progress))
 
 
 def listed(folder: Path) -> list[Source]:
@@ -131,7 +134,7 @@ def _prepare(progress: Progress, result: Path) -> None:
         tools = Path(work, "tools")
         sources.unpack(packed, folder)
         for patch in sorted(HOME.glob("changes/*.patch")):
-            changes.apply(patch, folder)
+            sources.apply_patch(patch, folder)
         progress.say("fetching cython and ninja")
         pip.run(["install", "--target", str(tools), "--no-deps", *TOOLS], "pip could not fetch numpy's tools")
         progress.say(f"configuring numpy {VERSION} for WASI")

@@ -1,10 +1,13 @@
-"""Unpacks wheels into a runtime as pip does into a virtual environment: modules, commands and data files.
+"""Installs wheels into a runtime as pip does into a virtual environment: modules, commands and data files.
 
 pip itself can do so only for the system that it runs on.
 """
 
+import contextlib
+import csv
 import io
 import os
+import shutil
 import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO
@@ -15,6 +18,9 @@ from installer.records import RecordEntry
 from installer.sources import WheelFile
 from pymw_platforms import Platform
 
+from pymw_packager import subprocesses
+from pymw_packager.errors import InterpreterError
+from pymw_packager.interpreters import library, package_imports
 from pymw_packager.interpreters.runtime import Prefix
 
 if TYPE_CHECKING:
@@ -67,3 +73,47 @@ class _Relocatable(SchemeDictionaryDestination):
                 content = START % self.interpreter.encode() + content.removeprefix(first_line)
             stream = io.BytesIO(content)
         return super().write_to_fs(scheme, path, stream, is_executable)
+
+
+def finish(folder: Path, minor: str) -> None:
+    """Remove from installed packages what no task needs, and compile the rest.
+
+    Raises:
+        InterpreterError: this machine has no Python of this version, or a package is not for it.
+    """
+    for folder_of_tests in package_imports.unneeded_tests(folder):
+        shutil.rmtree(folder_of_tests)
+    for record in folder.glob("*.dist-info/RECORD"):
+        _keep_what_travels(record, folder)
+    python = library.compiler(minor)
+    # A package may carry files for other versions of Python, which do not compile.
+    with contextlib.suppress(InterpreterError):
+        library.compile_tree(folder, python, "site-packages")
+    for module in sorted([*folder.glob("*.py"), *folder.glob("*/__init__.py")]):
+        name = module.relative_to(folder).parts[0].removesuffix(".py")
+        if name.isidentifier() and not list(module.parent.glob(f"__pycache__/{module.stem}.*")):
+            _require_compiled(module, name, python, minor)
+
+
+def _require_compiled(module: Path, name: str, python: str, minor: str) -> None:
+    """Raise InterpreterError if what `import NAME` runs does not compile, with the reason."""
+    subprocesses.run(
+        [python, "-I", "-S", "-m", "py_compile", module],
+        InterpreterError,
+        f"{name} cannot be imported by Python {minor}",
+        remedy="; name another version of it, or another --python-version",
+    )
+
+
+def _keep_what_travels(record: Path, folder: Path) -> None:
+    """Let the list of a package's files, in which some look for their libraries, name those that are there.
+
+    Their hashes and sizes, which only installers read, would take much room.
+    """
+    with record.open(encoding="utf-8", newline="") as stream:
+        names = sorted(row[0] for row in csv.reader(stream) if row)
+    # Commands are named as paths that lead out of the folder.
+    there = [name for name in names if ".." not in Path(name).parts and folder in (folder / name).parents]
+    there = [name for name in there if (folder / name).is_file()]
+    with record.open("w", encoding="utf-8", newline="") as stream:
+        csv.writer(stream, lineterminator="\n").writerows((name, "", "") for name in there)

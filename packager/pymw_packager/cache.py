@@ -1,0 +1,114 @@
+"""Keeps files in the user's cache: downloads by name and hash, built files by the hash of their inputs.
+
+Files are written under a temporary name and renamed, and their hash is checked at each use: two simultaneous
+builds, a killed build and a damaged disk do no harm.
+"""
+
+import glob
+import hashlib
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import platformdirs
+
+from pymw_packager.errors import FetchError
+from pymw_packager.files import sha256_of
+
+if sys.platform != "win32":
+    import fcntl
+
+BUILT = "wasi"  # the folder of all built files, named after its first use
+
+
+def folder(kind: str) -> Path:
+    """Return the cache's folder for one kind of file, and create it if it does not exist."""
+    path = Path(platformdirs.user_cache_dir("pymw", appauthor=False), kind)
+    path.mkdir(parents=True, exist_ok=True)
+    return path
+
+
+def find(kind: str, name: str, sha256: str | None = None) -> Path | None:
+    """Return the cached file ``name``, with this hash if one is given, or None; remove a damaged one."""
+    for file in sorted(folder(kind).glob(f"{sha256 or '*'}/{glob.escape(name)}")):
+        if sha256_of(file) == file.parent.name:
+            return file
+        file.unlink(missing_ok=True)
+    return None
+
+
+def keep(file: Path, kind: str, sha256: str) -> Path:
+    """Copy a file into the cache and return its path there.
+
+    Raises:
+        FetchError: it has the wrong hash.
+    """
+    actual = sha256_of(file)
+    if actual != sha256:
+        raise FetchError(f"{file.name} has SHA-256 {actual} instead of {sha256}; try again.")
+    path = folder(kind) / sha256 / file.name
+    path.parent.mkdir(parents=True, exist_ok=True)
+    handle, temporary = tempfile.mkstemp(prefix=f".{file.name}.", dir=path.parent)
+    os.close(handle)
+    try:
+        shutil.copyfile(file, temporary)
+        Path(temporary).replace(path)
+    finally:
+        Path(temporary).unlink(missing_ok=True)
+    return path
+
+
+def digest(parts: Iterable[str | bytes]) -> str:
+    """Return one hash of many things, each of which counts with its length."""
+    total = hashlib.sha256()
+    for part in parts:
+        content = part.encode() if isinstance(part, str) else part
+        total.update(b"%d:" % len(content) + content)
+    return total.hexdigest()
+
+
+def digest_of_files(root: Path, files: Iterable[Path]) -> str:
+    """Return one hash of the names below a folder and the contents of files."""
+    return digest(
+        part for file in sorted(files) for part in (file.relative_to(root).as_posix(), file.read_bytes())
+    )
+
+
+def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
+    """Return a file, kept from before or made now.
+
+    Args:
+        name: the file's.
+        key: the `digest` of all that it is made of.
+        make: writes it under the name that it gets.
+    """
+    kind = f"{BUILT}/{key}"
+    if kept := find(kind, name):
+        return kept
+    with _locked(folder(kind)), tempfile.TemporaryDirectory(prefix="pymw-build-") as work:
+        if kept := find(kind, name):
+            return kept
+        file = Path(work, name)
+        make(file)
+        return keep(file, kind, sha256_of(file))
+
+
+@contextmanager
+def _locked(place: Path) -> Iterator[None]:
+    """Wait until no other process makes what belongs in a folder: two builds at once share the work.
+
+    On Windows both do all of it.
+    """
+    if sys.platform == "win32":
+        yield
+        return
+    handle = os.open(place, os.O_RDONLY)
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(handle)

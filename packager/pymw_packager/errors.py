@@ -31,7 +31,13 @@ class FetchError(PackagerError):
 
 
 class NoWheelError(FetchError):
-    """The package index answered, but has no suitable wheel."""
+    """The package index answered, but has no suitable wheel.
+
+    Attributes:
+        package: the name of the one that pip did not find, if it says so.
+    """
+
+    package = ""
 
 
 class InterpreterError(PackagerError):

@@ -20,6 +20,7 @@ default_properties = fips=yes
 
 def look() -> "dict[str, Any]":
     """Return the environment that a task sees."""
+    import os
     import ssl
     import subprocess
     import sys
@@ -30,6 +31,7 @@ def look() -> "dict[str, Any]":
         "ciphers": len(context.get_ciphers()) > 1,
         "python": subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()[0],
         "own": sys.executable,
+        "numba_caches_at_home": os.environ["NUMBA_CACHE_DIR"] == os.path.expanduser("~"),  # noqa: PTH111
     }
 
 
@@ -45,4 +47,5 @@ def test_openssl_s_settings_and_other_pythons_in_path_are_not_the_task_s(
     assert ended.succeeded, ended.stderr
     seen = value_in(ended.outputs["pymw_result"])
     assert seen["ciphers"]
+    assert seen["numba_caches_at_home"]
     assert seen["python"] == seen["own"]

@@ -29,11 +29,10 @@ if TYPE_CHECKING:
 
 WINDOWS: "dict[str, LauncherKind]" = {"win32": "win-ia32", "win_amd64": "win-amd64", "win_arm64": "win-arm64"}
 
-# A runtime is in another folder on each computer. To Python, these lines are a string.
-START = b"""#!/bin/sh
-'''exec' "${0%%/*}/%s" "$0" "$@"
-' '''
-"""
+# A runtime is in another folder on each computer, so sh finds its Python. To sh, the form feed and `#` are a
+# command that is not found; to Python, the line is a comment. The usual trick, a string, would displace the
+# script's docstring and make `from __future__` after it an error.
+START = b'#!/bin/sh\n\f# 2>&-; exec "${0%%/*}/%s" "$0" "$@" '
 
 
 def unpack(wheel: Path, platform: Platform, prefix: Prefix) -> None:
@@ -70,7 +69,9 @@ class _Relocatable(SchemeDictionaryDestination):
         if scheme == "scripts" and self.script_kind == "posix":
             content = stream.read()
             if content.startswith(first_line):
-                content = START % self.interpreter.encode() + content.removeprefix(first_line)
+                rest = content.removeprefix(first_line)
+                # A comment stays in the second line: it may name the encoding.
+                content = START % self.interpreter.encode() + (b"" if rest.startswith(b"#") else b"\n") + rest
             stream = io.BytesIO(content)
         return super().write_to_fs(scheme, path, stream, is_executable)
 
@@ -112,8 +113,7 @@ def _keep_what_travels(record: Path, folder: Path) -> None:
     """
     with record.open(encoding="utf-8", newline="") as stream:
         names = sorted(row[0] for row in csv.reader(stream) if row)
-    # Commands are named as paths that lead out of the folder.
-    there = [name for name in names if ".." not in Path(name).parts and folder in (folder / name).parents]
-    there = [name for name in there if (folder / name).is_file()]
+    # Commands and data files have paths that lead out of the folder.
+    there = [name for name in names if not Path(name).is_absolute() and (folder / name).is_file()]
     with record.open("w", encoding="utf-8", newline="") as stream:
         csv.writer(stream, lineterminator="\n").writerows((name, "", "") for name in there)

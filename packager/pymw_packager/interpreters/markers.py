@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from importlib import metadata
 from pathlib import Path
 
-from packaging.markers import InvalidMarker, Marker
+from packaging.markers import InvalidMarker, Marker, default_environment
 from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
@@ -29,6 +29,7 @@ WINDOWS_MACHINES = {"win32": "x86", "win_amd64": "AMD64", "win_arm64": "ARM64"}
 FILE_OPTION = re.compile(
     r"(?P<option>-r|--requirement|-c|--constraint|-f|--find-links)(?:\s*=\s*|\s+|(?<=-[rcf]))(?P<path>.+)"
 )
+SETTING = re.compile(r"-[if]|--(index-url|extra-index-url|no-index|find-links|trusted-host|pre|only-binary)")
 PIPS_OPTIONS = re.compile(r"\s+(?=--?[a-z])")
 EDITABLE = re.compile(r"(-e|--editable)(\s*=\s*|\s+|(?<=-e))")
 ARCHIVE = re.compile(r"\.(whl|zip|tgz|tar\.\w+)$")
@@ -62,6 +63,8 @@ class Selection:
         requirements: all packages that are requested by name.
         projects: requested folders, repositories and archives of sources that have no wheel yet, as lines
             of a file of requirements.
+        settings: the files' lines that say where packages are, and which are allowed.
+        lines: the line that requests each of the `requirements`, with its hashes.
     """
 
     def __init__(
@@ -75,6 +78,8 @@ class Selection:
         self.arguments: list[str] = []
         self.requirements: list[Requirement] = []
         self.projects: list[str] = []
+        self.settings: list[str] = []
+        self.lines: list[str] = []
         self._environment = environment
         self._folder = folder
         self._built = built or {}
@@ -103,9 +108,11 @@ class Selection:
             return self._project(str(requirement), options, extras)
         if is_requested and (wheel := self._built.get(canonicalize_name(requirement.name))):
             return self._reference(wheel, extras)
+        line = f"{requirement} {options}".rstrip()
         if is_requested:
             self.requirements.append(requirement)
-        return f"{requirement} {options}".rstrip()
+            self.lines.append(line)
+        return line
 
     def _in_place(self, text: str, options: str, is_requested: bool) -> str:
         """Return a requirement that is a path or URL; pip reports what is wrong with any other text."""
@@ -146,6 +153,10 @@ class Selection:
             for line in _logical_lines(straight_quotes(read_text(file)))
         ]
         copy.write_text("\n".join(lines) + "\n", encoding="utf-8")
+        if is_requested:
+            self.settings += filter(SETTING.match, lines)
+        else:
+            self.settings.append(f"-c {shlex.quote(str(copy))}")
         return copy
 
     def _line(self, line: str, folder: Path, is_requested: bool) -> str:
@@ -159,6 +170,8 @@ class Selection:
             return f"{match['option']} {shlex.quote(str(path.absolute()))}"
         # Packages for tasks are copied into the runtime, which an editable installation is not.
         line = EDITABLE.sub("", line) if EDITABLE.match(line) else line
+        if line.startswith("--no-binary"):
+            return ""  # pip would fetch sources, which cannot be compiled for another platform
         if line.startswith("-"):
             return line
         requirement, *options = PIPS_OPTIONS.split(line, maxsplit=1)
@@ -190,26 +203,43 @@ def _logical_lines(text: str) -> Iterator[str]:
         joined = ""
 
 
-def missing(
+def choose(
     wheels: Sequence[Path], requirements: Sequence[Requirement], environment: dict[str, str]
-) -> list[str]:
-    """Return the requirements, and their own dependencies on the platform, that the wheels do not satisfy."""
-    installed = {
-        canonicalize_name(package.name): package
+) -> tuple[list[Path], list[str]]:
+    """Correct what pip has fetched, since it evaluates the markers of dependencies for this machine.
+
+    Returns:
+        The wheels without those that only this machine needs, and the requirements that they do not satisfy.
+    """
+    packages = {
+        str(canonicalize_name(package.name)): package
         for package in metadata.distributions(path=list(map(str, wheels)))
     }
-    not_installed, pending, seen = [], list(requirements), set()
+    needed, missing = _closure(packages, requirements, environment)
+    needed_here, _ = _closure(packages, requirements, {k: str(v) for k, v in default_environment().items()})
+    unneeded = needed_here - needed
+    return [wheel for wheel in wheels if canonicalize_name(_name(wheel.name)) not in unneeded], missing
+
+
+def _closure(
+    packages: Mapping[str, metadata.Distribution],
+    requirements: Sequence[Requirement],
+    environment: dict[str, str],
+) -> tuple[set[str], list[str]]:
+    """Return the names of all that requirements need on a platform, and the requirements that are not met."""
+    names, missing, pending, seen = set[str](), [], list(requirements), set()
     while pending:
         requirement = pending.pop()
         if str(requirement) in seen:
             continue
         seen.add(str(requirement))
-        package = installed.get(canonicalize_name(requirement.name))
+        names.add(name := canonicalize_name(requirement.name))
+        package = packages.get(name)
         if package is None or not requirement.specifier.contains(package.version, prereleases=True):
-            not_installed.append(str(requirement))
+            missing.append(str(requirement))
             continue
         pending += _needs(package, ["", *requirement.extras], environment)
-    return sorted(not_installed)
+    return names, sorted(missing)
 
 
 def _needs(

@@ -2,6 +2,7 @@
 
 import ast
 import contextlib
+import re
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
@@ -9,6 +10,8 @@ from pymw_packager.errors import UsageError
 from pymw_packager.interpreters import contents
 
 TESTS = "tests"
+_WORDS = "|".join(name.rpartition("/")[2] for name in contents.NOT_LEAN | contents.NOT_LEAN_EXTENSIONS)
+LACKING_WORD = re.compile(rf"^(import|from) .*\b({_WORDS})\b".encode(), re.MULTILINE)
 
 
 def unneeded_tests(folder: Path) -> list[Path]:
@@ -53,6 +56,23 @@ def require_importable(folder: Path) -> None:
             names = _with_packages(name) - seen
             pending += [(package, name) for name in sorted(names)]
             seen |= names
+
+
+def notes(folder: Path) -> Iterator[str]:
+    """Yield a note for each package with parts that a lean Python cannot import.
+
+    A task may do without them: `import scipy` works, but `import scipy.stats` needs pydoc.
+    """
+    lacking: dict[str, dict[str, str]] = {}
+    for file in sorted(folder.rglob("*.py")):
+        if LACKING_WORD.search(file.read_bytes()):  # parsing all of scipy takes seconds
+            module = ".".join(file.relative_to(folder).with_suffix("").parts)
+            names = (name for name in _imported(file, folder, _unconditional) if _is_lacking(name, folder))
+            if name := next(names, None):
+                lacking.setdefault(module.partition(".")[0], {}).setdefault(name, module)
+    for package, modules in lacking.items():
+        parts = ", ".join(f"{module} needs {name}" for name, module in modules.items())
+        yield f"note: parts of {package} fail in a lean Python ({parts}); if tasks use them, leave out --lean"
 
 
 def _is_lacking(module: str, folder: Path) -> bool:

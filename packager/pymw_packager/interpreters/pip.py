@@ -68,10 +68,13 @@ NO_WHEEL = re.compile(
     r"ERROR: (No matching distribution found|ResolutionImpossible|Failed to build|.* not a supported wheel)"
     r"|error: (subprocess-exited-with-error|metadata-generation-failed)"
 )
+# With a constraint on the package, pip reports a conflict instead.
+NOT_FOUND = re.compile(r"(?:No matching distribution found for|The user requested) (?P<name>\w[\w.-]*)")
+BACKTRACKING = "pip is looking at multiple versions of"
 
 
-def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | None = None) -> None:
-    """Run one of pip's commands.
+def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | None = None) -> bool:
+    """Run one of pip's commands, and return whether it has rejected the newest version of a package.
 
     Args:
         arguments: the command, such as ``install``, and its options.
@@ -96,12 +99,17 @@ def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | N
         try:
             subprocesses.run(command, FetchError, problem, environment=environment)
         except FetchError as error:
-            raise _explained(error, problem, log) from error
+            raise _explained(error, problem, _text(log)) from error
+        return BACKTRACKING in _text(log)
+
+
+def _text(log: Path) -> str:
+    return log.read_text(encoding="utf-8", errors="replace") if log.exists() else ""
 
 
 def without_passwords(text: str) -> str:
     """Replace passwords in a text's URLs, and user names that may be keys, by `***`."""
-    return re.sub(r"(?<=://)([^/@\s:]+:)?[^/@\s]+(?=@)", r"\1***", text)
+    return re.sub(r"(?<=://)([^/@\s:]+:)?[^/\s]+(?=@)", r"\1***", text)
 
 
 def _pip() -> list[str]:
@@ -111,13 +119,12 @@ def _pip() -> list[str]:
     return [sys.executable, "-m", "pip"]
 
 
-def _explained(error: FetchError, problem: str, log: Path) -> FetchError:
+def _explained(error: FetchError, problem: str, text: str) -> FetchError:
     """Explain an error of pip by its log: pip itself treats an index that does not answer as an empty one.
 
     Raises:
         StorageError: the disk is full.
     """
-    text = log.read_text(encoding="utf-8", errors="replace") if log.exists() else ""
     if f"[Errno {errno.ENOSPC}]" in text:
         with error_context(Path(tempfile.gettempdir()), "written"):
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -125,7 +132,10 @@ def _explained(error: FetchError, problem: str, log: Path) -> FetchError:
     if unanswered := UNANSWERED.search(text):
         reason = f"{problem}: {unanswered['address']} did not answer correctly: {unanswered['reason']}."
     elif NO_WHEEL.search(text):
-        return NoWheelError(without_passwords(reason))
+        no_wheel = NoWheelError(without_passwords(reason))
+        if not_found := NOT_FOUND.search(text):
+            no_wheel.package = not_found["name"]
+        return no_wheel
     return FetchError(without_passwords(reason))
 
 

@@ -2,7 +2,7 @@
 
 pip checks each file against the index's hash and keeps it in its own cache. It judges environment markers by
 the machine that it runs on; `markers` judges them by the target platform, and requests the packages that pip
-left out by name. Those without a wheel are built (`own_wheels`).
+left out by name. Those without a wheel are built here.
 """
 
 import re
@@ -12,10 +12,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from installer.exceptions import InstallerError
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name, parse_wheel_filename
 from pymw_platforms import Platform
 
 from pymw_packager.errors import FetchError, FormatError, NoWheelError
-from pymw_packager.interpreters import installation, markers, own_wheels, pip
+from pymw_packager.interpreters import installation, library, markers, pip
 from pymw_packager.interpreters.runtime import Prefix
 
 # Before PEP 600 the tags of the oldest C libraries had their own names.
@@ -23,7 +25,8 @@ OLDEST_GLIBC = 5
 NAMED_GLIBC = {17: "manylinux2014", 12: "manylinux2010", 5: "manylinux1"}
 
 # Each round requests what the packages of the last one need only on the target platform; two are rare.
-MOST_ROUNDS = 10
+# Without resolving, a round adds one level of dependencies.
+MOST_ROUNDS = 20
 
 
 def install(
@@ -102,6 +105,7 @@ class _Order:
         self._problem = problem
         self._work = work
         self._built: dict[str, Path] = {}
+        self._dependencies: list[str] = []  # that the last `_fetch` has requested by name
         self._environment = markers.environment(platform, minor)
         # pip would judge their markers by this machine.
         constraints = pip.settings().get("PIP_CONSTRAINT", "").split()
@@ -115,26 +119,33 @@ class _Order:
             NoWheelError: one has none for the platform.
             FetchError: pip failed, or did not fetch what it was asked for.
         """
-        for project in self._selection().projects:
-            progress(f"building {pip.without_passwords(project)}")
-            wheel = own_wheels.of_project(project, self._folder())
-            if not self._take(project, wheel):
-                raise self._refusal(wheel)
         selection = self._selection()
-        if not without_constraints(selection.arguments):
+        for project in selection.projects:
+            self._build(project, [project], selection, progress)
+        if not without_constraints(self._selection().arguments):
             return []
-        try:
-            return self._fetch_somehow(selection)
-        except NoWheelError:
-            # Perhaps a package has sources only.
-            built = own_wheels.of_archives(selection.arguments, self._folder(), progress)
-            if not built:
-                raise
-            foreign = [wheel for name, wheel in built.items() if not self._take(name, wheel)]
+        while True:  # each turn builds another package, or is the last
+            selection = self._selection()
+            wheels, failure = list[Path](), None
             try:
-                return self._fetch_somehow(self._selection())
+                wheels, has_backtracked = self._fetch(selection)
+                if not has_backtracked:
+                    return wheels
             except NoWheelError as error:
-                raise (self._refusal(foreign[0]) if foreign else error) from None
+                failure = error
+            # A package has only sources, or only this machine needs it. pip then fails, or goes back to
+            # releases of others that did without it. Requesting each one by name shows which it is.
+            try:
+                newest, _ = self._fetch(selection, "--no-deps")
+                return wheels or newest
+            except NoWheelError as error:
+                lacking = error
+            try:
+                self._build_from_index(lacking, selection, progress)
+            except NoWheelError as error:
+                if failure is None:
+                    return wheels
+                raise (failure if error.package else error) from None
 
     def _folder(self) -> Path:
         return Path(tempfile.mkdtemp(dir=self._work))
@@ -143,47 +154,64 @@ class _Order:
         own = [part for file in self._constraints for part in ("-c", file)]
         return markers.Selection([*self._pip_arguments, *own], self._environment, self._folder(), self._built)
 
-    def _take(self, project: str, wheel: Path) -> bool:
-        """Note a wheel that was built here, unless it is for this machine and the platform is another."""
-        fits = own_wheels.fits(wheel, self._platform, self._minor)
-        if fits:
-            self._built[project] = wheel
-            self._tags += own_wheels.platforms(wheel)
-        return fits
+    def _build_from_index(
+        self, lacking: NoWheelError, selection: markers.Selection, progress: Callable[[str], None]
+    ) -> None:
+        """Build the package for which pip has found no wheel; raise NoWheelError if that does not help."""
+        name = canonicalize_name(lacking.package)
+        lines = [
+            line
+            for line in (*selection.lines, *self._dependencies)
+            if canonicalize_name(Requirement(line.partition(" -")[0]).name) == name
+        ]
+        if not lines or name in self._built:
+            raise lacking
+        # Building runs a package's code: a lock file must name its hash first.
+        is_locked = any("--hash" in line for line in selection.lines)
+        self._build(name, [*lines, "--require-hashes"] if is_locked else lines, selection, progress)
 
-    def _refusal(self, wheel: Path) -> NoWheelError:
-        return NoWheelError(
-            f"{wheel.name.split('-')[0]} has compiled parts, and what is built here does not run on "
-            f"{self._platform.name}; name a wheel of it for that, as cibuildwheel makes them."
-        )
+    def _build(
+        self, project: str, lines: list[str], selection: markers.Selection, progress: Callable[[str], None]
+    ) -> None:
+        """Build the wheel of a project or package that these lines of a file of requirements name.
 
-    def _fetch_somehow(self, selection: markers.Selection) -> list[Path]:
-        """Fetch all wheels, even if pip wants some that only this machine would need."""
-        try:
-            return self._fetch(selection, [])
-        except NoWheelError as error:
-            try:
-                return self._fetch(selection, ["--no-deps"])
-            except NoWheelError:
-                raise error from None
+        Raises:
+            NoWheelError: it cannot be built, or has compiled parts and the platform is another one.
+        """
+        shown = pip.without_passwords(project)
+        progress(f"building {shown}")
+        folder = self._folder()
+        wanted = self._folder() / "wanted.txt"
+        wanted.write_text("\n".join([*selection.settings, *lines, ""]), encoding="utf-8")
+        command = ["wheel", "--no-deps", "--wheel-dir", str(folder), "-r", str(wanted)]
+        pip.run(command, f"pip could not build {shown}", self._variables)
+        (wheel,) = folder.glob("*.whl")
+        tags = sorted({tag.platform for tag in parse_wheel_filename(wheel.name)[3]} - {"any"})
+        if tags and not (self._platform.is_this_host() and self._minor == library.RUNNING):
+            raise NoWheelError(
+                f"{self._problem}: {wheel.name.split('-')[0]} has compiled parts, and what is built here "
+                f"does not run on {self._platform.name}; name a wheel of it, as cibuildwheel makes them."
+            )
+        self._built[project] = wheel
+        self._tags += tags
 
-    def _fetch(self, selection: markers.Selection, more_options: Sequence[str]) -> list[Path]:
-        """Fetch the wheels of packages and of all that they need on the platform."""
+    def _fetch(self, selection: markers.Selection, *more_options: str) -> tuple[list[Path], bool]:
+        """Fetch the wheels that the platform needs; also return whether pip rejected a newest version."""
         options = [*_options(self._tags, self._minor), *more_options]
         for wheel in self._built.values():  # for the packages that need them
             options += ["--find-links", str(wheel.parent)]
-        needed: list[str] = []
+        self._dependencies = []
         for _ in range(MOST_ROUNDS):
             folder = self._folder()
-            command = ["download", "--dest", str(folder), *options, *selection.arguments, *needed]
-            pip.run(command, self._problem, self._variables)
-            wheels = sorted(folder.glob("*.whl"))
-            missing = markers.missing(wheels, selection.requirements, self._environment)
+            command = ["download", "--dest", str(folder), *options, *selection.arguments, *self._dependencies]
+            has_backtracked = pip.run(command, self._problem, self._variables)
+            fetched = sorted(folder.glob("*.whl"))
+            wheels, missing = markers.choose(fetched, selection.requirements, self._environment)
             if not missing:
-                return wheels
-            if set(missing) <= set(needed):
+                return wheels, has_backtracked
+            if set(missing) <= set(self._dependencies):
                 break
-            needed += missing
+            self._dependencies += missing
         raise FetchError(
             f"{self._problem}: it ended well and left out {', '.join(missing)}; see `pip config list`."
         )

@@ -8,6 +8,7 @@ from threading import Thread
 
 import pytest
 from pymw_packager.errors import FetchError, NoWheelError
+from pymw_packager.interpreters import pip
 
 from tests.packager.interpreters.small_wheels import installed
 
@@ -50,6 +51,13 @@ def test_the_cause_is_named_without_the_password(
         installed(tmp_path, PLATFORM, "absent")
     assert isinstance(caught.value, NoWheelError) == (status == 404)
     assert "secret" not in str(caught.value)
+
+
+def test_a_password_may_have_an_at_sign() -> None:
+    assert (
+        pip.without_passwords("a @ git+https://me:se@cret@host/a@main")
+        == "a @ git+https://me:***@host/a@main"
+    )
 
 
 def test_the_keyring_knows_the_password(index: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

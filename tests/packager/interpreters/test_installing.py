@@ -33,6 +33,13 @@ def test_markers_are_judged_by_the_platform(
     assert installed(tmp_path / "needed", platform, "server") == {"server", package}
 
 
+def test_what_only_this_machine_needs_stays_behind(wheels: Path, tmp_path: Path) -> None:
+    """pip fetches it, since its wheel runs anywhere."""
+    small_wheels.make(wheels, "terminal", needs=["everywhere"])
+    small_wheels.make(wheels, "shell", needs=['terminal ; sys_platform != "win32"'])
+    assert installed(tmp_path, WINDOWS, "shell") == {"shell"}
+
+
 def test_what_an_extra_needs_comes_along(wheels: Path, tmp_path: Path) -> None:
     for_windows = 'windowish ; sys_platform == "win32" and extra == "more"'
     small_wheels.make(wheels, "server", needs=[for_windows, 'everywhere ; extra == "others"'])
@@ -42,13 +49,19 @@ def test_what_an_extra_needs_comes_along(wheels: Path, tmp_path: Path) -> None:
 
 def test_a_package_finds_its_own_files_and_none_that_stayed_behind(wheels: Path, tmp_path: Path) -> None:
     files = {"searcher/tests/test_it.py": "", "searcher.libs/libsearcher.so": "", "searcher/a,b.txt": ""}
+    files["searcher-1.0.data/data/lib/libdata.so"] = ""
     small_wheels.make(wheels, "searcher", files=files)
     installed(tmp_path, LINUX, "searcher")
     packages = tmp_path / LINUX / "site-packages"
     (project,) = importlib.metadata.distributions(path=[str(packages)])
     assert project.files is not None
     found = {path.as_posix() for path in project.files if ".dist-info" not in path.as_posix()}
-    assert found == {"searcher/__init__.py", "searcher.libs/libsearcher.so", "searcher/a,b.txt"}
+    assert found == {
+        "searcher/__init__.py",
+        "searcher.libs/libsearcher.so",
+        "searcher/a,b.txt",
+        "../lib/libdata.so",
+    }
     assert all(Path(path.locate()).is_file() for path in project.files)
 
 

@@ -38,3 +38,5 @@ def test_what_a_package_can_do_without_does_not_count(tmp_path: Path) -> None:
         },
     )
     package_imports.require_importable(tmp_path)
+    (note,) = package_imports.notes(tmp_path)
+    assert note.startswith("note: parts of tool fail in a lean Python (tool.unused needs sqlite3); if tasks")

@@ -48,6 +48,7 @@ _HOMES = (
     "XDG_CONFIG_HOME",
     "XDG_DATA_HOME",
     "XDG_STATE_HOME",
+    "NUMBA_CACHE_DIR",  # it would write beside a package, which the launcher treats as damage to the runtime
 )
 
 # Paths of the distributions' certificates. An embedded Python looks only at Debian's path.

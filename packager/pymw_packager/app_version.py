@@ -6,6 +6,7 @@ never changed: BOINC knows a file by its name and takes no second one of the sam
 
 import filecmp
 import hashlib
+import os
 import shutil
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -16,6 +17,7 @@ from pathlib import Path
 from pymw_platforms import BROWSER, Platform, PlatformError
 
 from pymw_packager import (
+    cache,
     earlier_builds,
     in_launcher,
     interpreters,
@@ -31,7 +33,7 @@ from pymw_packager.files import error_context, sha256_of, write_bytes
 from pymw_packager.interpreters import Runtime
 from pymw_packager.interpreters.contents import is_not_lean
 from pymw_packager.launcher_config import MODULES, PYTHON_MIN, LauncherConfig, PayloadEntry, Prefer
-from pymw_packager.names import APP, VERSION_XML, folder_name, launcher_name
+from pymw_packager.names import APP, VERSION_XML, content_name, folder_name, launcher_name
 from pymw_packager.progress import Progress
 from pymw_packager.version_xml import VersionXml
 from pymw_packager.wasi import facts
@@ -100,10 +102,10 @@ class AppVersion:
 
     Attributes:
         recipe: what was asked for.
-        folder: where it lies.
+        folder: where it is.
         python: version of the embedded Python, such as ``3.11.9``; None: there is none.
         files: what a volunteer downloads.
-        unchanged: whether the same app version lay there already.
+        unchanged: whether the same app version was there already.
         packages: version of each package in the embedded Python, by name.
     """
 
@@ -129,18 +131,18 @@ def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
     own_name = recipe.folder_name or folder_name(recipe.platform.name, recipe.runtime)
     destination = output / APP / recipe.version / own_name
     _require_same_keys(recipe, destination)
-    with progress.running(), _workshop(destination) as workshop:
-        new_folder = workshop / "app_version"
+    with progress.running(), _work_folder(destination) as work:
+        new_folder = work / "app_version"
         new_folder.mkdir()
-        requirements = _with_versions(recipe, destination, workshop / "versions.txt")
-        runtime = _runtime(replace(recipe, requirements=requirements), workshop / "runtime", progress)
+        requirements = _with_versions(recipe, destination, work / "versions.txt")
+        runtime = _runtime(replace(recipe, requirements=requirements), work / "runtime", progress)
         packages = earlier_builds.versions_in_runtime(runtime.folder) if runtime else {}
         # To build an app version again where it stands stays harmless.
         if packages and not recipe.allow_different_versions and not destination.exists():
             earlier_builds.require_same_versions(packages, recipe.platform.name, destination.parent)
         if recipe.runtime:
-            _add_task_runtime(recipe, workshop / "runtime", progress)
-        entry = _pack(recipe, runtime, workshop / "runtime", new_folder, progress)
+            _add_task_runtime(recipe, work / "runtime", progress)
+        entry = _pack(recipe, runtime, work / "runtime", new_folder, progress)
         python = runtime.version if runtime else None
         if entry and entry.version:
             worker = worker_archive.build_for(entry.version, progress.say, recipe.network)
@@ -162,7 +164,7 @@ def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
 def _require_same_keys(recipe: Recipe, destination: Path) -> None:
     """Raise UsageError if other platforms of an app version trust other keys.
 
-    A task is signed once: it would run on some of them only, or anybody's on some.
+    A task is signed once: it would run on some of them only, or unsigned ones on some.
     """
     for folder in sorted(destination.parent.glob("[!.]*/")):
         if folder == destination:
@@ -194,7 +196,7 @@ def _with_versions(recipe: Recipe, destination: Path, constraints: Path) -> tupl
 
 
 @contextmanager
-def _workshop(destination: Path) -> Iterator[Path]:
+def _work_folder(destination: Path) -> Iterator[Path]:
     """Yield a folder for intermediate files, on the destination's file system, and remove it afterwards.
 
     It is in the application's folder, where update_versions ignores names that are not version numbers.
@@ -261,14 +263,40 @@ def _pack(
     kind = f"python{runtime.version}{'_lean' if recipe.lean else ''}" if runtime else ""
     if recipe.runtime:
         kind = f"{recipe.runtime}{facts.VERSION}"
-    pack = wasi_runtime.pack if recipe.runtime else payload.pack
-    packed = pack(tree, f"{APP}_{kind}_{recipe.platform.name}", folder, recipe.platform, progress)
+    packed = _compressed(tree, f"{APP}_{kind}_{recipe.platform.name}", folder, recipe.platform, progress)
     return PayloadEntry(
         name=packed.path.name,
         sha256=packed.sha256,
         size=packed.size,
         python=runtime.executable if runtime else None,
         version=runtime.minor if runtime else None,
+    )
+
+
+def _compressed(
+    tree: Path, stem: str, folder: Path, platform: Platform, progress: Progress
+) -> payload.Payload:
+    """Write a payload into a folder, from the cache if it is there.
+
+    Compressing takes most of a build's time, and the next app version usually has the same payload.
+    """
+    is_browser = platform.name == BROWSER
+    pack, suffix = (wasi_runtime.pack_for_browsers, ".tar.gz") if is_browser else (payload.pack, ".tar.zst")
+
+    def make(result: Path) -> None:
+        pack(tree, stem, result.parent, platform, progress).path.replace(result)
+
+    kept = cache.made(stem + suffix, cache.digest([stem, *payload.inputs(tree)]), make)
+    cache.forget_older(stem + suffix, kept)
+    sha256 = kept.parent.name
+    path = folder / content_name(stem, sha256, suffix)
+    with error_context(path, "written"), kept.open("rb") as source, path.open("wb") as file:
+        shutil.copyfileobj(source, file)
+        file.flush()
+        os.fsync(file.fileno())
+        path.chmod(0o644)
+    return payload.Payload(
+        path, sha256, sum(file.stat().st_size for file in tree.rglob("*") if file.is_file())
     )
 
 

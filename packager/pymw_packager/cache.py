@@ -11,7 +11,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import platformdirs
@@ -23,6 +23,7 @@ if sys.platform != "win32":
     import fcntl
 
 BUILT = "wasi"  # the folder of all built files, named after its first use
+MOST_KEPT = 3
 
 
 def folder(kind: str) -> Path:
@@ -89,7 +90,7 @@ def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
     kind = f"{BUILT}/{key}"
     if kept := find(kind, name):
         return kept
-    with _locked(folder(kind)), tempfile.TemporaryDirectory(prefix="pymw-build-") as work:
+    with locked(folder(kind)), tempfile.TemporaryDirectory(prefix="pymw-build-") as work:
         if kept := find(kind, name):
             return kept
         file = Path(work, name)
@@ -97,9 +98,18 @@ def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
         return keep(file, kind, sha256_of(file))
 
 
+def forget_older(name: str, newest: Path) -> None:
+    """Remove all but the most recently used few of the built files of a name. newest: the one just used."""
+    newest.touch()
+    with suppress(OSError):  # another build is removing them
+        files = sorted(folder(BUILT).glob(f"*/*/{glob.escape(name)}"), key=lambda file: -file.stat().st_mtime)
+        for file in files[MOST_KEPT:]:
+            shutil.rmtree(file.parents[1])
+
+
 @contextmanager
-def _locked(place: Path) -> Iterator[None]:
-    """Wait until no other process makes what belongs in a folder: two builds at once share the work.
+def locked(place: Path) -> Iterator[None]:
+    """Wait until no other process writes into a folder, so that two builds at once share the work.
 
     On Windows both do all of it.
     """

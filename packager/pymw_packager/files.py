@@ -9,6 +9,7 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NoReturn
 
 import platformdirs
 
@@ -97,6 +98,11 @@ def error_context(path: Path, done: str) -> Iterator[None]:
         raise StorageError(
             f"{place} cannot be {done}: {error.strerror or error}{_remedy(place, error.errno or 0)}."
         ) from error
+
+
+def raise_error(error: OSError) -> NoReturn:
+    """The `onerror` of os.walk, which otherwise treats a folder that it cannot read as an empty one."""
+    raise StorageError(f"{error.filename} cannot be read: {error.strerror}.") from error
 
 
 def _fullest(path: Path) -> Path:

@@ -23,7 +23,7 @@ from pymw_platforms import Platform
 
 from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import pe_filter
-from pymw_packager.files import error_context
+from pymw_packager.files import error_context, sha256_of
 from pymw_packager.names import content_name
 from pymw_packager.progress import Progress
 
@@ -90,6 +90,15 @@ def pack(
         unnamed.rename(path)
         path.chmod(0o644)
     return Payload(path, output.sha256.hexdigest(), size)
+
+
+def inputs(runtime: Path) -> Iterator[str]:
+    """Yield all that the bytes of a runtime folder's payload depend on. Raises as `pack`."""
+    yield f"zstandard {zstandard.__version__}, level {LEVEL}"
+    yield from (sha256_of(Path(maker)) for maker in (__file__, pe_filter.__file__))
+    for member in _members(runtime):
+        yield repr(member)
+        yield "" if member.is_folder else sha256_of(runtime / member.name)
 
 
 def write_tar(runtime: Path, file: Any, platform: Platform, progress: Progress, text: str) -> int:

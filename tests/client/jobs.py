@@ -76,10 +76,17 @@ def where():  # type: ignore[no-untyped-def]
 
 
 def encrypt():  # type: ignore[no-untyped-def]
-    """Hash, which a lean Python can, and try to encrypt, which it cannot."""
+    """Hash, use time zones, XML and asyncio, which a lean Python can; try to encrypt, which it cannot."""
+    import asyncio
+    import datetime
     import hashlib
     import sys
+    import zoneinfo
+    from xml.etree import ElementTree
 
+    assert datetime.datetime(2020, 7, 1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")).tzname() == "CEST"
+    assert ElementTree.fromstring("<a>b</a>").text == "b"
+    assert asyncio.run(asyncio.sleep(0, 7)) == 7
     digest = hashlib.sha256(b"").hexdigest()
     try:
         import ssl

@@ -11,8 +11,10 @@ from pathlib import Path
 import pytest
 from pymw_packager import (
     app_version,
+    cache,
     launcher_config,
     native_programs,
+    payload,
     side_by_side,
     version_xml,
     worker_archive,
@@ -196,7 +198,39 @@ class Turns(Progress):
         self.say(text)
 
 
-def test_platforms_are_built_side_by_side_and_compressed_in_turn(tmp_path: Path) -> None:
+def test_a_payload_is_compressed_again_only_if_it_would_differ(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    tree = tmp_path / "tree"
+    tree.mkdir()
+    file = tree / "file"
+
+    def is_compressed() -> bool:
+        turns = Turns()
+        made = app_version._compressed(tree, "stem", tmp_path, LINUX, turns)
+        content = made.path.read_bytes()
+        plain = payload.pack(tree, "stem", tmp_path, LINUX, Progress())
+        assert (made, content) == (plain, plain.path.read_bytes())
+        return bool(turns.steps)
+
+    for change in (
+        lambda: file.write_bytes(b"one"),
+        lambda: file.write_bytes(b"two"),
+        lambda: file.chmod(0o755),
+        lambda: file.rename(tree / "other"),
+        (tree / "empty").mkdir,
+        lambda: monkeypatch.setattr(payload, "LEVEL", 1),
+    ):
+        change()
+        assert (is_compressed(), is_compressed()) == (True, False)
+    assert len(list((tmp_path / "cache").rglob("stem.tar.zst"))) == cache.MOST_KEPT
+
+
+def test_platforms_are_built_side_by_side_and_compressed_in_turn(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))  # without their payloads
     recipes = []
     for name in ("windows_intelx86", "i686-pc-linux-gnu"):
         python = plant_python(tmp_path / name, load(name), load(name))

@@ -4,13 +4,12 @@ The sources and keyrings are the machine's, so that signatures are checked as fo
 state and downloads are in our own folder. This needs no root, and does not touch the machine's packages.
 """
 
-import contextlib
+import os
 import re
 import shutil
 import tempfile
 import time
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -55,7 +54,8 @@ def private_options(state: Path, architecture: str) -> list[str]:
     """Prepare a folder for apt's lists, state and downloads, and return the options that make apt use it."""
     for folder in ("lists/partial", "cache/archives/partial"):
         (state / folder).mkdir(parents=True, exist_ok=True)
-    (state / "status").touch()
+    # Not touched: after a change of its time, apt parses all indexes again.
+    (state / "status").open("ab").close()
     settings = {
         "APT::Architecture": architecture,
         "APT::Architectures": architecture,
@@ -87,16 +87,16 @@ class Apt:
             FetchError: they cannot be fetched, and never were: without some, packages would seem missing.
         """
         stamp = self._state / "stamp"
-        if stamp.exists() and 0 <= time.time() - stamp.stat().st_mtime < FRESH:
-            return
-        try:
-            subprocesses.run(
-                ["apt-get", *self._options, "update"], FetchError, "apt could not fetch its indexes"
-            )
-            stamp.touch()
-        except FetchError:
-            if not stamp.exists():
-                raise
+        with cache.locked(self._state):  # apt refuses to run beside another update
+            if stamp.exists() and 0 <= time.time() - stamp.stat().st_mtime < FRESH:
+                return
+            try:
+                command = ["apt-get", *self._options, "update"]
+                subprocesses.run(command, FetchError, "apt could not fetch its indexes")
+                stamp.touch()
+            except FetchError:
+                if not stamp.exists():
+                    raise
 
     def show(self, names: Sequence[str]) -> list[Package]:
         """Return the newest version of each package.
@@ -127,15 +127,23 @@ class Apt:
         return bool(self.available([name]))
 
     def available(self, names: Iterable[str]) -> list[Package]:
-        """Return the newest version of each of these packages that exists; virtual packages do not count."""
+        """Return the newest version of each of these packages that exists; virtual packages do not count.
+
+        Raises:
+            InterpreterError: apt cannot read its indexes.
+        """
         try:
             text = subprocesses.run(
                 ["apt-cache", *self._options, "show", "--no-all-versions", *names],
                 InterpreterError,
-                "apt knows none of them",  # it fails if it knows none at all
+                f"apt cannot read its indexes in {self._state}",
+                remedy="; remove that folder",
+                environment={**os.environ, "LC_ALL": "C"},  # for the words below
             )
-        except InterpreterError:
-            return []
+        except InterpreterError as error:
+            if "No packages found" in str(error):
+                return []
+            raise
         return [_package(stanza) for stanza in text.split("\n\n") if stanza.strip()]
 
     def closure(self, names: Sequence[str]) -> list[Package]:
@@ -197,11 +205,11 @@ class Apt:
             return cached + [cache.keep(file, kind, sha256_of(file)) for file, kind in files]
 
 
-@contextmanager
-def opened(architecture: str) -> Iterator[Apt]:
-    """Yield apt for an architecture, with indexes as fresh as the network allows.
+def for_architecture(architecture: str) -> Apt:
+    """Return apt for an architecture, with indexes as fresh as the network allows.
 
-    The indexes are kept between builds; each build works on its own copy.
+    All builds share the indexes in the user's cache: apt replaces each file at once, and in a copy it would
+    have to parse them again.
 
     Raises:
         MissingToolError: this machine has neither Debian nor Ubuntu.
@@ -212,18 +220,9 @@ def opened(architecture: str) -> Iterator[Apt]:
             "an embedded Python for Linux is built from Debian's packages, but this machine lacks apt-get or "
             "dpkg-deb; use a Debian or Ubuntu machine, or name an interpreter with --interpreter PATH."
         )
-    kept = cache.folder("apt") / architecture
-    with tempfile.TemporaryDirectory(prefix=f".{architecture}.", dir=kept.parent) as work:
-        state = Path(work, "state")
-        with contextlib.suppress(OSError):
-            shutil.copytree(kept, state, copy_function=shutil.copy2)
-        apt = Apt(architecture, state)
-        apt.refresh()
-        yield apt
-        with contextlib.suppress(OSError):
-            if kept.exists():
-                kept.rename(Path(work, "old"))
-            state.rename(kept)
+    apt = Apt(architecture, cache.folder("apt") / architecture)
+    apt.refresh()
+    return apt
 
 
 def _package(stanza: str) -> Package:

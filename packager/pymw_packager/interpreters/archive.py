@@ -21,6 +21,7 @@ from pymw_platforms import Platform
 from pymw_packager import native_programs, subprocesses
 from pymw_packager.errors import FormatError, InterpreterError, UsageError
 from pymw_packager.executables import elf, machine_types
+from pymw_packager.files import raise_error
 from pymw_packager.interpreters import contents, library, requirements, runtime, wheels
 
 INTERPRETER = re.compile(r"python(3(\.\d+)?)?(\.exe)?$", re.IGNORECASE)
@@ -153,7 +154,7 @@ def _inside(archive: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
 def _find(folder: Path, platform: Platform, source: Path) -> Path:
     """Return the platform's interpreter that is closest to the top folder."""
     candidates = []
-    for directory, folders, files in os.walk(folder):
+    for directory, folders, files in os.walk(folder, onerror=raise_error):
         folders.sort()
         depth = len(Path(directory).relative_to(folder).parts)
         candidates += [(depth, name, Path(directory, name)) for name in files if INTERPRETER.match(name)]
@@ -195,7 +196,7 @@ def _copy(prefix: Path, program: Path, tree: Path) -> None:
         InterpreterError: a link leads out of the folder.
     """
     home = Path(os.path.realpath(prefix))
-    for directory, folders, files in os.walk(home, followlinks=False):
+    for directory, folders, files in os.walk(home, onerror=raise_error):
         relative_folder = Path(directory).relative_to(home)
         linked = [name for name in folders if Path(directory, name).is_symlink()]
         folders[:] = sorted(set(folders) - BUILDING - (contents.OMITTED - TRAVELLING) - set(linked))

@@ -38,9 +38,13 @@ def bare(source: bytes) -> str:
         io.BytesIO(source), tokenize.detect_encoding(io.BytesIO(source).readline)[0]
     ).read()
     lines = text.encode().split(b"\n")  # splitlines would split at form feeds, too
-    for node in ast.walk(ast.parse(text)):
+    pending: list[ast.AST] = [ast.parse(text)]
+    while pending:
+        node = pending.pop()
         if isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)):
             _remove_docstring(lines, node)
+        # Most nodes are in expressions, which have no docstrings.
+        pending += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
     return _without_comments(b"\n".join(lines).decode())
 
 

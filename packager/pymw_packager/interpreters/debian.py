@@ -7,14 +7,16 @@ library only if something in it is linked to it, and only once, under its soname
 import re
 import shutil
 import tempfile
+import zipfile
 from collections.abc import Callable, Sequence
 from pathlib import Path, PurePosixPath
 
 from pymw_platforms import Platform
 
-from pymw_packager import licences, native_programs, subprocesses
+from pymw_packager import cache, licences, native_programs, subprocesses
 from pymw_packager.errors import InterpreterError, NoWheelError
 from pymw_packager.executables import elf
+from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import apt, installation, library, requirements, runtime
 
 # Loaded by the C library itself when a thread is cancelled or a stack is unwound; nothing is linked to it.
@@ -69,10 +71,8 @@ def assemble(
     """
     assert platform.debian_architecture, platform.name
     progress(f"fetching the package indexes for {platform.debian_architecture}")
-    with (
-        apt.opened(platform.debian_architecture) as source,
-        tempfile.TemporaryDirectory(prefix="pymw-debian-") as work,
-    ):
+    source = apt.for_architecture(platform.debian_architecture)
+    with tempfile.TemporaryDirectory(prefix="pymw-debian-") as work:
         # On 32-bit computers most packages are Debian's, which are for its default Python.
         own = None if pip_arguments and platform.bits == 32 else library.RUNNING
         minor = _choose(source, minor, own, platform)
@@ -112,10 +112,18 @@ def install_licences(tree: Path) -> None:
         FetchError: they cannot be fetched.
         MissingToolError: this machine has neither Debian nor Ubuntu.
     """
-    with apt.opened("amd64") as source, tempfile.TemporaryDirectory(prefix="pymw-debian-") as work:
-        system = System(source, Path(work), tree)
+
+    def make(archive: Path) -> None:
+        source, work = apt.for_architecture("amd64"), archive.parent
+        system = System(source, work / "packages", work / "tree")
         system.unpack([package.name for package in source.available(LIBRARIES_INSIDE)])
         system.install_licences(COMMON_INSIDE)
+        library.pack(work / "tree", archive)
+
+    # Kept, so that builds for Windows and macOS need apt and its indexes only once.
+    with zipfile.ZipFile(cache.made("licenses.zip", sha256_of(Path(__file__)), make)) as archive:
+        for name in archive.namelist():
+            runtime.write(tree / name, archive.read(name))
 
 
 class System:

@@ -12,7 +12,6 @@ import tempfile
 import warnings
 import zipfile
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from importlib import resources
 from pathlib import Path
 
@@ -23,6 +22,7 @@ else:
 
 from pymw_packager import cache, subprocesses
 from pymw_packager.errors import InterpreterError
+from pymw_packager.files import raise_error
 from pymw_packager.interpreters import compact, contents, runtime
 
 # What a lean library has in the place of a module.
@@ -75,7 +75,7 @@ def sources(folder: Path, its_own_system: bool = False) -> dict[str, bytes]:
             which describes that system, stays behind.
     """
     modules = {}
-    for directory, folders, files in os.walk(folder):
+    for directory, folders, files in os.walk(folder, onerror=raise_error):
         folders[:] = sorted(n for n in folders if n not in contents.OMITTED and not n.startswith("config-"))
         for name in sorted(set(files) - contents.OMITTED):
             if name.endswith(".py") and (its_own_system or not name.startswith("_sysconfigdata")):
@@ -144,7 +144,7 @@ def write(
     *,
     is_lean: bool = False,
 ) -> None:
-    """Write the modules, made small, as a zip. It is kept in the user's cache, as compiling them takes long.
+    """Write the modules, made small, as a zip.
 
     Args:
         modules: path inside the library -> source, with slashes.
@@ -169,16 +169,8 @@ def write(
     else:
         kept_sources = [name for name in modules if contents.is_among(name, contents.SELDOM | contents.LARGE)]
 
-    def make(result: Path) -> None:
-        with _made_small(modules, minor, f"python{minor}", kept_sources) as tree:
-            pack(tree, result)
-
-    version = subprocesses.run([compiler(minor), "-VV"], InterpreterError, f"Python {minor} does not start")
-    makers = [Path(file).read_bytes() for file in (__file__, compact.__file__)]
-    inputs = [part for module in sorted(modules.items()) for part in module]
-    key = cache.digest([version, *makers, " ".join(sorted(kept_sources)), *inputs])
     archive.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(cache.made("library.zip", key, make), archive)
+    shutil.copyfile(_made_small(modules, minor, f"python{minor}", kept_sources), archive)
 
 
 def write_sources(modules: Mapping[str, bytes], archive: Path) -> None:
@@ -201,23 +193,26 @@ def compiled(modules: Mapping[str, bytes], minor: str, prefix: str) -> dict[str,
     Raises:
         InterpreterError: this machine has no Python of this version to compile them, or it cannot.
     """
-    with _made_small(modules, minor, prefix, ()) as tree:
-        return {path.relative_to(tree).as_posix(): path.read_bytes() for path in tree.rglob("*.pyc")}
+    with zipfile.ZipFile(_made_small(modules, minor, prefix, ())) as archive:
+        return {name: archive.read(name) for name in archive.namelist() if name.endswith(".pyc")}
 
 
-@contextmanager
-def _made_small(
-    modules: Mapping[str, bytes], minor: str, prefix: str, kept_sources: Iterable[str]
-) -> Iterator[Path]:
-    """Yield a folder with what `compact` makes of the modules; it goes away."""
-    python = compiler(minor)
-    with tempfile.TemporaryDirectory(prefix="pymw-library-") as work:
-        tree, list_of_sources = Path(work, "library"), Path(work, "sources")
+def _made_small(modules: Mapping[str, bytes], minor: str, prefix: str, kept_sources: Iterable[str]) -> Path:
+    """Return a zip in the user's cache with what `compact` makes of the modules."""
+    python, names = compiler(minor), "\n".join(sorted(kept_sources))
+
+    def make(result: Path) -> None:
+        tree, list_of_sources = result.with_name("library"), result.with_name("sources")
         for name, source in modules.items():
             runtime.write(tree / name, source)
-        list_of_sources.write_text("\n".join(kept_sources), encoding="utf-8")
+        list_of_sources.write_text(names, encoding="utf-8")
         _run(python, compact.__file__, str(tree), prefix, str(list_of_sources))
-        yield tree
+        pack(tree, result)
+
+    version = subprocesses.run([python, "-VV"], InterpreterError, f"Python {minor} does not start")
+    makers = [Path(file).read_bytes() for file in (__file__, compact.__file__)]
+    inputs = [part for module in sorted(modules.items()) for part in module]
+    return cache.made("library.zip", cache.digest([version, *makers, prefix, names, *inputs]), make)
 
 
 def compile_tree(folder: Path, python: str, prefix: str) -> None:
@@ -231,22 +226,24 @@ def compile_tree(folder: Path, python: str, prefix: str) -> None:
     Raises:
         InterpreterError: a module does not compile; the others are compiled.
     """
+    folder = folder.absolute()
     names = ["--invalidation-mode", "unchecked-hash", "-s", str(folder), "-p", prefix]
     _run(python, "-m", "compileall", "-q", *names, str(folder))
 
 
 def _run(python: str, *arguments: str) -> None:
     """Run a compiler whose result depends on nothing but its input."""
-    # Sets are ordered by the hashes of their strings.
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("PYTHON")} | {
-        "PYTHONHASHSEED": "0"
-    }
-    subprocesses.run(
-        [python, "-X", "no_debug_ranges", "-I", "-S", *arguments],
-        InterpreterError,
-        "the Python library could not be compiled",
-        environment=environment,
-    )
+    # Up to Python 3.10, sets are written in the order of their strings' hashes. -I would ignore the seed; in
+    # its place, an empty folder keeps the user's modules out of sys.path.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    with tempfile.TemporaryDirectory(prefix="pymw-library-") as empty:
+        subprocesses.run(
+            [python, "-X", "no_debug_ranges", "-S", *arguments],
+            InterpreterError,
+            "the Python library could not be compiled",
+            environment={**environment, "PYTHONHASHSEED": "0"},
+            folder=empty,
+        )
 
 
 def compiler(minor: str) -> str:

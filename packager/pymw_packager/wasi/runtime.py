@@ -14,8 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-import zstandard
-from pymw_platforms import BROWSER, Platform, load
+from pymw_platforms import Platform, load
 
 from pymw_packager import cache, payload
 from pymw_packager.errors import FormatError, UsageError
@@ -84,27 +83,22 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
     return place
 
 
-def pack(tree: Path, stem: str, folder: Path, platform: Platform, progress: Progress) -> Payload:
-    """Write a payload as `payload.pack` does, or copy one that is kept: compressing takes half a minute."""
-    files = [path for path in tree.rglob("*") if path.is_file()]
-    modes = [f"{path.stat().st_mode & 0o100}" for path in sorted(files)]
-    key = cache.digest([zstandard.__version__, stem, cache.digest_of_files(tree, files), *modes])
-
-    def make(result: Path) -> None:
-        if platform.name == BROWSER:
-            plain = result.with_suffix(".tar")
-            with plain.open("wb") as file:
-                payload.write_tar(tree, file, platform, progress, f"compressing {stem}")
-            _gzip(plain, tree / WASI, result)
-        else:
-            payload.pack(tree, stem, result.parent, platform, progress).path.replace(result)
-
-    suffix = ".tar.gz" if platform.name == BROWSER else ".tar.zst"
-    kept = cache.made(f"{stem}{suffix}", key, make)
-    sha256 = sha256_of(kept)
-    path = folder / content_name(stem, sha256, suffix)
-    shutil.copyfile(kept, path)
-    return Payload(path, sha256, sum(file.stat().st_size for file in files))
+def pack_for_browsers(tree: Path, stem: str, folder: Path, platform: Platform, progress: Progress) -> Payload:
+    """Write a payload as `payload.pack` does, but with gzip, which web pages can unpack."""
+    with tempfile.TemporaryDirectory(prefix="pymw-gzip-") as work:
+        files, modules = Path(work, "files"), Path(work, "lib")
+        files.mkdir()
+        with (files / "plain").open("wb") as file:
+            size = payload.write_tar(tree, file, platform, progress, f"compressing {stem}")
+        runtime.write(modules / LIBRARY, (tree / WASI / LIBRARY).read_bytes())
+        # The runtime itself compresses, since the zlib of another machine may write other bytes.
+        webassembly.Program(tree / WASI / PROGRAM).run(
+            ["python", "-c", _GZIP], {"/files": files, "/lib": modules}, f"{stem} could not be compressed"
+        )
+        sha256 = sha256_of(files / "packed")
+        path = folder / content_name(stem, sha256, ".tar.gz")
+        shutil.copyfile(files / "packed", path)
+    return Payload(path, sha256, size)
 
 
 def write(platforms: Sequence[Platform], packages: Sequence[str], archive: Path, progress: Progress) -> None:
@@ -159,19 +153,3 @@ def read(archive: Path, platform: Platform, packages: Sequence[str], destination
         if hashlib.sha256(content).hexdigest() != sums.get(name):
             raise FormatError(f"{archive} is damaged: {name} has another SHA-256 than it should.")
         runtime.write(destination / Path(name).name, content, executable=name == program)
-
-
-def _gzip(file: Path, runtime: Path, result: Path) -> None:
-    """Compress a file for web pages. runtime: the folder with the module and its library.
-
-    The runtime itself does it, since the zlib of another machine may write other bytes.
-    """
-    with tempfile.TemporaryDirectory(prefix="pymw-gzip-") as work:
-        shutil.copyfile(file, Path(work, "plain"))
-        library = Path(work, "lib")
-        library.mkdir()
-        shutil.copyfile(runtime / LIBRARY, library / LIBRARY)
-        folders = {"/files": Path(work), "/lib": library}
-        program = webassembly.Program(runtime / PROGRAM)
-        program.run(["python", "-c", _GZIP], folders, f"{file.name} could not be compressed")
-        shutil.copyfile(Path(work, "packed"), result)

@@ -30,7 +30,7 @@ def test_modules_of_the_library_keep_their_meaning_and_their_lines() -> None:
     """Every third, which takes four seconds."""
     differing = []
     for name, source in list(library.running().items())[::3]:
-        text = compact.bare(source)
+        text = compact.narrow(compact.bare(source))
         same = ast.dump(ast.parse(text)) == without_docstrings(source)
         if not same or text.count("\n") != source.count(b"\n"):
             differing.append(name)
@@ -56,6 +56,11 @@ def test_modules_of_the_library_keep_their_meaning_and_their_lines() -> None:
 )
 def test_comments_and_docstrings_go_and_nothing_else(source: bytes, text: str) -> None:
     assert compact.bare(source) == text
+
+
+def test_indentation_shrinks_except_in_strings() -> None:
+    source = "if x:\n    y = f(\n        '''a\n    b''',  2)\n\n    if y and \\\n       z:\n      z = 1\n"
+    assert compact.narrow(source) == "if x:\n y = f(\n'''a\n    b''',  2)\n\n if y and \\\nz:\n  z = 1\n"
 
 
 def test_a_table_of_lines_goes_far_forth_and_back() -> None:

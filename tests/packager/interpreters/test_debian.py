@@ -160,8 +160,16 @@ def test_packages_are_fetched_whatever_hash_apt_prints(
 
 
 def test_a_source_that_lacks_a_package_is_one_sentence_that_names_it() -> None:
-    with apt.opened("i386") as source:
-        assert source.has("zlib1g") and not source.has("libnothing0")
-        assert [package.name for package in source.available(["zlib1g", "libnothing0"])] == ["zlib1g"]
-        with pytest.raises(InterpreterError, match=r"sources lack libnothing0 for i386; add a source"):
-            source.show(["zlib1g", "libnothing0"])
+    source = apt.for_architecture("i386")
+    assert source.has("zlib1g") and not source.has("libnothing0")
+    assert [package.name for package in source.available(["zlib1g", "libnothing0"])] == ["zlib1g"]
+    with pytest.raises(InterpreterError, match=r"sources lack libnothing0 for i386; add a source"):
+        source.show(["zlib1g", "libnothing0"])
+
+
+def test_damaged_indexes_are_not_taken_for_ones_without_the_package(source: apt.Apt, tmp_path: Path) -> None:
+    source.refresh()
+    (index,) = (tmp_path / "state" / "lists").glob("*Packages*")
+    index.write_text("Version: 1\n")
+    with pytest.raises(InterpreterError, match=r"^apt cannot read its indexes in .*; remove that folder"):
+        source.has("tiny")

@@ -3,12 +3,13 @@
 import marshal
 import sys
 import zipfile
+from importlib.machinery import FrozenImporter
 from pathlib import Path
 from types import CodeType
 
 import pytest
-from pymw_packager.errors import InterpreterError
-from pymw_packager.interpreters import library
+from pymw_packager.errors import InterpreterError, StorageError
+from pymw_packager.interpreters import contents, library
 
 MODULES = {
     "package/__init__.py": b"",
@@ -61,7 +62,7 @@ def test_what_is_seldom_imported_travels_as_source(tmp_path: Path) -> None:
     library.write(modules, library.RUNNING, tmp_path / "library.zip", lambda step: None)
     with zipfile.ZipFile(tmp_path / "library.zip") as file:
         assert file.read("xml/dom/minidom.py") == b"\nx = 1\n"
-        assert file.read("pdb.py") == b"def call():\n    pass\n"
+        assert file.read("pdb.py") == b"def call():\n pass\n"
         assert sorted(file.namelist())[:2] == ["os.pyc", "package/__init__.pyc"]
 
 
@@ -80,6 +81,25 @@ def test_a_lean_library_says_of_what_it_lacks_how_to_get_it() -> None:
         with pytest.raises(ModuleNotFoundError, match=f"has no {module}; build it without --lean") as caught:
             exec(kept[path])
         assert caught.value.name == module
+
+
+def test_a_lean_library_has_compiled_only_what_every_task_imports(tmp_path: Path) -> None:
+    modules = dict.fromkeys(["pickle.py", "datetime.py", "os.py", "pdb.py"], b"")
+    library.write(modules, library.RUNNING, tmp_path / "library.zip", lambda step: None, is_lean=True)
+    not_frozen = {"os.pyc"} if sys.version_info < (3, 11) else set()
+    with zipfile.ZipFile(tmp_path / "library.zip") as file:
+        assert set(file.namelist()) == {"pickle.pyc", "datetime.py", "pdb.py", *not_frozen}
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons have few frozen modules")
+def test_what_a_lean_library_leaves_to_the_interpreter_is_frozen_there() -> None:
+    names = [name.replace("/", ".") for name in sorted(contents.FROZEN)]
+    assert [name for name in names if FrozenImporter.find_spec(name) is None] == []
+
+
+def test_a_library_that_cannot_be_read_is_not_an_empty_one(tmp_path: Path) -> None:
+    with pytest.raises(StorageError, match="gone cannot be read"):
+        library.sources(tmp_path / "gone")
 
 
 def test_the_running_library_travels_whole_but_for_what_no_task_can_use() -> None:

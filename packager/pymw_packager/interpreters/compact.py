@@ -81,7 +81,7 @@ def narrow(text: str) -> str:
             depth += 1 if token.type == tokenize.INDENT else -1
         elif token.type == tokenize.NEWLINE:
             begins_statement = True
-        elif token.type not in (tokenize.NL, tokenize.ENDMARKER):
+        elif token.type not in (tokenize.NL, tokenize.COMMENT, tokenize.ENDMARKER):
             row, column = token.start
             if row > last_row:  # otherwise the line begins inside a string, or is done
                 lines[row - 1] = " " * depth * begins_statement + lines[row - 1][column:]

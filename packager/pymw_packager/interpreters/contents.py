@@ -217,7 +217,7 @@ UNIX_ONLY = frozenset([
 # fmt: on
 
 # Much in use among packages, or by what is left.
-LEAN_ALL_THE_SAME = frozenset(["_pylong", "http/cookies", "unittest"])
+LEAN_ALL_THE_SAME = frozenset(["_pylong", "http/cookies", "unittest"]) | FROZEN
 
 # What a lean Python lacks.
 NOT_LEAN = (SELDOM - LEAN_ALL_THE_SAME) | {"sqlite3", "ssl"} | {f"encodings/{name}" for name in ASIAN_CODECS}

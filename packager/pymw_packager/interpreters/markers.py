@@ -63,7 +63,8 @@ class Selection:
         requirements: all packages that are requested by name.
         projects: requested folders, repositories and archives of sources that have no wheel yet, as lines
             of a file of requirements.
-        settings: the files' lines that say where packages are, and which are allowed.
+        settings: the files' lines that say where packages are, and which kinds of release are allowed.
+        constraints: a line for each file of constraints.
         lines: the line that requests each of the `requirements`, with its hashes.
     """
 
@@ -79,6 +80,7 @@ class Selection:
         self.requirements: list[Requirement] = []
         self.projects: list[str] = []
         self.settings: list[str] = []
+        self.constraints: list[str] = []
         self.lines: list[str] = []
         self._environment = environment
         self._folder = folder
@@ -156,7 +158,7 @@ class Selection:
         if is_requested:
             self.settings += filter(SETTING.match, lines)
         else:
-            self.settings.append(f"-c {shlex.quote(str(copy))}")
+            self.constraints.append(f"-c {shlex.quote(str(copy))}")
         return copy
 
     def _line(self, line: str, folder: Path, is_requested: bool) -> str:

@@ -167,8 +167,9 @@ class _Order:
         if not lines or name in self._built:
             raise lacking
         # Building runs a package's code: a lock file must name its hash first.
-        is_locked = any("--hash" in line for line in selection.lines)
-        self._build(name, [*lines, "--require-hashes"] if is_locked else lines, selection, progress)
+        if any("--hash" in line for line in selection.lines):
+            lines.append("--require-hashes")
+        self._build(name, [*lines, *selection.constraints], selection, progress)
 
     def _build(
         self, project: str, lines: list[str], selection: markers.Selection, progress: Callable[[str], None]

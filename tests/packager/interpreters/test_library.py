@@ -94,6 +94,8 @@ def test_a_lean_library_has_compiled_only_what_every_task_imports(tmp_path: Path
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons have few frozen modules")
 def test_what_a_lean_library_leaves_to_the_interpreter_is_frozen_there() -> None:
     names = [name.replace("/", ".") for name in sorted(contents.FROZEN)]
+    assert not any(map(contents.is_not_lean, names))
+    names = [name.replace("importlib._bootstrap", "_frozen_importlib") for name in names]
     assert [name for name in names if FrozenImporter.find_spec(name) is None] == []
 
 

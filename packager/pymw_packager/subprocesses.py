@@ -61,5 +61,7 @@ def _reason(stderr: str) -> str:
     """Return the first line that is marked as an error, or else the last one."""
     lines = [line.strip() for line in stderr.splitlines() if line.strip()]
     errors = [line for line in lines if line.startswith(("ERROR:", "E:", "error:")) or ": error: " in line]
+    if errors[:1] == ["ERROR: Exception:"]:  # pip's heading of a traceback, which ends with the cause
+        errors = []
     line = (errors or lines[-1:] or [""])[0]
     return line.removeprefix("ERROR:").removeprefix("error:").removeprefix("E:").strip().rstrip(".")

@@ -69,9 +69,10 @@ def notes(folder: Path) -> Iterator[str]:
             module = ".".join(file.relative_to(folder).with_suffix("").parts)
             names = (name for name in _imported(file, folder, _unconditional) if _is_lacking(name, folder))
             if name := next(names, None):
-                lacking.setdefault(module.partition(".")[0], {}).setdefault(name, module)
-    for package, modules in lacking.items():
-        parts = ", ".join(f"{module} needs {name}" for name, module in modules.items())
+                examples = lacking.setdefault(module.partition(".")[0], {})
+                examples.setdefault(name.partition(".")[0], f"{module} needs {name}")
+    for package, examples in lacking.items():
+        parts = ", ".join(examples.values())
         yield f"note: parts of {package} fail in a lean Python ({parts}); if tasks use them, leave out --lean"
 
 

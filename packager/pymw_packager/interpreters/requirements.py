@@ -191,7 +191,8 @@ class _Order:
         if tags and not (self._platform.is_this_host() and self._minor == library.RUNNING):
             raise NoWheelError(
                 f"{self._problem}: {wheel.name.split('-')[0]} has compiled parts, and what is built here "
-                f"does not run on {self._platform.name}; name a wheel of it, as cibuildwheel makes them."
+                f"does not run on {self._platform.name}; name a wheel of it, as cibuildwheel makes them, "
+                "or leave out this platform."
             )
         self._built[project] = wheel
         self._tags += tags

@@ -1,5 +1,6 @@
 """An index that does not answer is not taken for one that has no such package."""
 
+import socket
 from base64 import b64encode
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -50,6 +51,15 @@ def test_the_cause_is_named_without_the_password(
     with pytest.raises(FetchError, match=reason) as caught:
         installed(tmp_path, PLATFORM, "absent")
     assert isinstance(caught.value, NoWheelError) == (status == 404)
+    assert "secret" not in str(caught.value)
+
+
+def test_the_url_of_a_wheel_that_cannot_be_reached_gets_the_cause(wheels: Path, tmp_path: Path) -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://me:secret@127.0.0.1:{closed.getsockname()[1]}/x-1-py3-none-any.whl"
+        with pytest.raises(FetchError, match=r"(?i)connect") as caught:
+            installed(tmp_path, PLATFORM, f"x @ {url}")
     assert "secret" not in str(caught.value)
 
 

@@ -12,7 +12,6 @@ import tempfile
 import warnings
 import zipfile
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from importlib import resources
 from pathlib import Path
 
@@ -21,10 +20,10 @@ if sys.version_info >= (3, 11):
 else:
     from importlib.abc import Traversable
 
-from pymw_packager import subprocesses
+from pymw_packager import cache, subprocesses
 from pymw_packager.errors import InterpreterError
+from pymw_packager.files import raise_error
 from pymw_packager.interpreters import compact, contents, runtime
-from pymw_packager.wasi import results
 
 # What a lean library has in the place of a module.
 MISSING = (
@@ -62,8 +61,9 @@ RUNNING = f"{sys.version_info.major}.{sys.version_info.minor}"
 def is_wanted_extension(name: str, *, lean: bool = False) -> bool:
     """Return whether a runtime gets an extension module with this file name, such as ``_ssl.pyd``."""
     stem, _, suffix = name.partition(".")
-    left_out = contents.OMITTED_EXTENSIONS | (contents.NOT_LEAN_EXTENSIONS if lean else frozenset())
-    return suffix.endswith(("so", "pyd")) and stem not in left_out
+    if lean and stem in contents.NOT_LEAN_EXTENSIONS | contents.ACCELERATORS:
+        return False
+    return suffix.endswith(("so", "pyd")) and stem not in contents.OMITTED_EXTENSIONS
 
 
 def sources(folder: Path, its_own_system: bool = False) -> dict[str, bytes]:
@@ -75,7 +75,7 @@ def sources(folder: Path, its_own_system: bool = False) -> dict[str, bytes]:
             which describes that system, stays behind.
     """
     modules = {}
-    for directory, folders, files in os.walk(folder):
+    for directory, folders, files in os.walk(folder, onerror=raise_error):
         folders[:] = sorted(n for n in folders if n not in contents.OMITTED and not n.startswith("config-"))
         for name in sorted(set(files) - contents.OMITTED):
             if name.endswith(".py") and (its_own_system or not name.startswith("_sysconfigdata")):
@@ -108,8 +108,8 @@ def licence() -> bytes:
 
 def lean(modules: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return a library without `NOT_LEAN`: a task that imports such a module reads why it is not there."""
-    left_out = [path for path in modules if contents.is_among(path, contents.NOT_LEAN)]
-    kept = {path: source for path, source in modules.items() if path not in left_out}
+    kept = contents.without(modules, contents.NOT_LEAN)
+    left_out = modules.keys() - kept.keys()
     for name in sorted(contents.NOT_LEAN):
         if f"{name}.py" in left_out or f"{name}/__init__.py" in left_out:
             kept[f"{name}.py"] = MISSING.format(name.replace("/", ".")).encode()
@@ -136,14 +136,22 @@ def _files(folder: Traversable) -> Iterator[tuple[str, bytes]]:
             yield from ((f"{file.name}/{path}", data) for path, data in _files(file))
 
 
-def write(modules: Mapping[str, bytes], minor: str, archive: Path, progress: Callable[[str], None]) -> None:
-    """Write the modules, made small, as a zip. It is kept in the user's cache, as compiling them takes long.
+def write(
+    modules: Mapping[str, bytes],
+    minor: str,
+    archive: Path,
+    progress: Callable[[str], None],
+    *,
+    is_lean: bool = False,
+) -> None:
+    """Write the modules, made small, as a zip.
 
     Args:
         modules: path inside the library -> source, with slashes.
         minor: the version of Python that will load them.
         archive: the zip; `runtime.layout` says where it is in a runtime.
         progress: called with each step, in a few words.
+        is_lean: leave out what `lean` does, and compile only what every task imports.
 
     Raises:
         InterpreterError: this machine has no Python of this version to compile them, or it cannot.
@@ -153,18 +161,16 @@ def write(modules: Mapping[str, bytes], minor: str, archive: Path, progress: Cal
         path: source.replace(*AS_IN_AN_ENVIRONMENT[path]) if path in AS_IN_AN_ENVIRONMENT else source
         for path, source in modules.items()
     }
-    as_source = contents.SELDOM | contents.LARGE
-    kept_sources = [name for name in modules if contents.is_among(name, as_source)]
+    if is_lean:
+        modules = lean(modules)
+        if int(minor.split(".")[1]) >= 11:
+            modules = contents.without(modules, contents.FROZEN)
+        kept_sources = list(contents.without(modules, contents.EVERY_TASK | contents.FROZEN))
+    else:
+        kept_sources = [name for name in modules if contents.is_among(name, contents.SELDOM | contents.LARGE)]
 
-    def make(result: Path) -> None:
-        with _made_small(modules, minor, f"python{minor}", kept_sources) as tree:
-            pack(tree, result)
-
-    version = subprocesses.run([compiler(minor), "-VV"], InterpreterError, f"Python {minor} does not start")
-    makers = [Path(file).read_bytes() for file in (__file__, compact.__file__, contents.__file__)]
-    key = results.digest([version, *makers, *(part for module in modules.items() for part in module)])
     archive.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(results.made("library.zip", key, make), archive)
+    shutil.copyfile(_made_small(modules, minor, f"python{minor}", kept_sources), archive)
 
 
 def write_sources(modules: Mapping[str, bytes], archive: Path) -> None:
@@ -187,23 +193,26 @@ def compiled(modules: Mapping[str, bytes], minor: str, prefix: str) -> dict[str,
     Raises:
         InterpreterError: this machine has no Python of this version to compile them, or it cannot.
     """
-    with _made_small(modules, minor, prefix, ()) as tree:
-        return {path.relative_to(tree).as_posix(): path.read_bytes() for path in tree.rglob("*.pyc")}
+    with zipfile.ZipFile(_made_small(modules, minor, prefix, ())) as archive:
+        return {name: archive.read(name) for name in archive.namelist() if name.endswith(".pyc")}
 
 
-@contextmanager
-def _made_small(
-    modules: Mapping[str, bytes], minor: str, prefix: str, kept_sources: Iterable[str]
-) -> Iterator[Path]:
-    """Yield a folder with what `compact` makes of the modules; it goes away."""
-    python = compiler(minor)
-    with tempfile.TemporaryDirectory(prefix="pymw-library-") as work:
-        tree, list_of_sources = Path(work, "library"), Path(work, "sources")
+def _made_small(modules: Mapping[str, bytes], minor: str, prefix: str, kept_sources: Iterable[str]) -> Path:
+    """Return a zip in the user's cache with what `compact` makes of the modules."""
+    python, names = compiler(minor), "\n".join(sorted(kept_sources))
+
+    def make(result: Path) -> None:
+        tree, list_of_sources = result.with_name("library"), result.with_name("sources")
         for name, source in modules.items():
             runtime.write(tree / name, source)
-        list_of_sources.write_text("\n".join(kept_sources), encoding="utf-8")
+        list_of_sources.write_text(names, encoding="utf-8")
         _run(python, compact.__file__, str(tree), prefix, str(list_of_sources))
-        yield tree
+        pack(tree, result)
+
+    version = subprocesses.run([python, "-VV"], InterpreterError, f"Python {minor} does not start")
+    makers = [Path(file).read_bytes() for file in (__file__, compact.__file__)]
+    inputs = [part for module in sorted(modules.items()) for part in module]
+    return cache.made("library.zip", cache.digest([version, *makers, prefix, names, *inputs]), make)
 
 
 def compile_tree(folder: Path, python: str, prefix: str) -> None:
@@ -217,22 +226,24 @@ def compile_tree(folder: Path, python: str, prefix: str) -> None:
     Raises:
         InterpreterError: a module does not compile; the others are compiled.
     """
+    folder = folder.absolute()
     names = ["--invalidation-mode", "unchecked-hash", "-s", str(folder), "-p", prefix]
     _run(python, "-m", "compileall", "-q", *names, str(folder))
 
 
 def _run(python: str, *arguments: str) -> None:
     """Run a compiler whose result depends on nothing but its input."""
-    # Sets are ordered by the hashes of their strings.
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("PYTHON")} | {
-        "PYTHONHASHSEED": "0"
-    }
-    subprocesses.run(
-        [python, "-X", "no_debug_ranges", "-I", "-S", *arguments],
-        InterpreterError,
-        "the Python library could not be compiled",
-        environment=environment,
-    )
+    # Up to Python 3.10, sets are written in the order of their strings' hashes. -I would ignore the seed; in
+    # its place, an empty folder keeps the user's modules out of sys.path.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    with tempfile.TemporaryDirectory(prefix="pymw-library-") as empty:
+        subprocesses.run(
+            [python, "-X", "no_debug_ranges", "-S", *arguments],
+            InterpreterError,
+            "the Python library could not be compiled",
+            environment={**environment, "PYTHONHASHSEED": "0"},
+            folder=empty,
+        )
 
 
 def compiler(minor: str) -> str:
@@ -254,7 +265,9 @@ def pack(tree: Path, archive: Path) -> None:
     """Write the files below ``tree`` as a stored zip; compressed as a whole, the payload is smaller."""
     archive.parent.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(archive, "w", zipfile.ZIP_STORED) as file:
-        for path in sorted(path for path in tree.rglob("*") if path.is_file()):
+        files = (path for path in tree.rglob("*") if path.is_file())
+        # Files of one kind compress better side by side.
+        for path in sorted(files, key=lambda path: (path.suffix, path.parts)):
             member = zipfile.ZipInfo(path.relative_to(tree).as_posix())
             member.create_system = 3  # Unix, wherever it is made
             file.writestr(member, path.read_bytes())

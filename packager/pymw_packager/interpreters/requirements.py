@@ -2,24 +2,22 @@
 
 pip checks each file against the index's hash and keeps it in its own cache. It judges environment markers by
 the machine that it runs on; `markers` judges them by the target platform, and requests the packages that pip
-left out by name. Those without a wheel are built (`own_wheels`).
+left out by name. Those without a wheel are built here.
 """
 
-import contextlib
-import csv
 import re
-import shutil
 import tempfile
 import zipfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from installer.exceptions import InstallerError
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name, parse_wheel_filename
 from pymw_platforms import Platform
 
-from pymw_packager import subprocesses
-from pymw_packager.errors import FetchError, FormatError, InterpreterError, NoWheelError
-from pymw_packager.interpreters import library, markers, own_tests, own_wheels, pip, wheel_files
+from pymw_packager.errors import FetchError, FormatError, NoWheelError
+from pymw_packager.interpreters import installation, library, markers, pip
 from pymw_packager.interpreters.runtime import Prefix
 
 # Before PEP 600 the tags of the oldest C libraries had their own names.
@@ -27,7 +25,8 @@ OLDEST_GLIBC = 5
 NAMED_GLIBC = {17: "manylinux2014", 12: "manylinux2010", 5: "manylinux1"}
 
 # Each round requests what the packages of the last one need only on the target platform; two are rare.
-MOST_ROUNDS = 10
+# Without resolving, a round adds one level of dependencies.
+MOST_ROUNDS = 20
 
 
 def install(
@@ -71,11 +70,11 @@ def install(
             wheels = _Order(platform, minor, free, tags, problem, Path(work)).wheels(progress)
         for wheel in wheels:
             try:
-                wheel_files.unpack(wheel, platform, prefix)
+                installation.unpack(wheel, platform, prefix)
             except (InstallerError, ValueError, KeyError, zipfile.BadZipFile) as error:
                 raise FormatError(f"{wheel.name} is not a wheel as it should be: {error}.") from error
     if prefix.packages.is_dir():
-        finish(prefix.packages, minor)
+        installation.finish(prefix.packages, minor)
 
 
 def without_constraints(pip_arguments: Sequence[str]) -> list[str]:
@@ -106,6 +105,7 @@ class _Order:
         self._problem = problem
         self._work = work
         self._built: dict[str, Path] = {}
+        self._dependencies: list[str] = []  # that the last `_fetch` has requested by name
         self._environment = markers.environment(platform, minor)
         # pip would judge their markers by this machine.
         constraints = pip.settings().get("PIP_CONSTRAINT", "").split()
@@ -119,26 +119,33 @@ class _Order:
             NoWheelError: one has none for the platform.
             FetchError: pip failed, or did not fetch what it was asked for.
         """
-        for project in self._selection().projects:
-            progress(f"building {pip.without_passwords(project)}")
-            wheel = own_wheels.of_project(project, self._folder())
-            if not self._take(project, wheel):
-                raise self._refusal(wheel)
         selection = self._selection()
-        if not without_constraints(selection.arguments):
+        for project in selection.projects:
+            self._build(project, [project], selection, progress)
+        if not without_constraints(self._selection().arguments):
             return []
-        try:
-            return self._fetch_somehow(selection)
-        except NoWheelError:
-            # Perhaps a package has sources only.
-            built = own_wheels.of_archives(selection.arguments, self._folder(), progress)
-            if not built:
-                raise
-            foreign = [wheel for name, wheel in built.items() if not self._take(name, wheel)]
+        while True:  # each turn builds another package, or is the last
+            selection = self._selection()
+            wheels, failure = list[Path](), None
             try:
-                return self._fetch_somehow(self._selection())
+                wheels, has_backtracked = self._fetch(selection)
+                if not has_backtracked:
+                    return wheels
             except NoWheelError as error:
-                raise (self._refusal(foreign[0]) if foreign else error) from None
+                failure = error
+            # A package has only sources, or only this machine needs it. pip then fails, or goes back to
+            # releases of others that did without it. Requesting each one by name shows which it is.
+            try:
+                newest, _ = self._fetch(selection, "--no-deps")
+                return wheels or newest
+            except NoWheelError as error:
+                lacking = error
+            try:
+                self._build_from_index(lacking, selection, progress)
+            except NoWheelError as error:
+                if failure is None:
+                    return wheels
+                raise (failure if error.package else error) from None
 
     def _folder(self) -> Path:
         return Path(tempfile.mkdtemp(dir=self._work))
@@ -147,80 +154,69 @@ class _Order:
         own = [part for file in self._constraints for part in ("-c", file)]
         return markers.Selection([*self._pip_arguments, *own], self._environment, self._folder(), self._built)
 
-    def _take(self, project: str, wheel: Path) -> bool:
-        """Note a wheel that was built here, unless it is for this machine and the platform is another."""
-        fits = own_wheels.fits(wheel, self._platform, self._minor)
-        if fits:
-            self._built[project] = wheel
-            self._tags += own_wheels.platforms(wheel)
-        return fits
+    def _build_from_index(
+        self, lacking: NoWheelError, selection: markers.Selection, progress: Callable[[str], None]
+    ) -> None:
+        """Build the package for which pip has found no wheel; raise NoWheelError if that does not help."""
+        name = canonicalize_name(lacking.package)
+        lines = [
+            line
+            for line in (*selection.lines, *self._dependencies)
+            if canonicalize_name(Requirement(line.partition(" -")[0]).name) == name
+        ]
+        if not lines or name in self._built:
+            raise lacking
+        # Building runs a package's code: a lock file must name its hash first.
+        if any("--hash" in line for line in selection.lines):
+            lines.append("--require-hashes")
+        self._build(name, [*lines, *selection.constraints], selection, progress)
 
-    def _refusal(self, wheel: Path) -> NoWheelError:
-        return NoWheelError(
-            f"{wheel.name.split('-')[0]} has compiled parts, and what is built here does not run on "
-            f"{self._platform.name}; name a wheel of it for that, as cibuildwheel makes them."
-        )
+    def _build(
+        self, project: str, lines: list[str], selection: markers.Selection, progress: Callable[[str], None]
+    ) -> None:
+        """Build the wheel of a project or package that these lines of a file of requirements name.
 
-    def _fetch_somehow(self, selection: markers.Selection) -> list[Path]:
-        """Fetch all wheels, even if pip wants some that only this machine would need."""
-        try:
-            return self._fetch(selection, [])
-        except NoWheelError as error:
-            try:
-                return self._fetch(selection, ["--no-deps"])
-            except NoWheelError:
-                raise error from None
+        Raises:
+            NoWheelError: it cannot be built, or has compiled parts and the platform is another one.
+        """
+        shown = pip.without_passwords(project)
+        progress(f"building {shown}")
+        folder = self._folder()
+        wanted = self._folder() / "wanted.txt"
+        wanted.write_text("\n".join([*selection.settings, *lines, ""]), encoding="utf-8")
+        command = ["wheel", "--no-deps", "--wheel-dir", str(folder), "-r", str(wanted)]
+        pip.run(command, f"pip could not build {shown}", self._variables)
+        (wheel,) = folder.glob("*.whl")
+        tags = sorted({tag.platform for tag in parse_wheel_filename(wheel.name)[3]} - {"any"})
+        if tags and not (self._platform.is_this_host() and self._minor == library.RUNNING):
+            raise NoWheelError(
+                f"{self._problem}: {wheel.name.split('-')[0]} has compiled parts, and what is built here "
+                f"does not run on {self._platform.name}; name a wheel of it, as cibuildwheel makes them, "
+                "or leave out this platform."
+            )
+        self._built[project] = wheel
+        self._tags += tags
 
-    def _fetch(self, selection: markers.Selection, more_options: Sequence[str]) -> list[Path]:
-        """Fetch the wheels of packages and of all that they need on the platform."""
+    def _fetch(self, selection: markers.Selection, *more_options: str) -> tuple[list[Path], bool]:
+        """Fetch the wheels that the platform needs; also return whether pip rejected a newest version."""
         options = [*_options(self._tags, self._minor), *more_options]
         for wheel in self._built.values():  # for the packages that need them
             options += ["--find-links", str(wheel.parent)]
-        needed: list[str] = []
+        self._dependencies = []
         for _ in range(MOST_ROUNDS):
             folder = self._folder()
-            command = ["download", "--dest", str(folder), *options, *selection.arguments, *needed]
-            pip.run(command, self._problem, self._variables)
-            wheels = sorted(folder.glob("*.whl"))
-            missing = markers.missing(wheels, selection.requirements, self._environment)
+            command = ["download", "--dest", str(folder), *options, *selection.arguments, *self._dependencies]
+            has_backtracked = pip.run(command, self._problem, self._variables)
+            fetched = sorted(folder.glob("*.whl"))
+            wheels, missing = markers.choose(fetched, selection.requirements, self._environment)
             if not missing:
-                return wheels
-            if set(missing) <= set(needed):
+                return wheels, has_backtracked
+            if set(missing) <= set(self._dependencies):
                 break
-            needed += missing
+            self._dependencies += missing
         raise FetchError(
             f"{self._problem}: it ended well and left out {', '.join(missing)}; see `pip config list`."
         )
-
-
-def finish(folder: Path, minor: str) -> None:
-    """Remove from installed packages what no task needs, and compile the rest.
-
-    Raises:
-        InterpreterError: this machine has no Python of this version, or a package is not for it.
-    """
-    for folder_of_tests in own_tests.unneeded(folder):
-        shutil.rmtree(folder_of_tests)
-    for record in folder.glob("*.dist-info/RECORD"):
-        _keep_what_travels(record, folder)
-    python = library.compiler(minor)
-    # A package may carry files for other versions of Python, which do not compile.
-    with contextlib.suppress(InterpreterError):
-        library.compile_tree(folder, python, "site-packages")
-    for module in sorted([*folder.glob("*.py"), *folder.glob("*/__init__.py")]):
-        name = module.relative_to(folder).parts[0].removesuffix(".py")
-        if name.isidentifier() and not list(module.parent.glob(f"__pycache__/{module.stem}.*")):
-            _require_compiled(module, name, python, minor)
-
-
-def _require_compiled(module: Path, name: str, python: str, minor: str) -> None:
-    """Raise InterpreterError if what `import NAME` runs does not compile, with the reason."""
-    subprocesses.run(
-        [python, "-I", "-S", "-m", "py_compile", module],
-        InterpreterError,
-        f"{name} cannot be imported by Python {minor}",
-        remedy="; name another version of it, or another --python-version",
-    )
 
 
 def download(pinned: Path, tag: str, minor: str, folder: Path) -> None:
@@ -258,17 +254,3 @@ def _manylinux(architecture: str, newest: int) -> list[str]:
 def _options(tags: Sequence[str], minor: str) -> list[str]:
     options = ["--only-binary", ":all:", "--implementation", "cp", "--python-version", minor]
     return options + [option for tag in tags for option in ("--platform", tag)]
-
-
-def _keep_what_travels(record: Path, folder: Path) -> None:
-    """Let the list of a package's files, in which some look for their libraries, name those that are there.
-
-    Their hashes and sizes, which only installers read, would take much room.
-    """
-    with record.open(encoding="utf-8", newline="") as stream:
-        names = sorted(row[0] for row in csv.reader(stream) if row)
-    # Commands are named as paths that lead out of the folder.
-    there = [name for name in names if ".." not in Path(name).parts and folder in (folder / name).parents]
-    there = [name for name in there if (folder / name).is_file()]
-    with record.open("w", encoding="utf-8", newline="") as stream:
-        csv.writer(stream, lineterminator="\n").writerows((name, "", "") for name in there)

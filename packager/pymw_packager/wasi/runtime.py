@@ -14,22 +14,30 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-import zstandard
-from pymw_platforms import BROWSER, Platform, load
+from pymw_platforms import Platform, load
 
-from pymw_packager import payload
+from pymw_packager import cache, payload
 from pymw_packager.errors import FormatError, UsageError
 from pymw_packager.files import error_context, sha256_of
-from pymw_packager.interpreters import cache, runtime
+from pymw_packager.interpreters import runtime
 from pymw_packager.names import WASI, content_name
 from pymw_packager.payload import Payload
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import built, gzip, library, licences, module, native, results
+from pymw_packager.wasi import built, library, licences, module, native, webassembly
 from pymw_packager.wasi.facts import LIBRARY, PROGRAM
 
 SUMS = "SHA256SUMS"
 # Zig compiles for 32-bit Macs, but does not link.
 WITHOUT = frozenset(["i686-apple-darwin"])
+
+_GZIP = """
+import zlib
+packer = zlib.compressobj(9, zlib.DEFLATED, 31)
+with open("/files/plain", "rb") as plain, open("/files/packed", "wb") as packed:
+    while piece := plain.read(1 << 20):
+        packed.write(packer.compress(piece))
+    packed.write(packer.flush())
+"""
 
 
 def exists(platform: Platform) -> bool:
@@ -59,7 +67,7 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
         licences.build(packages, progress) if packages else built.LICENCES,
     ]
     digests = [sha256_of(file) for file in files]
-    place = cache.folder(f"{results.KIND}/runtimes") / results.digest(digests)
+    place = cache.folder(f"{cache.BUILT}/runtimes") / cache.digest(digests)
     if place.is_dir() and [sha256_of(place / file.name) for file in files] == digests:
         return place
     with tempfile.TemporaryDirectory(prefix=".runtime-", dir=place.parent) as work:
@@ -75,27 +83,22 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
     return place
 
 
-def pack(tree: Path, stem: str, folder: Path, platform: Platform, progress: Progress) -> Payload:
-    """Write a payload as `payload.pack` does, or copy one that is kept: compressing takes half a minute."""
-    files = [path for path in tree.rglob("*") if path.is_file()]
-    modes = [f"{path.stat().st_mode & 0o100}" for path in sorted(files)]
-    key = results.digest([zstandard.__version__, stem, results.digest_of_files(tree, files), *modes])
-
-    def make(result: Path) -> None:
-        if platform.name == BROWSER:
-            plain = result.with_suffix(".tar")
-            with plain.open("wb") as file:
-                payload.write_tar(tree, file, platform, progress, f"compressing {stem}")
-            gzip.compress(plain, tree / WASI, result)
-        else:
-            payload.pack(tree, stem, result.parent, platform, progress).path.replace(result)
-
-    suffix = ".tar.gz" if platform.name == BROWSER else ".tar.zst"
-    kept = results.made(f"{stem}{suffix}", key, make)
-    sha256 = sha256_of(kept)
-    path = folder / content_name(stem, sha256, suffix)
-    shutil.copyfile(kept, path)
-    return Payload(path, sha256, sum(file.stat().st_size for file in files))
+def pack_for_browsers(tree: Path, stem: str, folder: Path, platform: Platform, progress: Progress) -> Payload:
+    """Write a payload as `payload.pack` does, but with gzip, which web pages can unpack."""
+    with tempfile.TemporaryDirectory(prefix="pymw-gzip-") as work:
+        files, modules = Path(work, "files"), Path(work, "lib")
+        files.mkdir()
+        with (files / "plain").open("wb") as file:
+            size = payload.write_tar(tree, file, platform, progress, f"compressing {stem}")
+        runtime.write(modules / LIBRARY, (tree / WASI / LIBRARY).read_bytes())
+        # The runtime itself compresses, since the zlib of another machine may write other bytes.
+        webassembly.Program(tree / WASI / PROGRAM).run(
+            ["python", "-c", _GZIP], {"/files": files, "/lib": modules}, f"{stem} could not be compressed"
+        )
+        sha256 = sha256_of(files / "packed")
+        path = folder / content_name(stem, sha256, ".tar.gz")
+        shutil.copyfile(files / "packed", path)
+    return Payload(path, sha256, size)
 
 
 def write(platforms: Sequence[Platform], packages: Sequence[str], archive: Path, progress: Progress) -> None:

@@ -1,5 +1,6 @@
 """An index that does not answer is not taken for one that has no such package."""
 
+import socket
 from base64 import b64encode
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -8,6 +9,7 @@ from threading import Thread
 
 import pytest
 from pymw_packager.errors import FetchError, NoWheelError
+from pymw_packager.interpreters import pip
 
 from tests.packager.interpreters.small_wheels import installed
 
@@ -50,6 +52,22 @@ def test_the_cause_is_named_without_the_password(
         installed(tmp_path, PLATFORM, "absent")
     assert isinstance(caught.value, NoWheelError) == (status == 404)
     assert "secret" not in str(caught.value)
+
+
+def test_the_url_of_a_wheel_that_cannot_be_reached_gets_the_cause(wheels: Path, tmp_path: Path) -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://me:secret@127.0.0.1:{closed.getsockname()[1]}/x-1-py3-none-any.whl"
+        with pytest.raises(FetchError, match=r"(?i)connect") as caught:
+            installed(tmp_path, PLATFORM, f"x @ {url}")
+    assert "secret" not in str(caught.value)
+
+
+def test_a_password_may_have_an_at_sign() -> None:
+    assert (
+        pip.without_passwords("a @ git+https://me:se@cret@host/a@main")
+        == "a @ git+https://me:***@host/a@main"
+    )
 
 
 def test_the_keyring_knows_the_password(index: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -120,14 +120,14 @@ def _remote(url: str) -> Iterator[Finding]:
 def _embedded(folder: Path) -> Iterator[Finding]:
     from pymw.boinc.embedded.layout import Layout  # noqa: PLC0415
     from pymw.boinc.embedded.project import Project, app_versions_in  # noqa: PLC0415
-    from pymw.cli.project_report import failures, packaging  # noqa: PLC0415
+    from pymw.cli.project_tables import failures  # noqa: PLC0415
 
     with Project.open(folder) as project:
         layout, url = Layout(project.folder), project.settings.url
         computers = project.hosts()
         remedies = {
             "stopped": f"pymw project serve {typed(folder)}",
-            "version": packaging(project, {computer.platform for computer in computers}),
+            "version": project.packaging_command({computer.platform for computer in computers}),
             "computers": f"boinccmd --project_attach {url} {project.volunteer_key()}",
             "silence": f"boinccmd --project {url} update",
         }
@@ -139,7 +139,7 @@ def _embedded(folder: Path) -> Iterator[Finding]:
         for computer in computers:
             if problem := failures(computer):
                 module = _MISSING.search(problem)
-                command = packaging(project, [computer.platform])
+                command = project.packaging_command([computer.platform])
                 yield fault(problem, f"{command} {_with_package(module[1], layout)}" if module else "")
         for sentence in [*project.problems(), *project.weaknesses()]:
             yield fault(sentence.rstrip("."), "")

@@ -16,7 +16,7 @@ from pymw_packager.command import FAULTY, OK
 from pymw_packager.user_path import user_path
 
 from pymw.cli import table_file
-from pymw.cli.run_commands import add_interface_to, chosen
+from pymw.cli.retry import add_interface_to, chosen
 from pymw.errors import ArgumentError, CommandFailed
 from pymw.future import Future
 from pymw.interfaces import registry

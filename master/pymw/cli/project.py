@@ -123,6 +123,7 @@ def _command(actions: Any, name: str, text: str, function: str) -> argparse.Argu
 
 
 def _run(function: str, options: argparse.Namespace) -> int:
-    # Imported late: the server's libraries take longer to load than other commands to run.
-    status: int = getattr(import_module("pymw.cli.project_commands"), function)(options)
+    # Imported late: the web server takes longer to load than the other commands take to run.
+    module = "project_serve" if function in ("serve", "redirect", "systemd") else "project_commands"
+    status: int = getattr(import_module(f"pymw.cli.{module}"), function)(options)
     return status

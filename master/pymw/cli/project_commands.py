@@ -5,62 +5,21 @@ from __future__ import annotations
 import argparse
 import dataclasses
 import json
-import logging
 import socket
 import sys
-import time
-from logging.handlers import TimedRotatingFileHandler
-from pathlib import Path
+
+from pymw_packager.command import OK
 
 from pymw.boinc.embedded import backup as backups
-from pymw.boinc.embedded import systemd_unit
 from pymw.boinc.embedded.administration import Administration
-from pymw.boinc.embedded.http import serve as server
-from pymw.boinc.embedded.http.serve import Listening
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project, app_versions_in
-from pymw.boinc.embedded.settings import normal_url
-from pymw.cli import project_report
+from pymw.boinc.embedded.project import Project
 from pymw.errors import ProjectError
 from pymw.programs import task_keys
-from pymw.system import files
-from pymw.terminal import in_a_line, typed, visible
+from pymw.terminal import typed
 
-OK = 0
-_LOG_DAYS = 30
 _KEPT_DAYS = 365  # in new projects; earlier ones keep everything
 _COMPUTERS = 20  # that `status` shows
-_REPETITION_SECONDS = 60.0
-_WARNINGS = 1000  # that are remembered
-
-
-class Lines(logging.Formatter):
-    """Writes each message on one line, and escapes what clients have sent."""
-
-    def formatMessage(self, record: logging.LogRecord) -> str:
-        return in_a_line(super().formatMessage(record))
-
-    def format(self, record: logging.LogRecord) -> str:
-        return visible(super().format(record))
-
-
-class Repetitions(logging.Filter):
-    """Lets each warning through once a minute: a client may cause the same one a thousand times a second."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._logged: dict[str, float] = {}  # when, by text
-
-    def filter(self, record: logging.LogRecord) -> bool:
-        text, now = record.getMessage(), time.monotonic()
-        if record.levelno != logging.WARNING:
-            return True
-        if now - self._logged.get(text, -_REPETITION_SECONDS) < _REPETITION_SECONDS:
-            return False
-        if len(self._logged) >= _WARNINGS:
-            self._logged.clear()
-        self._logged[text] = now
-        return True
 
 
 def create(options: argparse.Namespace) -> int:
@@ -71,7 +30,7 @@ def create(options: argparse.Namespace) -> int:
     settings |= {"keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
     with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
         print(f"{project.folder}: the project {project.settings.name}")
-        print(f"package with: {project_report.packaging(project)}")
+        print(f"package with: {project.packaging_command()}")
         print(f"serve it with: pymw project serve {typed(project.folder)}")
         attach = f"boinccmd --project_attach {project.settings.url}"
         if not sys.stdout.isatty():
@@ -95,34 +54,6 @@ def key(options: argparse.Namespace) -> int:
     return OK
 
 
-def serve(options: argparse.Namespace) -> int:
-    """Serve it until a signal."""
-    _start_log(options.log)
-    _check_tls(options)
-    Layout(options.folder.absolute()).require_access()
-    if options.files:
-        return _serve_files(options)
-    with Project.open(options.folder) as project:
-        layout = Layout(project.folder)
-        for folder in app_versions_in(layout):
-            if project.add_version(folder):
-                print(f"added {folder}", flush=True)
-        url = project.settings.url
-    server.serve(layout, _listening(url, options), options.browsers)
-    return OK
-
-
-def _serve_files(options: argparse.Namespace) -> int:
-    with Project.open(options.folder) as project:
-        layout, url = Layout(project.folder), project.settings.files_url
-    if not url and options.port is None:
-        raise ProjectError(
-            f"set files_url in {layout.settings}, or give the --port to which a proxy passes it"
-        )
-    server.serve_files(layout, _listening(url or project.settings.url, options))
-    return OK
-
-
 def backup(options: argparse.Namespace) -> int:
     """Copy it into a file."""
     with Project.open(options.folder) as project:
@@ -138,15 +69,6 @@ def restore(options: argparse.Namespace) -> int:
     backups.restore(options.file, options.folder.absolute(), options.url or "", is_copy=options.copy)
     with Project.open(options.folder) as project:
         print(f"{project.folder}: the project {project.settings.name}, for clients at {project.settings.url}")
-    return OK
-
-
-def redirect(options: argparse.Namespace) -> int:
-    """Send clients to where the project is now, until a signal."""
-    _start_log(None)
-    _check_tls(options)
-    old, new = normal_url(options.old), normal_url(options.new)
-    server.redirect(old, new, _listening(old, options))
     return OK
 
 
@@ -168,7 +90,9 @@ def status(options: argparse.Namespace) -> int:
             }
             print(json.dumps(facts, indent=2))
         else:
-            project_report.print_status(project.settings, counts, hosts, delay)
+            from pymw.cli import project_tables  # noqa: PLC0415
+
+            project_tables.print_status(project.settings, counts, hosts, delay)
             for sentence in [*problems, *weaknesses]:
                 print(f"warning: {sentence}")
     return OK
@@ -226,7 +150,9 @@ def accounts(options: argparse.Namespace) -> int:
     if options.json:
         print(json.dumps([dataclasses.asdict(account) for account in every], indent=2))
     else:
-        project_report.print_accounts(every)
+        from pymw.cli import project_tables  # noqa: PLC0415
+
+        project_tables.print_accounts(every)
     return OK
 
 
@@ -242,46 +168,6 @@ def remove(options: argparse.Namespace) -> int:
     with Administration.open(options.folder) as project:
         project.remove(account=options.account or "", computer=options.computer or 0)
     return OK
-
-
-def systemd(options: argparse.Namespace) -> int:
-    """Print a unit for systemd."""
-    _check_tls(options)
-    names = ("host", "port", "certificate", "key")
-    given = {name: value for name in names if (value := getattr(options, name)) is not None}
-    words = [
-        word
-        for name, value in given.items()
-        for word in (f"--{name}", str(value.absolute() if isinstance(value, Path) else value))
-    ]
-    with Project.open(options.folder) as project:
-        port = _listening(project.settings.url, options).port
-        print(systemd_unit.text(project.folder, project.settings, port, words), end="")
-    return OK
-
-
-def _start_log(path: Path | None) -> None:
-    """Log to the terminal, or to a file, of which those of the last _LOG_DAYS days are kept."""
-    handler: logging.Handler = logging.StreamHandler(sys.stderr)
-    if path is not None:
-        with files.error_context(path, "written"):
-            handler = TimedRotatingFileHandler(
-                path, when="midnight", backupCount=_LOG_DAYS, encoding="utf-8", errors="replace"
-            )
-    handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
-    handler.addFilter(Repetitions())
-    logging.basicConfig(level=logging.INFO, handlers=[handler])
-
-
-def _check_tls(options: argparse.Namespace) -> None:
-    if (options.certificate is None) != (options.key is None):
-        raise ProjectError("give --certificate and --key together")
-
-
-def _listening(url: str, options: argparse.Namespace) -> Listening:
-    port = server.default_port(url) if options.port is None else options.port
-    host = server.default_host(url, port) if options.host is None else options.host
-    return Listening(host, port, options.certificate, options.key)
 
 
 def _address() -> str:

@@ -1,17 +1,15 @@
 """Chooses the backend for a project: embedded, on the stock server, or at a URL."""
 
+# A program needs one backend, and the libraries of the others (httpx, PyMySQL) would double its start time.
+# ruff: noqa: PLC0415
+
 from __future__ import annotations
 
 from pathlib import Path
 
 from pymw_packager.user_path import user_path
 
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.backend import Backend
-from pymw.boinc.remote.backend import RemoteBackend
-from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.home import ServerHome
 from pymw.errors import InterfaceError, ProjectError
 
 
@@ -32,6 +30,8 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
     if str(home).startswith(("http://", "https://")):
         if app_dir:
             raise InterfaceError("app versions cannot be added by URL: add them on the project's server")
+        from pymw.boinc.remote.backend import RemoteBackend
+
         return RemoteBackend(str(home), user_path(account) if account else None)
     folder = user_path(home)
     if not folder.is_dir():
@@ -41,13 +41,20 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
             raise InterfaceError(
                 f"{folder} is a project of the stock BOINC server: pymw_setup adds application versions to it"
             )
+        from pymw.boinc.stock.backend import ServerBackend
+        from pymw.boinc.stock.home import ServerHome
+
         return ServerBackend(ServerHome.open(folder))
+    from pymw.boinc.embedded.backend import EmbeddedBackend
+
     if app_dir:
         _add_versions(folder, user_path(app_dir))
     return EmbeddedBackend(folder)
 
 
 def _add_versions(home: Path, app_dir: Path) -> None:
+    from pymw.boinc.embedded.project import Project
+
     folders = sorted({path.parent for path in app_dir.rglob("version.xml")})
     if not folders:
         raise ProjectError(

@@ -24,6 +24,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw_packager.user_path import user_path
+from pymw_platforms import all_platforms
 
 from pymw.boinc.embedded import settings, task_key_files
 from pymw.boinc.embedded.http.uploads import Uploads
@@ -80,6 +81,7 @@ __all__ = [
     "Workunit",
 ]
 
+_COMMON_PLATFORMS = ("x86_64-pc-linux-gnu", "windows_intelx86")  # 32-bit programs run on every Windows
 _POLL_SECONDS = 0.05
 _STORED_AT_ONCE = 16  # files, each of which waits for the disk
 _PER_TRANSACTION = 500  # workunits in a transaction, for which the server waits
@@ -220,6 +222,14 @@ class Project:
         prepared = app_versions.prepare(self._layout, folder, key)
         with self._writing() as db:
             return app_versions.record(db, prepared, time.time())
+
+    def packaging_command(self, platforms: Iterable[str] = ()) -> str:
+        """Return the command that builds app versions for these platforms, or for the most common ones."""
+        known = {platform.name for platform in all_platforms()}.intersection(platforms) if platforms else ()
+        options = [f"--platform {name}" for name in sorted(known) or _COMMON_PLATFORMS]
+        if not self.settings.unsigned:
+            options.append(f"--key {typed(self._layout.task_key.with_suffix('.pub'))}")
+        return f"pymw-package {' '.join(options)} --output {typed(self._layout.apps)}"
 
     def pythons(self) -> list[Pythons]:
         """Return the Pythons of the app versions that volunteers get now."""

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from pymw_packager.launcher_config import LauncherConfig
 from pymw_worker import bundle
+
+if TYPE_CHECKING:  # slow to import
+    from pymw_packager.launcher_config import LauncherConfig
 
 
 @dataclass(frozen=True, order=True)

@@ -6,8 +6,6 @@ from pathlib import Path
 
 from pymw_packager.user_path import user_path
 
-from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.home import ServerHome
 from pymw.errors import ProjectError
 
 
@@ -19,6 +17,10 @@ class Manager:
 
     def __init__(self, project_home: str | Path) -> None:
         """Open the project in this folder."""
+        # Imported late: every program that uses BOINC imports this class, and few need PyMySQL.
+        from pymw.boinc.stock.backend import ServerBackend  # noqa: PLC0415
+        from pymw.boinc.stock.home import ServerHome  # noqa: PLC0415
+
         self._backend = ServerBackend(ServerHome.open(user_path(project_home)))
 
     def is_running(self) -> bool:

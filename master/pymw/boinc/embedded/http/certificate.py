@@ -10,8 +10,6 @@ import ssl
 import time
 from pathlib import Path
 
-from cryptography import x509
-
 from pymw.errors import ProjectError
 
 log = logging.getLogger(__name__)
@@ -46,6 +44,8 @@ class Certificate:
 
     def days_left(self) -> float:
         """Return for how many days the certificate is valid; infinity if that cannot be read now."""
+        from cryptography import x509  # noqa: PLC0415  slow to import, and most servers have no certificate
+
         try:
             certificate = x509.load_pem_x509_certificate(self._chain.read_bytes())
         except (OSError, ValueError):

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import check, launcher_config, names, task_keys, version_xml
+from pymw_packager import launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_platforms import PlatformError
 
@@ -72,6 +72,8 @@ def prepare(layout: Layout, folder: Path, key: PrivateKey) -> Prepared:
 
     Files with a signature beside them (NAME.sig) keep it. Raises ProjectError.
     """
+    from pymw_packager import check  # noqa: PLC0415  slow to import, and most programs add no version
+
     try:
         version_num = names.version_num(names.normal_version(folder.parent.name))
         version = version_xml.read(folder / names.VERSION_XML)

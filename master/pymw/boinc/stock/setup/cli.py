@@ -19,7 +19,7 @@ from pymw_platforms import BROWSER, PlatformError
 from pymw.boinc.stock import running
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.setup import check, preflight
+from pymw.boinc.stock.setup import preflight
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, PYTHON, Plan, make_plan
 from pymw.boinc.stock.setup.state import read_state
 from pymw.boinc.stock.setup.steps import Setup, Step
@@ -197,6 +197,8 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _check(home: ServerHome, task_dir: Path | None) -> int:
+    from pymw.boinc.stock.setup import check  # noqa: PLC0415  slow to import
+
     print(f"the project {home.folder}")
     status = OK
     for finding in check.check(home, task_dir):

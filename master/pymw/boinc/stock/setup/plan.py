@@ -12,7 +12,6 @@ from pymw_packager import python_options, runtime_options
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import folder_name, normal_version, platform_of, version_num, version_text
 from pymw_packager.task_keys import id_of, key_id, read_public
-from pymw_packager.wasi import runtime as wasi_runtime
 from pymw_platforms import BROWSER, Platform, all_platforms, load
 
 from pymw.boinc.protocol import job_names
@@ -187,9 +186,11 @@ def _refuse_version_options(options: argparse.Namespace) -> None:
 def _platforms(
     options: argparse.Namespace, state: State, runtime: str
 ) -> tuple[tuple[Platform, ...], frozenset[str]]:
-    buildable = {each.name for each in all_platforms() if not runtime or wasi_runtime.exists(each)}
+    buildable = {each.name for each in all_platforms()}
     if runtime:
-        buildable.add(BROWSER)
+        from pymw_packager.wasi.runtime import exists  # noqa: PLC0415  slow to import
+
+        buildable = {BROWSER} | {each.name for each in all_platforms() if exists(each)}
     names = [*DEFAULT_PLATFORMS, *options.platform]
     # Volunteers with omitted platforms would keep the old version.
     current = map(platform_of, state.current())

@@ -9,13 +9,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import app_version, launcher_config
-from pymw_packager.app_version import Recipe
+from pymw_packager import launcher_config
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, BROWSER_PAGE, WASI, launcher_name, version_num
 from pymw_packager.progress import Progress
 from pymw_platforms import BROWSER, Platform, load
-from rich.filesize import decimal
 
 from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.protocol.project_facts import Facts
@@ -179,8 +177,12 @@ class Setup:
         return "exists" if existed else "made"
 
     def _build(self, platform: Platform) -> str:
+        # Imported late: they are slow to import, and most calls only change settings.
+        from pymw_packager import app_version  # noqa: PLC0415
+        from rich.filesize import decimal  # noqa: PLC0415
+
         plan = self._plan
-        recipe = Recipe(
+        recipe = app_version.Recipe(
             platform=platform,
             version=plan.version,
             trust=plan.trust,

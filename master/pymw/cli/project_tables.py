@@ -1,4 +1,4 @@
-"""The text of `pymw project status`."""
+"""Prints `pymw project status` and `accounts` as tables. It is separate because `rich` is slow to import."""
 
 from __future__ import annotations
 
@@ -6,22 +6,17 @@ import time
 from collections.abc import Iterable, Sequence
 
 from pymw_packager import command
-from pymw_platforms import all_platforms
 from rich.table import Table
 from rich.text import Text
 
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records.exclusion import AccountSummary
 from pymw.boinc.embedded.records.job_queries import Counts, HostSummary
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.waiting_reasons import span
-from pymw.terminal import in_a_line, typed
+from pymw.terminal import in_a_line
 
 _COLUMNS = ("computer", "account", "platform", "processors", "client", "tasks", "credit", "errors", "seen")
-# What most volunteers have. 32-bit programs run on all Windows.
-_PLATFORMS = ("x86_64-pc-linux-gnu", "windows_intelx86")
 _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", "made", "")
 
 
@@ -76,16 +71,6 @@ def failures(host: HostSummary) -> str:
         return ""
     times = "once" if host.errors == 1 else f"{host.errors} times in a row"
     return in_a_line(f"computer {host.id} has failed {times}: {host.problem}")
-
-
-def packaging(project: Project, platforms: Iterable[str] = ()) -> str:
-    """Return the command that builds what volunteers need, for these platforms or the usual ones."""
-    known = {platform.name for platform in all_platforms()}
-    options = [f"--platform {name}" for name in sorted(known.intersection(platforms)) or _PLATFORMS]
-    layout = Layout(project.folder)
-    if not project.settings.unsigned:
-        options.append(f"--key {typed(layout.task_key.with_suffix('.pub'))}")
-    return f"pymw-package {' '.join(options)} --output {typed(layout.apps)}"
 
 
 def print_accounts(accounts: Sequence[AccountSummary]) -> None:

@@ -1,16 +1,13 @@
-"""`pymw log`, `cancel` and `retry`: manage the tasks of a run without its program."""
+"""`pymw retry` and `pymw cancel`: run or withdraw the tasks of a run without its program."""
 
 from __future__ import annotations
 
 import argparse
-import sys
 from typing import Any
 
 from pymw_packager.command import FAULTY, OK
 
 from pymw.runs import again, run_folder
-from pymw.runs.loaded import KeptTask, load_run
-from pymw.terminal import visible
 
 RETRY = """\
 Runs the failed tasks of a run again, where its program ran them, or where -i and -p say. The program finds
@@ -19,10 +16,6 @@ their values when it is started again. After Ctrl-C, volunteers keep their jobs.
 
 def add_to(commands: Any) -> None:
     """Add the commands to those of `pymw`."""
-    log = commands.add_parser("log", help="show a task's output, and how it ended")
-    log.add_argument("run", metavar="RUN", help="its name, or its folder")
-    log.add_argument("task", metavar="TASK", type=int, help="its number in `pymw status` and `pymw export`")
-    log.set_defaults(command=_log)
     cancel = commands.add_parser("cancel", help="cancel a run's unfinished jobs on volunteers' computers")
     cancel.set_defaults(command=_cancel)
     retry = commands.add_parser("retry", help="run the failed tasks of a run again", description=RETRY)
@@ -50,29 +43,6 @@ def chosen(options: argparse.Namespace) -> dict[str, Any]:
         "num_workers": options.workers,
     }
     return {name: value for name, value in arguments.items() if value is not None}
-
-
-def _log(options: argparse.Namespace) -> int:
-    task = load_run(options.run, all_versions=True).task(options.task)
-    print(visible(_described(task)), file=sys.stderr)
-    for stream, text in ((sys.stdout, task.stdout), (sys.stderr, task.stderr), (sys.stderr, task.traceback)):
-        if text:
-            stream.write(visible(text) if text.endswith("\n") else f"{visible(text)}\n")
-            stream.flush()
-    return FAULTY if task.state == "failed" else OK
-
-
-def _described(task: KeptTask) -> str:
-    given = [repr(value) for value in task.args]
-    given += [f"{name}={value!r}" for name, value in task.kwargs.items()]
-    call = f"{task.function}({', '.join(given)})"
-    facts = [f"task {task.number}: {call[:500]}: {task.state}"]
-    if task.worker:
-        facts.append(f"by {task.worker}")
-    if task.elapsed is not None:
-        facts.append(f"after {task.elapsed:g} s")
-    error = task.exception
-    return " ".join(facts) + (f": {error}" if error is not None and not task.traceback else "")
 
 
 def _cancel(options: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""Prints the facts from run_status as tables."""
+"""Prints `pymw runs` and `pymw status` as tables. It is separate because `rich` is slow to import."""
 
 import time
 from collections.abc import Sequence

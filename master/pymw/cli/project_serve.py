@@ -1,0 +1,132 @@
+"""`pymw project serve`, `redirect` and `systemd`. The other commands start faster without the web server."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import sys
+import time
+from logging.handlers import TimedRotatingFileHandler
+from pathlib import Path
+
+from pymw_packager.command import OK
+
+from pymw.boinc.embedded import systemd_unit
+from pymw.boinc.embedded.http import serve as server
+from pymw.boinc.embedded.http.serve import Listening
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.project import Project, app_versions_in
+from pymw.boinc.embedded.settings import normal_url
+from pymw.errors import ProjectError
+from pymw.system import files
+from pymw.terminal import in_a_line, visible
+
+_LOG_DAYS = 30
+_REPETITION_SECONDS = 60.0
+_WARNINGS = 1000  # that are remembered
+
+
+class Lines(logging.Formatter):
+    """Writes each message on one line, and escapes what clients have sent."""
+
+    def formatMessage(self, record: logging.LogRecord) -> str:
+        return in_a_line(super().formatMessage(record))
+
+    def format(self, record: logging.LogRecord) -> str:
+        return visible(super().format(record))
+
+
+class Repetitions(logging.Filter):
+    """Lets each warning through once a minute: a client may cause the same one a thousand times a second."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._logged: dict[str, float] = {}  # when, by text
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        text, now = record.getMessage(), time.monotonic()
+        if record.levelno != logging.WARNING:
+            return True
+        if now - self._logged.get(text, -_REPETITION_SECONDS) < _REPETITION_SECONDS:
+            return False
+        if len(self._logged) >= _WARNINGS:
+            self._logged.clear()
+        self._logged[text] = now
+        return True
+
+
+def serve(options: argparse.Namespace) -> int:
+    """Serve it until a signal."""
+    _start_log(options.log)
+    _check_tls(options)
+    Layout(options.folder.absolute()).require_access()
+    if options.files:
+        return _serve_files(options)
+    with Project.open(options.folder) as project:
+        layout = Layout(project.folder)
+        for folder in app_versions_in(layout):
+            if project.add_version(folder):
+                print(f"added {folder}", flush=True)
+        url = project.settings.url
+    server.serve(layout, _listening(url, options), options.browsers)
+    return OK
+
+
+def _serve_files(options: argparse.Namespace) -> int:
+    with Project.open(options.folder) as project:
+        layout, url = Layout(project.folder), project.settings.files_url
+    if not url and options.port is None:
+        raise ProjectError(
+            f"set files_url in {layout.settings}, or give the --port to which a proxy passes it"
+        )
+    server.serve_files(layout, _listening(url or project.settings.url, options))
+    return OK
+
+
+def redirect(options: argparse.Namespace) -> int:
+    """Send clients to where the project is now, until a signal."""
+    _start_log(None)
+    _check_tls(options)
+    old, new = normal_url(options.old), normal_url(options.new)
+    server.redirect(old, new, _listening(old, options))
+    return OK
+
+
+def systemd(options: argparse.Namespace) -> int:
+    """Print a unit for systemd."""
+    _check_tls(options)
+    names = ("host", "port", "certificate", "key")
+    given = {name: value for name in names if (value := getattr(options, name)) is not None}
+    words = [
+        word
+        for name, value in given.items()
+        for word in (f"--{name}", str(value.absolute() if isinstance(value, Path) else value))
+    ]
+    with Project.open(options.folder) as project:
+        port = _listening(project.settings.url, options).port
+        print(systemd_unit.text(project.folder, project.settings, port, words), end="")
+    return OK
+
+
+def _start_log(path: Path | None) -> None:
+    """Log to the terminal, or to a file, of which those of the last _LOG_DAYS days are kept."""
+    handler: logging.Handler = logging.StreamHandler(sys.stderr)
+    if path is not None:
+        with files.error_context(path, "written"):
+            handler = TimedRotatingFileHandler(
+                path, when="midnight", backupCount=_LOG_DAYS, encoding="utf-8", errors="replace"
+            )
+    handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
+    handler.addFilter(Repetitions())
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+
+
+def _check_tls(options: argparse.Namespace) -> None:
+    if (options.certificate is None) != (options.key is None):
+        raise ProjectError("give --certificate and --key together")
+
+
+def _listening(url: str, options: argparse.Namespace) -> Listening:
+    port = server.default_port(url) if options.port is None else options.port
+    host = server.default_host(url, port) if options.host is None else options.host
+    return Listening(host, port, options.certificate, options.key)

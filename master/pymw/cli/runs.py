@@ -1,0 +1,150 @@
+"""`pymw runs`, `status`, `export` and `log`: show runs and their tasks, as text or as JSON."""
+
+# Reading values imports most of the master, and tables import `rich`: each command loads only what it needs.
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import IO, TYPE_CHECKING, Any
+
+from pymw_packager import command
+from pymw_packager.command import FAILED, FAULTY, OK
+from pymw_packager.user_path import user_path
+
+from pymw.runs import run_folder, run_status
+from pymw.terminal import visible
+
+if TYPE_CHECKING:
+    from pymw.runs.loaded import KeptTask
+
+_PROGRAM = "pymw"
+
+EXPORT = """\
+Each line is one task, by number: task (its number), function, args and kwargs, state (finished,
+failed, running, waiting), value or error (type, message, traceback), stdout_length, log (what the worker
+says), submitted, started, finished (UTC), elapsed (seconds), attempts, worker.
+
+A value is written as JSON: tuples, sets and numpy arrays are lists, bytes {"base64": ...}, complex numbers
+{"real": ..., "imag": ...}, dates ISO 8601, Decimals and infinities text. An object of a class of your
+program, which is not run here, is {"class": NAME, its attributes}. An argument that JSON does not know is
+text, as Python shows it."""
+
+
+def add_to(commands: Any) -> None:
+    """Add the commands to those of `pymw`."""
+    runs = commands.add_parser("runs", help="show the runs of a folder")
+    runs.add_argument("--folder", metavar="DIR", type=user_path, help="default: pymw_runs, or PYMW_RUNS")
+    runs.set_defaults(command=_runs)
+    status = commands.add_parser("status", help="show a run's progress")
+    status.set_defaults(command=_status)
+    export = commands.add_parser("export", help="write the tasks of a run as JSON lines", description=EXPORT)
+    export.add_argument("--output", metavar="FILE", type=user_path, help="default: standard output")
+    export.add_argument("--failed", action="store_true", help="only the tasks that failed")
+    export.add_argument(
+        "--all-versions",
+        action="store_true",
+        help="also tasks of functions before you edited them",
+    )
+    export.set_defaults(command=_export)
+    log = commands.add_parser("log", help="show a task's output, and how it ended")
+    log.set_defaults(command=_log)
+    for subparser in (status, export, log):
+        subparser.add_argument("run", metavar="RUN", help="its name, or its folder")
+    log.add_argument("task", metavar="TASK", type=int, help="its number in `pymw status` and `pymw export`")
+    for subparser in (runs, status):
+        subparser.add_argument("--json", action="store_true", help="print it as JSON")
+
+
+def _runs(options: argparse.Namespace) -> int:
+    runs = run_status.summaries(options.folder or run_folder.parent())
+    if options.json:
+        command.print_json(runs)
+    else:
+        from pymw.cli import runs_tables
+
+        runs_tables.print_runs(runs, command.console())
+    for run in runs:
+        if "error" in run:
+            command.complain(_PROGRAM, f"{run['error']}.")
+    return FAILED if any("error" in run for run in runs) else OK
+
+
+def _status(options: argparse.Namespace) -> int:
+    facts = run_status.status(run_folder.find(options.run))
+    if options.json:
+        command.print_json(facts)
+    else:
+        from pymw.cli import runs_tables
+
+        runs_tables.print_status(facts, command.console())
+    return FAULTY if facts["failed"] else OK
+
+
+def _export(options: argparse.Namespace) -> int:
+    from pymw.runs.export import Export
+
+    export = Export(run_folder.find(options.run), options.failed, options.all_versions)
+    with _output(options.output) as stream:
+        for line in export.lines():
+            stream.write(line)
+    if export.unreadable:
+        command.complain(_PROGRAM, f"{export.unreadable} values could not be read; their lines say why.")
+    return FAULTY if export.unreadable else OK
+
+
+@contextlib.contextmanager
+def _output(path: Path | None) -> Iterator[IO[str]]:
+    """Open the output. A file gets its name only when it is complete."""
+    if path is None:
+        yield sys.stdout
+        return
+    with tempfile.NamedTemporaryFile(
+        "w", encoding="utf-8", newline="\n", dir=path.parent, prefix=f".{path.name}.", delete=False
+    ) as stream:
+        temporary = Path(stream.name)
+        try:
+            yield stream
+            stream.close()
+            temporary.chmod(0o666 & ~_umask())
+            temporary.replace(path)
+        finally:
+            temporary.unlink(missing_ok=True)
+
+
+def _umask() -> int:
+    """Return the process's umask, which can only be read by setting it."""
+    mask = os.umask(0o022)
+    os.umask(mask)
+    return mask
+
+
+def _log(options: argparse.Namespace) -> int:
+    from pymw.runs.loaded import load_run
+
+    task = load_run(options.run, all_versions=True).task(options.task)
+    print(visible(_described(task)), file=sys.stderr)
+    for stream, text in ((sys.stdout, task.stdout), (sys.stderr, task.stderr), (sys.stderr, task.traceback)):
+        if text:
+            stream.write(visible(text) if text.endswith("\n") else f"{visible(text)}\n")
+            stream.flush()
+    return FAULTY if task.state == "failed" else OK
+
+
+def _described(task: KeptTask) -> str:
+    given = [repr(value) for value in task.args]
+    given += [f"{name}={value!r}" for name, value in task.kwargs.items()]
+    call = f"{task.function}({', '.join(given)})"
+    facts = [f"task {task.number}: {call[:500]}: {task.state}"]
+    if task.worker:
+        facts.append(f"by {task.worker}")
+    if task.elapsed is not None:
+        facts.append(f"after {task.elapsed:g} s")
+    error = task.exception
+    return " ".join(facts) + (f": {error}" if error is not None and not task.traceback else "")

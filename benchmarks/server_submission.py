@@ -24,7 +24,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.backend import Job
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.stock.backend import ServerBackend
 from pymw.boinc.stock.home import ServerHome
 from pymw.programs import code_bundle, task_keys

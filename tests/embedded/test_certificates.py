@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives import serialization
 from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.http.certificate import Certificate
+from pymw.boinc.embedded.http.tls import Certificate
 from pymw.boinc.embedded.project import Project
 from pymw.errors import ProjectError
 from pymw_packager.client_process import free_port

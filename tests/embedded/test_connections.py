@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.http.admission import Admission
+from pymw.boinc.embedded.http.connections import Admission
 from pymw.boinc.embedded.project import Project
 
 from tests.embedded.conftest import served

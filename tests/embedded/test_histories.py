@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 from pymw.boinc.embedded.http.uploads import Digest
 from pymw.boinc.embedded.records import database, submission
-from pymw.boinc.embedded.scheduling.request import Computer, Report, SchedulerRequest, UploadedFile
+from pymw.boinc.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw.boinc.embedded.scheduling.scheduler import Scheduler
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines
@@ -53,7 +53,7 @@ class History(RuleBasedStateMachine):
         self.hostid = [0] * HOSTS
         self.seqno = [0] * HOSTS
         self.has: list[dict[str, list[str]]] = [{} for _ in range(HOSTS)]
-        self.reports: list[list[Report]] = [[] for _ in range(HOSTS)]
+        self.reports: list[list[ReportedResult]] = [[] for _ in range(HOSTS)]
         self.found: dict[str, Digest] = {}
         self.sent: list[SchedulerRequest] = []
         self.news: list[int] = []
@@ -124,7 +124,7 @@ class History(RuleBasedStateMachine):
             content = value.encode()
             self.found.setdefault(output, Digest(1, value, hashlib.sha256(content).digest()))
             files[output] = UploadedFile(1, value, False)
-        self.reports[host].append(Report(name, 0, 5, 1.0, 1.0, "", files))
+        self.reports[host].append(ReportedResult(name, 0, 5, 1.0, 1.0, "", files))
 
     @precondition(lambda self: any(self.has))
     @rule(data=st.data(), status=st.sampled_from([1, 195, -186, 203, 0]))
@@ -132,7 +132,7 @@ class History(RuleBasedStateMachine):
         host = data.draw(st.sampled_from([host for host in range(HOSTS) if self.has[host]]))
         name = data.draw(st.sampled_from(sorted(self.has[host])))
         del self.has[host][name]
-        self.reports[host].append(Report(name, status, 3, 1.0, 1.0, "", {}))
+        self.reports[host].append(ReportedResult(name, status, 3, 1.0, 1.0, "", {}))
 
     @precondition(lambda self: self.sent)
     @rule(data=st.data())
@@ -218,7 +218,7 @@ class History(RuleBasedStateMachine):
                     for output in self.has[host].pop(name):
                         digest = self.found.setdefault(output, Digest(1, "a", b"a"))
                         files[output] = UploadedFile(1, digest.md5, False)
-                    self.reports[host].append(Report(name, 0, 5, 1.0, 1.0, "", files))
+                    self.reports[host].append(ReportedResult(name, 0, 5, 1.0, 1.0, "", files))
             self.now += 50
             self.tidy()
             open_ones = self.rows("SELECT id FROM workunit WHERE canonical IS NULL AND error_mask = 0")

@@ -16,7 +16,8 @@ from pymw.boinc.embedded.records import database
 from pymw.boinc.embedded.records.hosts import Host
 from pymw.boinc.embedded.scheduling import learning
 from pymw.boinc.embedded.scheduling.learning import Estimates
-from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_DELAY, UNKNOWN_FPOPS, Input, Workunit
+from pymw.boinc.protocol.job_defaults import DEFAULT_DEADLINE
+from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Input, Workunit
 from pymw_worker import log
 
 from tests.embedded.played import Played
@@ -34,7 +35,7 @@ def computer(number: int, fpops: float = TYPICAL_FPOPS, memory: float = 8 * GB) 
 def workunit(function: str = "bundle", **about: Any) -> Workunit:
     """A workunit with the defaults, except for these fields."""
     inputs = (Input(function, "pymw_bundle", sticky=True),)
-    return Workunit(name="wu", inputs=inputs, **{"delay_bound": UNKNOWN_DELAY, **about})  # type: ignore[arg-type]
+    return Workunit(name="wu", inputs=inputs, **{"delay_bound": DEFAULT_DEADLINE, **about})  # type: ignore[arg-type]
 
 
 class Learner:
@@ -104,8 +105,10 @@ def test_deadlines_and_limits_follow_the_run_time(learner: Learner) -> None:
     learner.note(computer(1), 60)
     short = learner.applied(computer(1))
     assert short.delay_bound == DAY
-    assert short.rsc_fpops_bound == 2 * UNKNOWN_DELAY * TYPICAL_FPOPS
-    assert learner.applied(computer(1), is_retry=True).delay_bound == UNKNOWN_DELAY, "the first was too short"
+    assert short.rsc_fpops_bound == 2 * DEFAULT_DEADLINE * TYPICAL_FPOPS
+    assert learner.applied(computer(1), is_retry=True).delay_bound == DEFAULT_DEADLINE, (
+        "the first was too short"
+    )
     learner.note(computer(1), 3 * DAY, tasks=50)
     assert learner.applied(computer(1)).delay_bound > 20 * DAY
 
@@ -154,7 +157,7 @@ def test_every_estimate_can_be_sent(
     seconds: float, fpops: float, memory: int, delay: float, operations: float
 ) -> None:
     figures = learning._Figures(max(1.0, seconds) * fpops, memory)
-    for delay_bound in (delay, UNKNOWN_DELAY):
+    for delay_bound in (delay, DEFAULT_DEADLINE):
         about = workunit(delay_bound=delay_bound, rsc_fpops_est=operations)
         sent = learning._with(about, figures, fpops, False)
         sent.check()
@@ -166,7 +169,7 @@ def test_the_next_tasks_of_a_function_carry_what_its_first_needed(
 ) -> None:
     bundle = project.stage(b"code", "bundle")
     inputs = (Input(bundle, "pymw_bundle", sticky=True),)
-    project.submit(Workunit(name=f"wu{at}", inputs=inputs, delay_bound=UNKNOWN_DELAY) for at in range(3))
+    project.submit(Workunit(name=f"wu{at}", inputs=inputs, delay_bound=DEFAULT_DEADLINE) for at in range(3))
     client = play()
     reply = client.ask(1)
     assert {float(text) for text in reply.values("rsc_fpops_est")} == {UNKNOWN_FPOPS}

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.scheduling import needs
+from pymw.boinc.embedded.scheduling import workload
 from pymw.boinc.protocol.jobs import Workunit
 
 from tests.embedded.played import Played
@@ -72,4 +72,4 @@ def test_a_client_that_does_not_say_what_it_lends_gets_tasks(play: Play, submit:
 
 
 def test_sizes_are_read_easily() -> None:
-    assert [needs.size(nbytes) for nbytes in (1e8, 1.27e9, 2e12)] == ["100 MB", "1.27 GB", "2 TB"]
+    assert [workload.size(nbytes) for nbytes in (1e8, 1.27e9, 2e12)] == ["100 MB", "1.27 GB", "2 TB"]

@@ -7,8 +7,8 @@ from urllib.parse import urlencode
 
 import pytest
 from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import notices
-from pymw.boinc.embedded.web import listings, owner, sessions
+from pymw.boinc.embedded.records import problems
+from pymw.boinc.embedded.web import listings, owner
 
 from tests.embedded import filled
 from tests.embedded.site import OWNER, PRIVATE, Site, read
@@ -54,7 +54,7 @@ def test_signing_out_ends_it_and_so_does_time(full: Site, monkeypatch: pytest.Mo
     full.cookies.set(owner.COOKIE, kept, domain="127.0.0.1", path=OWNER)
     assert full.get(f"{OWNER}/running").status_code == 303
     full.cookies.clear()
-    monkeypatch.setattr(sessions, "SECONDS", -1.0)
+    monkeypatch.setattr(owner, "SECONDS", -1.0)
     full.sign_in()
     assert full.get(f"{OWNER}/running").status_code == 303
 
@@ -119,7 +119,7 @@ def test_a_log_that_is_none_does_no_harm(full: Site, content: bytes) -> None:
 
 def test_the_first_page_shows_counts_problems_and_how_far_batches_are(full: Site) -> None:
     with full.project._writing() as db:
-        notices.put(db, "test", "The certificate ends in 9 days.", time.time())
+        problems.put_notice(db, "test", "The certificate ends in 9 days.", time.time())
     assert full.sign_in().headers["location"] == f"{OWNER}/overview"
     page = read(full, f"{OWNER}/overview")
     places = [

@@ -124,7 +124,7 @@ def test_status_lists_all_computers_only_when_asked(project: Project) -> None:
 
 
 def test_a_warning_is_logged_once_a_minute(monkeypatch: pytest.MonkeyPatch) -> None:
-    now, repetitions = 1000.0, project_serve.Repetitions()
+    now, repetitions = 1000.0, project_serve.RepetitionFilter()
     monkeypatch.setattr("time.monotonic", lambda: now)
 
     def passes(text: str, level: int = logging.WARNING) -> bool:
@@ -137,7 +137,7 @@ def test_a_warning_is_logged_once_a_minute(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_the_server_s_log_writes_nothing_that_a_terminal_obeys(capsys: pytest.CaptureFixture[str]) -> None:
     handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(project_serve.Lines("%(levelname)s %(message)s"))
+    handler.setFormatter(project_serve.OneLineFormatter("%(levelname)s %(message)s"))
     try:
         raise ValueError("\x1b[2J")
     except ValueError as error:

@@ -11,7 +11,7 @@ from pymw import errors
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.protocol.pythons import Pythons, shortage
+from pymw.boinc.protocol.project_facts import Pythons, shortage
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import in_launcher
 from pymw_packager.names import launcher_name

@@ -10,7 +10,7 @@ from pymw.boinc.embedded.http.uploads import Digest
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import database, job_queries, submission
 from pymw.boinc.embedded.rpc import batches
-from pymw.boinc.embedded.scheduling.request import Computer, Report, SchedulerRequest, UploadedFile
+from pymw.boinc.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw.boinc.embedded.scheduling.scheduler import Scheduler
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines
@@ -38,7 +38,7 @@ def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[...,
     db.set_trace_callback(queries.append)
     scheduler = Scheduler(SETTINGS, "key", b"secret", str)
 
-    def do(reports: list[Report], digests: dict[str, Digest], now: float) -> list[str]:
+    def do(reports: list[ReportedResult], digests: dict[str, Digest], now: float) -> list[str]:
         request = SchedulerRequest(
             *("0" * 32, int(bool(reports)), 1, "7", ("p",), True, 1.0, 4.0, "key"),
             computer=Computer("cpid", "", "", 1, 1e9, 1e9),
@@ -68,8 +68,8 @@ def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[...,
 def test_no_hot_query_reads_a_whole_table(statements: Callable[..., list[str]]) -> None:
     statements([], {}, 0.0)
     output = UploadedFile(1, "a", False)
-    success = Report("wu0_0", 0, 5, 1.0, 1.0, "", {"wu0_0_r1_0": output})
-    failure = Report("wu1_0", 1, 3, 1.0, 1.0, "", {})
+    success = ReportedResult("wu0_0", 0, 5, 1.0, 1.0, "", {"wu0_0_r1_0": output})
+    failure = ReportedResult("wu1_0", 1, 3, 1.0, 1.0, "", {})
     plans = statements([success, failure], {"wu0_0_r1_0": Digest(1, "a", b"a" * 32)}, 1e6)
     assert len(plans) > 30
     scans = [plan for plan in plans if plan.startswith("SCAN")]

@@ -8,7 +8,8 @@ import pytest
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records.job_queries import Failure, Success
 from pymw.boinc.embedded.volunteer import Volunteer
-from pymw.boinc.protocol.statuses import ABORTED_BY_PROJECT, ErrorMask
+from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT
+from pymw.boinc.protocol.statuses import ErrorMask
 from pymw_packager.client_process import free_port
 
 from tests.bench.packages import Packages, log_facts, value_in

@@ -17,7 +17,7 @@ from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Validity
 from pymw.interfaces.boinc import BOINCInterface
-from pymw.interfaces.packing import group
+from pymw.interfaces.packing import calls_per_job
 from pymw.tasks.options import Options
 
 from tests.embedded import books
@@ -60,8 +60,8 @@ def has_job_with_the_rest(project: Project) -> bool:
 @pytest.fixture
 def few_jobs(monkeypatch: pytest.MonkeyPatch) -> None:
     """The first jobs, of one call each, are few."""
-    monkeypatch.setattr(group, "_AT_FIRST", 1)
-    monkeypatch.setattr(group, "_FOR_EACH", 1)
+    monkeypatch.setattr(calls_per_job, "_AT_FIRST", 1)
+    monkeypatch.setattr(calls_per_job, "_FOR_EACH", 1)
     monkeypatch.setattr("pymw.interfaces.boinc._NEWS", 0.1)
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from pymw.boinc.embedded.http.uploads import Digest
 from pymw.boinc.embedded.records import database, submission
-from pymw.boinc.embedded.scheduling.request import Computer, Report, SchedulerRequest, UploadedFile
+from pymw.boinc.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw.boinc.embedded.scheduling.scheduler import Scheduler
 from pymw.boinc.embedded.scheduling.workload import share
 from pymw.boinc.embedded.settings import Settings
@@ -89,7 +89,7 @@ class Site:
             output = f"{name}_r1_0"
             digests[output] = Digest(1, "a", b"a" * 32)
             files = {output: UploadedFile(1, "a", False)}
-            reports.append(Report(name, 0, 5, 1.0, self._run_time(client), "", files))
+            reports.append(ReportedResult(name, 0, 5, 1.0, self._run_time(client), "", files))
         missing = max(0.0, client.ncpus * BUFFER - len(client.tasks) * self._run_time(client))
         idle = max(0, client.ncpus - len(client.tasks))
         request = SchedulerRequest(

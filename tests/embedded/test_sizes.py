@@ -12,7 +12,8 @@ from pymw.boinc.embedded.backend import EmbeddedBackend
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.scheduling.workload import Task, Workload
 from pymw.boinc.protocol.backend import Job
-from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Demand, Workunit
+from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Workunit
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.embedded.played import Played, Reply

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from pymw.boinc.embedded.http import upload_handler
 from pymw.boinc.embedded.http.upload_process import UploadProcess
-from pymw.boinc.embedded.http.uploads import LATER, Refused, UploadHead, digest_of
+from pymw.boinc.embedded.http.uploads import LATER, UploadHead, UploadRefused, digest_of
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
@@ -53,9 +53,9 @@ def test_files_are_written_refused_or_there_already(project: Project) -> None:
         assert digests == [digest_of(layout.upload(name)) for name in contents]
         assert {name: layout.upload(name).read_bytes() for name in contents} == contents
         assert await process.take(head("f1_0", b"other"), b"other") is None
-        with pytest.raises(Refused, match="MD5"):
+        with pytest.raises(UploadRefused, match="MD5"):
             await process.take(head("wrong_0", b"right"), b"wrong")
-        with pytest.raises(Refused, match="missing"):
+        with pytest.raises(UploadRefused, match="missing"):
             await process.take(head("short_0", b"four"), b"one")
         layout.upload("folder_0").with_name("folder_0.part").mkdir()
         with pytest.raises(OSError, match="directory"):
@@ -74,7 +74,7 @@ def test_after_a_kill_clients_try_again_and_another_one_writes(project: Project)
         os.kill(pid, signal.SIGSTOP)
         waiting = process.take(head("a_0", b"1"), b"1")
         os.kill(pid, signal.SIGKILL)
-        with pytest.raises(Refused) as refused:
+        with pytest.raises(UploadRefused) as refused:
             await waiting
         assert refused.value.status == LATER
         assert not process.is_ready

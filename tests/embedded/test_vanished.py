@@ -21,7 +21,7 @@ Submit = Callable[..., Workunit]
 def up_for_long(monkeypatch: pytest.MonkeyPatch) -> None:
     """The server runs for longer than computers may be silent."""
     monkeypatch.setattr(
-        work_choice.Vanished, "_next", property(lambda _: 0.0, lambda *_: None), raising=False
+        work_choice.SilentHosts, "_next", property(lambda _: 0.0, lambda *_: None), raising=False
     )
 
 

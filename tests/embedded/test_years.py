@@ -17,9 +17,9 @@ import pytest
 from pymw.boinc.embedded import backup
 from pymw.boinc.embedded.administration import Administration
 from pymw.boinc.embedded.http import app, rounds, serve, uploads
-from pymw.boinc.embedded.http.certificate import Certificate
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
 from pymw.boinc.embedded.http.serve import Listening
+from pymw.boinc.embedded.http.tls import Certificate
 from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import accounts, database, removal

@@ -16,11 +16,11 @@ from pymw import errors
 from pymw.boinc.embedded.rpc.input_uploads import InputFiles
 from pymw.boinc.embedded.rpc.queries import Refusal
 from pymw.boinc.protocol.backend import FinishedJob, Job
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.remote import submission
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.http import HttpClient, Unreachable
-from pymw.boinc.remote.replies import Refused
+from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.interfaces.boinc import BOINCInterface
 
@@ -231,7 +231,7 @@ def test_jobs_that_the_project_has_deleted_are_told(
 
     def refused(self: Rpc, name: str) -> Any:
         if name == deleted:
-            raise Refused("refuses query_completed_job: no such job", "no such job")
+            raise Rejected("refuses query_completed_job: no such job", "no such job")
         return completed(self, name)
 
     monkeypatch.setattr(Rpc, "statuses", without_two)
@@ -282,5 +282,5 @@ def test_files_that_are_there_stay_although_the_stock_server_says_that_it_failed
     backend.submit(made, BATCH)
     assert backend.existing_jobs([made[0].name]) == {made[0].name}
     refusals += ["bad filename"]
-    with pytest.raises(Refused, match="bad filename"):
+    with pytest.raises(Rejected, match="bad filename"):
         backend.stage(b"other", BATCH)

@@ -17,7 +17,7 @@ from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.http import Reply, Unreachable
-from pymw.boinc.remote.replies import Refused
+from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
 
 NAMES = st.from_regex(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,30}", fullmatch=True)
@@ -110,7 +110,7 @@ def test_the_stock_server_s_replies_that_are_not_well_formed_are_read() -> None:
     failed = replies.reply_content(stock("completed_job_failed.xml", 500), "query_completed_job", "url")
     about = Fields(replies.first_element(failed, "completed_job"))
     assert (about.integer("error_mask"), "exit_status" in about) == (18, False)
-    with pytest.raises(Refused, match="bad authenticator"):
+    with pytest.raises(Rejected, match="bad authenticator"):
         replies.reply_content(stock("bad_authenticator.xml"), "create_batch", "url")
     with pytest.raises(Unreachable):
         replies.reply_content(Reply(500, "text/html", b""), "upload_files", "url")

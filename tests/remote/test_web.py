@@ -13,7 +13,7 @@ from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.remote.account_key import VARIABLE, AccountKey
 from pymw.boinc.remote.backend import RemoteBackend, check_account
 from pymw.boinc.remote.http import PLAIN_HTTP, HttpClient, ReplyTooLarge, Unreachable
-from pymw.boinc.remote.replies import Refused
+from pymw.boinc.remote.replies import Rejected
 from pymw.errors import KeyFileError, ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 
@@ -116,14 +116,14 @@ def test_a_key_that_the_project_repeats_is_not_told_on() -> None:
         said = b"<error>\n<error_num>-1</error_num>\n<error_msg>can't parse request message: %s</error_msg>"
         return 200, {}, said % body if body else facts
 
-    with web_server(answer) as url, HttpClient(url) as web, pytest.raises(Refused) as caught:
+    with web_server(answer) as url, HttpClient(url) as web, pytest.raises(Rejected) as caught:
         check_account(web, AccountKey(KEY))
     assert "(the account key)" in str(caught.value) and KEY not in str(caught.value)
 
 
 @pytest.mark.parametrize(
     ("number", "kind", "words"),
-    [(-1, Refused, "rejects query_batches: no <luck>"), (-183, Unreachable, "no <luck>")],
+    [(-1, Rejected, "rejects query_batches: no <luck>"), (-183, Unreachable, "no <luck>")],
 )
 def test_an_error_of_the_project_is_told_in_its_words(
     number: int, kind: type[ProjectError], words: str

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.backend import Job
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.stock import tools
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome

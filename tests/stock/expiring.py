@@ -6,9 +6,8 @@ import io
 from collections.abc import Callable
 from pathlib import Path
 
+from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
 from pymw.boinc.stock.assimilator.expired_files import ExpiredFiles
-from pymw.boinc.stock.assimilator.log import Level, Log
-from pymw.boinc.stock.assimilator.stopping import Stop
 
 from tests.stock.stock_project import StockProject
 

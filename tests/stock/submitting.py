@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pymw.boinc.protocol.backend import Job
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.stock.backend import ServerBackend
 
 from tests.stock.stock_project import StockProject

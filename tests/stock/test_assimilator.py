@@ -12,7 +12,7 @@ from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.boinc.stock.assimilator import cli
 from pymw.boinc.stock.assimilator.finished_workunits import ROUND
-from pymw.boinc.stock.task_folder import Batch
+from pymw.boinc.stock.task_folder import BatchFolder
 
 from tests.stock.stock_project import Attempt, StockProject
 
@@ -23,7 +23,7 @@ Pass = Callable[..., int]
 
 
 @pytest.fixture
-def batch(stock_project: StockProject) -> Batch:
+def batch(stock_project: StockProject) -> BatchFolder:
     """The folder of a batch whose program waits for its jobs."""
     return stock_project.tasks.create(BATCH)
 
@@ -46,7 +46,7 @@ def transition_time(project: StockProject, job: str) -> int:
 
 
 def test_the_files_of_a_success_are_there_with_who_has_done_it(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE})
     assert one_pass() == 0
@@ -70,7 +70,7 @@ def test_the_files_of_a_success_are_there_with_who_has_done_it(
     "mask", list(ErrorMask)[1:] if ErrorMask.NONE in list(ErrorMask) else list(ErrorMask)
 )
 def test_a_failure_says_why_and_what_every_computer_said(
-    stock_project: StockProject, batch: Batch, one_pass: Pass, mask: ErrorMask
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass, mask: ErrorMask
 ) -> None:
     attempts = [
         Attempt(outcome=Outcome.CLIENT_ERROR, exit_status=195, stderr=b"first words", host=7),
@@ -96,7 +96,7 @@ def test_a_failure_says_why_and_what_every_computer_said(
 
 
 def test_results_that_never_agree_come_with_their_computers(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     attempts = [Attempt(host=12, files={"pymw_result": b"one"}), Attempt(outcome=Outcome.NO_REPLY)]
     attempts.append(Attempt(host=8, files={"pymw_result": b"two"}))
@@ -108,7 +108,7 @@ def test_results_that_never_agree_come_with_their_computers(
 
 
 def test_a_client_s_wrapping_is_taken_off_what_the_task_said(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     raw = (
         b"\n<core_client_version>7.20.5</core_client_version>\n<![CDATA[\n"
@@ -122,7 +122,7 @@ def test_a_client_s_wrapping_is_taken_off_what_the_task_said(
 
 
 def test_a_failure_that_no_computer_had_is_told(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.failed(f"{BATCH}_1", ErrorMask.COULDNT_SEND)
     assert one_pass() == 0
@@ -131,7 +131,7 @@ def test_a_failure_that_no_computer_had_is_told(
 
 
 def test_of_equal_results_the_canonical_one_is_taken(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     (workunit,) = stock_project.finished({f"{BATCH}_1": VALUE}, min_quorum=2)
     other = Attempt(host=8, files={"pymw_result": b"value", "pymw_log": b"another log"})
@@ -145,7 +145,7 @@ def test_of_equal_results_the_canonical_one_is_taken(
 
 
 def test_a_workunit_whose_canonical_result_is_gone_has_failed(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE})
     stock_project.database.change("DELETE FROM result")
@@ -187,7 +187,7 @@ def test_a_batch_that_nobody_waits_for_is_done_without_a_trace(
 )
 def test_a_result_that_is_lost_is_told_and_holds_nobody_up(
     stock_project: StockProject,
-    batch: Batch,
+    batch: BatchFolder,
     one_pass: Pass,
     damage: Callable[[Path], object],
     words: str,
@@ -207,7 +207,7 @@ def test_a_result_that_is_lost_is_told_and_holds_nobody_up(
 
 
 def test_a_log_that_is_missing_or_damaged_is_done_without(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.finished({f"{BATCH}_1": Attempt(files={"pymw_result": b"value"}), f"{BATCH}_2": VALUE})
     stock_project.upload(f"{BATCH}_2", 1).write_bytes(b"something else")
@@ -216,7 +216,7 @@ def test_a_log_that_is_missing_or_damaged_is_done_without(
 
 
 def test_a_large_result_and_an_empty_one_come_whole(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     large = os.urandom(1 << 20) * 64
     jobs = {f"{BATCH}_1": large, f"{BATCH}_2": b""}
@@ -230,7 +230,7 @@ def test_a_large_result_and_an_empty_one_come_whole(
     "name", ["../../secret", "/etc/passwd", "a/b", "..", ".hidden", "x" * 300, "", "ü", "a b", "a\nb"]
 )
 def test_a_file_name_that_leads_elsewhere_is_not_followed(
-    stock_project: StockProject, batch: Batch, one_pass: Pass, name: str
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass, name: str
 ) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE})
     (stock_project.home.folder / "secret").write_text("do not tell")
@@ -242,7 +242,7 @@ def test_a_file_name_that_leads_elsewhere_is_not_followed(
 
 
 def test_anything_may_stand_in_what_a_client_reports(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     raw = bytes(range(256)) + "\u2028 é".encode() + b']]></stderr_txt>\n{"name": "x"}\n' + b"<" * 3000
     stock_project.finished({f"{BATCH}_1": VALUE})
@@ -256,7 +256,9 @@ def test_anything_may_stand_in_what_a_client_reports(
     assert len((batch.folder / "ended.jsonl").read_bytes().splitlines()) == 2
 
 
-def test_a_hostile_report_takes_no_time(stock_project: StockProject, batch: Batch, one_pass: Pass) -> None:
+def test_a_hostile_report_takes_no_time(
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
+) -> None:
     for at, piece in enumerate((b"<file_info>", b"<name>", b"<name> ", b" ", b"<file_info><name>x</name")):
         stock_project.finished({f"{BATCH}_{at}": VALUE})
         raw = (b"<file_info><name>" + piece * 10_000)[:65_000]
@@ -284,7 +286,7 @@ def test_jobs_of_the_web_stay_until_their_batch_is_retired(
 
 
 def test_only_workunits_of_the_application_that_are_ready_are_taken(
-    stock_project: StockProject, batch: Batch, one_pass: Pass
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     other = stock_project.insert("app", name="other")
     stock_project.finished({f"{BATCH}_1": VALUE}, appid=other)
@@ -295,13 +297,17 @@ def test_only_workunits_of_the_application_that_are_ready_are_taken(
     assert [each.name for each in batch.news()] == [f"{BATCH}_1"]
 
 
-def test_several_share_the_work_by_number(stock_project: StockProject, batch: Batch, one_pass: Pass) -> None:
+def test_several_share_the_work_by_number(
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
+) -> None:
     ids = stock_project.finished({f"{BATCH}_{at}": VALUE for at in range(7)})
     assert one_pass("--mod", "3", "1") == 0
     assert [each.name for each in batch.news()] == [f"{BATCH}_{at}" for at in range(7) if ids[at] % 3 == 1]
 
 
-def test_many_rounds_follow_each_other(stock_project: StockProject, batch: Batch, one_pass: Pass) -> None:
+def test_many_rounds_follow_each_other(
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
+) -> None:
     jobs = [f"{BATCH}_{at}" for at in range(2 * ROUND + 1)]
     stock_project.finished(dict.fromkeys(jobs, VALUE))
     assert one_pass() == 0

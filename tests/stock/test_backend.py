@@ -10,7 +10,8 @@ from typing import Any
 
 import pymw
 import pytest
-from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, Demand
+from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.stock.backend import ServerBackend
 from pymw.errors import ProjectError

@@ -12,7 +12,7 @@ import time
 import pymw
 import pytest
 from pymw.boinc.protocol.backend import FinishedJob, batch_of
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.stock.backend import ServerBackend
 from pymw.boinc.stock.home import ServerHome

@@ -14,7 +14,7 @@ import pytest
 from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.boinc.stock import task_folder
-from pymw.boinc.stock.task_folder import Batch
+from pymw.boinc.stock.task_folder import BatchFolder
 
 from tests.bench.require import require
 from tests.bench.soak import rounds
@@ -41,7 +41,7 @@ def add_jobs(project: StockProject, first: int, count: int) -> None:
                 project.failed(f"{batch}_{number}", ErrorMask.TOO_MANY_ERRORS, [attempt])
 
 
-def check(batches: Sequence[Batch], count: int) -> None:
+def check(batches: Sequence[BatchFolder], count: int) -> None:
     """All jobs up to this number are in the journals, once, with their files, and nothing else is there."""
     for batch in batches:
         name = batch.folder.name
@@ -49,7 +49,7 @@ def check(batches: Sequence[Batch], count: int) -> None:
         jobs = [json.loads(line)["name"] for line in recorded if line.endswith(b"}")]
         assert sorted(jobs) == sorted(f"{name}_{number}" for number in range(count))
         files = {"bundles", "ended.jsonl", "said"}
-        for ended in Batch(batch.folder).news():
+        for ended in BatchFolder(batch.folder).news():
             succeeded = int(ended.name.rpartition("_")[2]) % 5 != 0
             assert (ended.result is not None) == (ended.log is not None) == succeeded
             if ended.result and ended.log:

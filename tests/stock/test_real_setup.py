@@ -16,8 +16,8 @@ import pytest
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
+from pymw.boinc.stock.setup.installation import Installation, read_installation
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
-from pymw.boinc.stock.setup.state import State, read_state
 from pymw.programs import task_keys
 from pymw_packager.names import version_text
 
@@ -57,11 +57,11 @@ class RealProject:
         """What config.xml says now."""
         return ServerHome.open(self.folder)
 
-    def state(self) -> State:
+    def state(self) -> Installation:
         """The current contents of the database."""
         database = Database(self.home.database)
         try:
-            return read_state(self.home, database)
+            return read_installation(self.home, database)
         finally:
             database.close()
 

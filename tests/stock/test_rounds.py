@@ -8,10 +8,9 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.stock.assimilator import handover
+from pymw.boinc.stock.assimilator.conventions import Log, Stop
 from pymw.boinc.stock.assimilator.daemon import Daemon
 from pymw.boinc.stock.assimilator.finished_workunits import FinishedWorkunits
-from pymw.boinc.stock.assimilator.log import Log
-from pymw.boinc.stock.assimilator.stopping import Stop
 from pymw.errors import ProjectError
 
 from tests.stock.stock_project import Attempt, StockProject

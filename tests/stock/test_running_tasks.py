@@ -7,7 +7,7 @@ import io
 import pytest
 from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw.boinc.stock.assimilator.log import Level, Log
+from pymw.boinc.stock.assimilator.conventions import Level, Log
 from pymw.boinc.stock.assimilator.running_tasks import RunningTasks
 from pymw.boinc.stock.task_folder import MessageFiles
 

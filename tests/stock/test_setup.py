@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.protocol.pythons import Pythons
-from pymw.boinc.stock import running
+from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.stock import daemons
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
@@ -235,12 +235,12 @@ def test_a_restart_starts_the_project_although_a_daemon_takes_long_to_end(
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, "--restart", *QUICK)
     started = tmp_path / "started"
     fresh_project.replace_tool("start", f"echo >> {started}")
-    monkeypatch.setattr(running, "PATIENCE", 0.2)
-    monkeypatch.setattr(running, "_FINISHING", 0.2)
+    monkeypatch.setattr(daemons, "PATIENCE", 0.2)
+    monkeypatch.setattr(daemons, "_FINISHING", 0.2)
     real_stop = (fresh_project.folder / "bin/stop").read_bytes()
     fresh_project.replace_tool("stop", "exit 0")  # it ends no daemon
     with pytest.raises(ProjectError, match="the project runs, but the daemon with process id"):
-        running.restart(fresh_project.home)
+        daemons.restart(fresh_project.home)
     (fresh_project.folder / "bin/stop").write_bytes(real_stop)
     assert len(started.read_text()) == 2
 

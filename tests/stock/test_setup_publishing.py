@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pymw.boinc.stock.setup import sharing
+from pymw.boinc.stock.setup import project_files
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 
 from tests.stock.fresh_project import QUICK, FreshProject
@@ -82,16 +82,18 @@ def test_the_scripts_of_earlier_releases_still_start() -> None:
 def test_all_users_of_the_project_s_group_may_submit(stock_project: StockProject) -> None:
     """The web server would make folders in which others may not write."""
     home = stock_project.home
-    (not_yet,) = sharing.check(home)
+    (not_yet,) = project_files.check_sharing(home)
     assert "closed to other users" in not_yet.text
-    sharing.share(home)
+    project_files.share(home)
     folders = [home.download_dir, home.in_download("any").parent, home.folder / "templates/tmp"]
     assert [stat.S_IMODE(folder.stat().st_mode) & 0o2070 for folder in folders] == [0o2070] * 3
-    (fine,) = sharing.check(home)
+    (fine,) = project_files.check_sharing(home)
     assert fine.good and fine.text.startswith("all users in the group")
     folders[1].chmod(0o755)
-    (closed,) = sharing.check(home)
+    (closed,) = project_files.check_sharing(home)
     assert (
         f"such as {folders[1]}, are closed to other users" in closed.text and "chmod g+rwxs" in closed.remedy
     )
-    assert sharing.share(home) == "open" and all(finding.good for finding in sharing.check(home))
+    assert project_files.share(home) == "open" and all(
+        finding.good for finding in project_files.check_sharing(home)
+    )

@@ -10,7 +10,7 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock.setup import browser_page
+from pymw.boinc.stock.setup import publishing
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw_packager import launcher_config, native_programs
 from pymw_packager.progress import Progress
@@ -92,7 +92,7 @@ def test_browsers_need_the_runtime_and_get_a_page(
     version = tmp_path / "wasm32-browser__wasi"
     version.mkdir()
     (version / "runtime").write_bytes(bytes(4_700_000))
-    browser_page.write(fresh_project.home, "Questions & <answers>", version)
+    publishing.write_browser_page(fresh_project.home, "Questions & <answers>", version)
     folder = fresh_project.folder / "html" / "user" / "browser"
     page = (folder / "index.html").read_text(encoding="utf-8")
     assert "Help Questions &amp; &lt;answers&gt; from this browser" in page

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as some
 from pymw.boinc.protocol.backend import FinishedJob, batch_of
-from pymw.boinc.stock.task_folder import BUNDLES, JOURNAL, LOCK, Batch, TaskFolder, line_of
+from pymw.boinc.stock.task_folder import BUNDLES, JOURNAL, LOCK, BatchFolder, TaskFolder, line_of
 from pymw.errors import ProjectError
 
 ENDED = some.builds(
@@ -40,7 +40,7 @@ def test_a_line_is_one_line_and_says_what_it_was_made_of(job: FinishedJob) -> No
     line = line_of(job)
     assert line.endswith(b"\n")
     assert len(line.splitlines()) == 1
-    assert Batch(Path("pymw_01"))._read_line(line.rstrip()) == job
+    assert BatchFolder(Path("pymw_01"))._read_line(line.rstrip()) == job
 
 
 def test_the_files_of_a_success_are_named_by_its_job(tasks: TaskFolder) -> None:

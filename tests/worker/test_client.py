@@ -34,7 +34,7 @@ def test_without_a_client_pid_thirty_seconds_without_heartbeat_are_the_end(jobs:
     job = jobs(COUNT, fields={"client_pid": 0})
     job.start(
         boot="import sys\nsys.path[0]=sys.argv.pop(1)\nfrom pymw_worker.boinc import client\n"
-        "client.HEARTBEAT_PATIENCE = 2.0\nimport pymw_worker.__main__ as m\nm.main()\n"
+        "client.HEARTBEAT_TIMEOUT = 2.0\nimport pymw_worker.__main__ as m\nm.main()\n"
     )
     assert job.client and job.process
     for _ in range(25):
@@ -48,7 +48,7 @@ def test_without_a_client_pid_thirty_seconds_without_heartbeat_are_the_end(jobs:
 def test_the_real_patience_is_that_of_the_stock_runtime() -> None:
     from pymw_worker.boinc import client, slot
 
-    assert (client.ALIVE_CHECK_PERIOD, client.HEARTBEAT_PATIENCE, slot.LOCK_PATIENCE) == (10.0, 30.0, 35.0)
+    assert (client.ALIVE_CHECK_PERIOD, client.HEARTBEAT_TIMEOUT, slot.LOCK_TIMEOUT) == (10.0, 30.0, 35.0)
 
 
 @pytest.mark.parametrize(

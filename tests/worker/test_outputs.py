@@ -11,7 +11,6 @@ from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from pymw_worker import bundle, container, manifest, member_names, outcome, outputs
 from pymw_worker.errors import FormatError
-from pymw_worker.task_process import output_files
 
 
 def tree(folder: Path) -> Path:
@@ -115,6 +114,6 @@ def test_a_file_that_cannot_be_read_is_the_tasks_own_fault(
     monkeypatch.setattr(outputs, "left_in", lambda folder: {"a.csv": str(tmp_path / "a.csv")})
     value = {"status": outcome.VALUE, "value_bytes": b""}
     slot = str(tmp_path)
-    found = output_files.packed(value, slot, slot, str(tmp_path / "bundle"), ["*"], None)
+    found = outputs.packed(value, slot, slot, str(tmp_path / "bundle"), ["*"], None)
     assert (found["status"], found["type"]) == (outcome.UNRETURNABLE, outcome.BAD_FILES)
     assert found["message"] == "the output file a.csv cannot be read: No such file or directory"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from pymw_worker import words
-from pymw_worker.supervisor.master_pipe import Master
+from pymw_worker.supervisor.serve import Master
 
 from tests.bench.fake_client import wait_for
 from tests.worker.job import COUNT, RETURN, alive, processes_in

@@ -6,10 +6,10 @@ import sys
 
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
-from pymw_worker.boinc.slot import LOCK_PATIENCE, LOCK_POSTPONED, Slot
+from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot
 from pymw_worker.clock import Clock
 from pymw_worker.errors import Unloadable
-from pymw_worker.messages import open_stderr, say, say_unloadable
+from pymw_worker.stderr import open_stderr, say, say_unloadable
 from pymw_worker.supervisor import environment, options, supervise
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.text import message_of
@@ -35,7 +35,7 @@ _RETRY = 300  # seconds; by then the computer may have free disk space, or whate
 def main(python=None, loaded=None):
     """Run the worker with the arguments of this process, and exit.
 
-    python: the embedded.Runtime that this Python belongs to, or None. loaded: as in environment.starter.
+    python: the EmbeddedPython that runs this process, or None. loaded: as in environment.starter.
     """
     open_stderr(os.getcwd())
     if hasattr(signal, "SIGCHLD"):  # if the parent has set it to be ignored, no process can be waited for
@@ -70,7 +70,7 @@ def parse(arguments):
     return task_options
 
 
-def run(slot, task_options, interruption, lock_patience=LOCK_PATIENCE, python=None, loaded=None):
+def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None, loaded=None):
     """Run the task in a Slot; return the exit code for this process. python, loaded: as in `main`."""
     code = slot.finish_code()
     if code is not None:
@@ -78,7 +78,7 @@ def run(slot, task_options, interruption, lock_patience=LOCK_PATIENCE, python=No
         return code
     try:
         try:
-            if not slot.lock(lock_patience):
+            if not slot.lock(lock_timeout):
                 return _postpone(
                     slot,
                     LOCK_POSTPONED,

@@ -14,7 +14,8 @@ import pickle
 import sys
 import time
 
-from pymw_worker import checkpoint_file, names, reports
+from pymw_worker import container, names, reports, text
+from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
@@ -25,6 +26,13 @@ COST = 20  # `every` waits for at least this many times the duration of the last
 _job = {"call": "", "ended": None, "pickled": None}
 _due = {}  # by name: when `every` next returns True, and how many seconds it waits for that
 _took = [0.0]  # seconds for the last `save`
+
+
+KIND = "checkpoint"
+MOST_NAMES = 100
+LARGE = 1 << 18  # bytes of an array that is written beside the pickle
+
+_STATE, _BUFFERS = "state", "buffers"
 
 
 def save(state, name=""):
@@ -43,24 +51,24 @@ def save(state, name=""):
     if reporter is not None:
         facts["reports"] = "%d %d" % (reporter.calls, reporter.size)
     if name:
-        checkpoint_file.write(checkpoint_file.named(path, name), dict(facts, name=name), state)
+        _write(_named_path(path, name), dict(facts, name=name), state)
         if os.path.exists(path):
             os.utime(path, None)  # the supervisor watches this one
         else:
-            checkpoint_file.write_members(path, facts, {})
+            _write_members(path, facts, {})
     else:
         try:
             members.update(_ended())
         except Exception:  # a value of another call: the job reports it at its end
             pass
-        checkpoint_file.write(path, facts, state, members)
+        _write(path, facts, state, members)
     _took[0] = max(0.0, time.time() - began)
 
 
 def load(default=None, name=""):
     """Return the last saved state, or `default` if there is none or it cannot be read."""
     path = _path()
-    return _load(path and name and checkpoint_file.named(path, name) or path, "state", default)
+    return _load(path and name and _named_path(path, name) or path, "state", default)
 
 
 def every(seconds=0, name=""):
@@ -76,7 +84,7 @@ def every(seconds=0, name=""):
     slot = os.environ.get(names.SLOT_VARIABLE)
     if not slot:
         return False
-    pause = max(seconds, checkpoint_file.period_of_client(slot, not seconds and PERIOD or 0), COST * _took[0])
+    pause = max(seconds, period_of_client(slot, not seconds and PERIOD or 0), COST * _took[0])
     _due[name] = now + pause, pause
     return due > 0.0
 
@@ -92,7 +100,7 @@ def begin_call(number, ended):
 def save_calls():
     """Save the outcomes of the calls before this one, which has not begun. Raises as `save` does."""
     if _path():
-        checkpoint_file.write_members(_path(), {}, _ended())
+        _write_members(_path(), {}, _ended())
 
 
 def load_calls():
@@ -104,7 +112,7 @@ def _load(path, member, default):
     if not path or not os.path.exists(path):
         return default
     try:
-        facts, state = checkpoint_file.read(path, member, _job["call"])
+        facts, state = _read(path, member, _job["call"])
         if facts is None:
             return default
         reporter = reports.current()
@@ -134,3 +142,87 @@ def _ended():
 def _path():
     slot = os.environ.get(names.SLOT_VARIABLE)
     return slot and os.path.join(slot, os.environ.get(names.CHECKPOINT_VARIABLE) or names.CHECKPOINT)
+
+
+def _named_path(path, name):
+    """Return the path of a named checkpoint, which may not exist yet. path: that of the unnamed one.
+
+    The extension has three characters, since Windows gives files with longer ones a second name, which a
+    server could guess.
+    """
+    for number in range(MOST_NAMES):
+        candidate = "%s.s%02d" % (os.path.splitext(path)[0], number)
+        if not os.path.exists(candidate) or _name_in(candidate) == text.to_text(name):
+            return candidate
+    raise ValueError("a task can have %d checkpoints with names, not more" % MOST_NAMES)
+
+
+def _name_in(path):
+    try:
+        return container.read(path, KIND).facts.get("name")
+    except container.FormatError:
+        return None
+
+
+def _write(path, facts, state, members=None):
+    """Write a state durably. members: more of the container, bytes by name. Raises anything."""
+    buffers = []
+    pickler = sys.modules.get("cloudpickle", pickle)  # only cloudpickle can pickle classes sent by value
+    if hasattr(pickle, "PickleBuffer"):
+
+        def keep_small(buffer):
+            raw = buffer.raw()
+            if raw.nbytes >= LARGE:
+                buffers.append(raw)
+            return raw.nbytes < LARGE
+
+        data = pickler.dumps(state, pickle.HIGHEST_PROTOCOL, buffer_callback=keep_small)
+    else:
+        data = pickler.dumps(state, pickle.HIGHEST_PROTOCOL)
+    if buffers:
+        facts = dict(facts, buffers=" ".join([str(buffer.nbytes) for buffer in buffers]))
+    _write_members(path, facts, dict(members or {}, state=data), buffers)
+
+
+def _write_members(path, facts, members, buffers=()):
+    """Write a checkpoint from existing pickles. buffers: of arrays."""
+    pieces = dict([(name, [data]) for name, data in members.items()])
+    if buffers:
+        pieces[_BUFFERS] = buffers
+    container.write_pieces(path, KIND, facts, pieces)
+
+
+def _read(path, member, call):
+    """Return (facts, the unpickled member); (None, None) if that is missing or belongs to another call.
+
+    Raises anything.
+    """
+    box = container.read(path, KIND)
+    if member not in box.members or (member == _STATE and box.facts.get("call", "") != call):
+        return None, None
+    if member != _STATE or "buffers" not in box.facts:
+        return box.facts, pickle.loads(box.read(member))
+    buffers = [bytearray(int(size)) for size in box.facts["buffers"].split()]  # novm: Python >= 3.8 wrote it
+    box.copy(_BUFFERS, _Filler(buffers))
+    return box.facts, pickle.loads(box.read(member), buffers=buffers)  # novm
+
+
+def period_of_client(slot, default):
+    """Return how many seconds the volunteer wants between two writes to the disk."""
+    return init_data.known(slot).number("checkpoint_period", default) or default
+
+
+class _Filler(object):
+    """Fills buffers one after the other with pieces of any length."""
+
+    def __init__(self, buffers):
+        self._views = [memoryview(buffer) for buffer in buffers]  # novm
+
+    def __call__(self, piece):
+        piece = memoryview(piece)  # novm
+        while piece:
+            part = piece[: len(self._views[0])]
+            self._views[0][: len(part)] = part
+            self._views[0], piece = self._views[0][len(part) :], piece[len(part) :]
+            if not self._views[0]:
+                self._views.pop(0)

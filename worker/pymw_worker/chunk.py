@@ -1,4 +1,8 @@
-"""Runs jobs of several calls from older masters; newer masters send calls.py with the function."""
+"""Runs jobs of several calls for older masters, whose pickles name `pymw_worker.chunk.Chunk`.
+
+Newer masters send calls.py with the function instead. That file travels with every job, so it does not
+include this class.
+"""
 
 import sys
 

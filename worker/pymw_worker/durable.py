@@ -9,7 +9,7 @@ from pymw_worker import text
 from pymw_worker.clock import Deadline
 
 TEMPORARY = ".pymw-tmp"
-PATIENCE = 5.0  # seconds; antivirus programs hold new files open for a moment
+TIMEOUT = 5.0  # seconds; antivirus programs hold new files open for a moment
 
 _syncs = [True]
 
@@ -113,7 +113,7 @@ def replace(src, dst):
 
     On Windows it retries for some seconds while another program has the file open. Raises OSError.
     """
-    deadline = Deadline(PATIENCE)
+    deadline = Deadline(TIMEOUT)
     pause = 0.01
     while True:
         try:

@@ -7,12 +7,12 @@ import time
 from pymw_worker.clock import Deadline
 
 _DAMAGED = 1  # the launcher's exit status
-_PATIENCE = 60.0  # seconds; some hundred MB are read
+_TIMEOUT = 60.0  # seconds; some hundred MB are read
 
 
 def main():
-    """Run the worker as its __main__ does. The first two arguments are the Runtime's."""
-    runtime = Runtime(sys.argv.pop(1), sys.argv.pop(1))
+    """Run the worker as its __main__ does. The first two arguments are those of EmbeddedPython."""
+    python = EmbeddedPython(sys.argv.pop(1), sys.argv.pop(1))
     _be_independent()
     loaded = None
     has_runtime = sys.argv[1:2] == ["--runtime"]  # then tasks are not forks
@@ -22,7 +22,7 @@ def main():
         loaded = list(sys.modules)
     import pymw_worker.__main__ as worker
 
-    worker.main(runtime, loaded)
+    worker.main(python, loaded)
 
 
 def _be_independent():
@@ -36,7 +36,7 @@ def _be_independent():
     os.environ["OPENSSL_CONF"] = os.devnull
 
 
-class Runtime(object):
+class EmbeddedPython(object):
     """An embedded Python that has started successfully.
 
     doubt: path of the file that would tell the launcher next time that this start failed; it is removed.
@@ -58,14 +58,14 @@ class Runtime(object):
         If the launcher cannot be started, return False.
         """
         if _identity(self._folder) != self._identity:
-            return True  # a later start has found the damage, and replaced the runtime
+            return True  # a later start has found the damage, and replaced the folder
         import subprocess
 
         try:
             process = subprocess.Popen([self._launcher, "--verify", self._folder], close_fds=os.name != "nt")
         except EnvironmentError:
             return False
-        deadline = Deadline(_PATIENCE)
+        deadline = Deadline(_TIMEOUT)
         while process.poll() is None and not deadline.has_passed():
             time.sleep(0.01)
         if process.poll() is None:

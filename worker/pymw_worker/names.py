@@ -23,8 +23,8 @@ SANDBOX = "pymw_sandbox"
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"
 
-# The folder for everything that a task of another runtime has saved (supervisor/runtime.py), and the folder
-# in it with the files above.
+# The folder for everything that a task in the wasi runtime has saved (supervisor/wasi_process.py), and the
+# folder in it with the files above.
 SAVED = "pymw_saved"
 SAID = "said"
 

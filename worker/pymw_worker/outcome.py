@@ -29,6 +29,9 @@ MAX_MESSAGE = 10000  # characters
 
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 
+# The exit status of a task's process that cannot write its outcome, as on a full disk (EX_IOERR).
+UNWRITABLE = 74
+
 
 class Outcome(object):
     """The contents of a result file.

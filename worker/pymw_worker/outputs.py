@@ -4,11 +4,13 @@ Compressed bytes differ between computers, so replicas do not compare the contai
 of the files' names and contents.
 """
 
+import errno
 import fnmatch
 import os
 import stat
+import sys
 
-from pymw_worker import bundle, container, digests, durable, manifest, member_names, names, text
+from pymw_worker import bundle, container, digests, durable, manifest, member_names, names, outcome, text
 from pymw_worker.errors import FormatError
 
 KIND = "files"
@@ -17,6 +19,10 @@ NOTHING = digests.sha256_of("".encode("ascii"))  # the digest of no files
 _CHUNK = 1 << 16
 _CACHE = "__pycache__"
 _SHOWN = 3  # files to mention in a warning
+
+
+# The task itself has removed the permission, or one of its processes is still removing or writing the file.
+_UNREADABLE = (errno.EACCES, errno.EPERM, errno.ENOENT)
 
 
 def left_in(folder):
@@ -203,3 +209,26 @@ def copy(path, write):
 def _digest(members):
     lines = [text.to_bytes("%s %d %s\n" % (each.digest, each.size, each.name)) for each in members]
     return digests.sha256_of("".encode("ascii").join(sorted(lines)))
+
+
+def packed(result, slot, folder, bundle_path, patterns, most):
+    """Write the output files for the supervisor, if the task's outcome includes them.
+
+    result: how it ended, as keyword arguments of outcome.write. folder: the task's. patterns, most: as in the
+    arguments. Returns the result with the files' digest, or one that says why they cannot be sent. Raises
+    IOError, OSError.
+    """
+    if result["status"] not in (outcome.VALUE, outcome.EXCEPTION):
+        return result
+    try:
+        files = chosen(left_in(folder), patterns, bundle.read(bundle_path).inputs())
+        return dict(result, files=write(os.path.join(slot, names.PACKED), files, most))
+    except FormatError:
+        message = text.message_of(sys.exc_info()[1])
+    except EnvironmentError:
+        error = sys.exc_info()[1]
+        if error.errno not in _UNREADABLE:
+            raise
+        name = os.path.basename(error.filename or "")
+        message = "the output file %s cannot be read: %s" % (name, text.reason(error))
+    return dict(status=outcome.UNRETURNABLE, type=outcome.BAD_FILES, message=message)

@@ -1,4 +1,8 @@
-"""Reports the task's progress to the supervisor, as a number in a file of the slot folder."""
+"""Reports the task's progress to the supervisor, as a number in a file of the slot folder.
+
+Values from `report` are in reports.py. Both modules must keep their names: calls.py, which masters send to
+workers of any age, imports this one, and pickled functions name the other.
+"""
 
 import os
 import sys

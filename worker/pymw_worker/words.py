@@ -1,4 +1,4 @@
-"""Writes any text or path as one word of a line, even if it contains spaces and line ends."""
+"""The lines that a master and a resident worker exchange: any text or path is one word of a line."""
 
 import os
 import re
@@ -50,3 +50,16 @@ def _decoded(data):
     if os.name == "nt":
         return data.decode("utf-8").encode("mbcs")
     return data
+
+
+class Splitter(object):
+    """Collects the pieces of a stream until lines are complete."""
+
+    def __init__(self):
+        self._rest = "".encode("ascii")
+
+    def feed(self, piece):
+        """Add a piece; return the lines that are complete now, without line ends."""
+        lines = (self._rest + piece).split("\n".encode("ascii"))
+        self._rest = lines.pop()
+        return lines

@@ -26,7 +26,7 @@ _REPETITION_SECONDS = 60.0
 _WARNINGS = 1000  # that are remembered
 
 
-class Lines(logging.Formatter):
+class OneLineFormatter(logging.Formatter):
     """Writes each message on one line, and escapes what clients have sent."""
 
     def formatMessage(self, record: logging.LogRecord) -> str:
@@ -36,7 +36,7 @@ class Lines(logging.Formatter):
         return visible(super().format(record))
 
 
-class Repetitions(logging.Filter):
+class RepetitionFilter(logging.Filter):
     """Lets each warning through once a minute: a client may cause the same one a thousand times a second."""
 
     def __init__(self) -> None:
@@ -116,8 +116,8 @@ def _start_log(path: Path | None) -> None:
             handler = TimedRotatingFileHandler(
                 path, when="midnight", backupCount=_LOG_DAYS, encoding="utf-8", errors="replace"
             )
-    handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
-    handler.addFilter(Repetitions())
+    handler.setFormatter(OneLineFormatter("%(asctime)s %(levelname)s %(message)s"))
+    handler.addFilter(RepetitionFilter())
     logging.basicConfig(level=logging.INFO, handlers=[handler])
 
 

@@ -9,7 +9,7 @@ from pymw_packager import command
 from rich.table import Table
 from rich.text import Text
 
-from pymw.boinc.embedded.records.exclusion import AccountSummary
+from pymw.boinc.embedded.records.bans import AccountSummary
 from pymw.boinc.embedded.records.job_queries import Counts, HostSummary
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol import waiting_reasons

@@ -19,11 +19,10 @@ from pymw_worker.arguments import Live
 
 from pymw import results
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, NotStaged, batch_of
-from pymw.boinc.protocol.delays import Delays
 from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
-from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.protocol.waiting_reasons import Delays, Reason
 from pymw.boinc.stock.manager import Manager
 from pymw.errors import InterfaceError, PyMWError
 from pymw.interfaces import boinc_backends, boinc_jobs
@@ -99,7 +98,7 @@ class BOINCInterface(Interface):
             "key": key and _from_anywhere(key),
             "account": account and _from_anywhere(account),
         }
-        self._delays = Delays(self._backend)
+        self._delays = Delays(self._backend.reasons)
         # By job, including ended ones: users' functions that compare results, and maximum sizes of these.
         self._functions: dict[str, tuple[Function, int]] = {}
         self._lock = threading.Lock()

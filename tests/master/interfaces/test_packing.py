@@ -13,8 +13,9 @@ from typing import Any
 import pymw
 import pytest
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.packing.group import Sizes
-from pymw.interfaces.packing.job import Job, each_agrees
+from pymw.interfaces.packing.calls_per_job import Sizes
+from pymw.interfaces.packing.job import PackedJob as Job
+from pymw.interfaces.packing.job import each_agrees
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -131,7 +132,7 @@ def test_jobs_grow_until_they_last_as_long_as_they_should() -> None:
 
 
 def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pymw.interfaces.packing.group.TRIAL", 0.05)
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.TRIAL", 0.05)
     interface = Played(seconds=10)
     with pymw.Master(interface) as master:
         mapped = master.map(slow_square, range(1000))

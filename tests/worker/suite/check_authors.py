@@ -144,23 +144,23 @@ class Checkpoints(SlotCase):
     def test_a_link_that_a_client_makes_for_the_server_is_no_note(self):
         if os.name == "nt":
             return
-        from pymw_worker.supervisor import state
+        from pymw_worker.supervisor import workspace
 
         path = self.path(names.STATE)
-        one = state.State("a job", True)
+        one = workspace.JobState("a job", True)
         one.write(path)
-        self.assertEqual(state.read(path, "a job", True).secret, one.secret)
+        self.assertEqual(workspace.read_state(path, "a job", True).secret, one.secret)
         text = os.readlink(path)
         os.remove(path)
         os.symlink("../../projects/a: name\n" + text, path)
-        self.assertNotEqual(state.read(path, "a job", True).secret, one.secret)
+        self.assertNotEqual(workspace.read_state(path, "a job", True).secret, one.secret)
 
     def test_a_state_that_cannot_be_read_now_is_not_taken_for_missing(self):
-        from pymw_worker.supervisor import state
+        from pymw_worker.supervisor import workspace
 
-        self.assertEqual(state.read(self.path("missing"), "a job").starts, 0)
+        self.assertEqual(workspace.read_state(self.path("missing"), "a job").starts, 0)
         os.mkdir(self.path("held"))  # no system opens it as a file
-        self.raised(EnvironmentError, state.read, self.path("held"), "a job")
+        self.raised(EnvironmentError, workspace.read_state, self.path("held"), "a job")
 
     def test_outside_a_worker_nothing_happens(self):
         del os.environ[names.SLOT_VARIABLE]

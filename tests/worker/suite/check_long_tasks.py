@@ -7,7 +7,7 @@ import unittest
 
 import pymw_worker
 import running
-from pymw_worker import checkpoint, checkpoint_file, names, reports, text, values
+from pymw_worker import checkpoint, names, reports, text, values
 
 
 class SlotCase(running.FolderCase):
@@ -131,7 +131,7 @@ class Checkpoints(SlotCase):
         from pymw_worker import container
 
         state = pickle.dumps({"i": 7}, pickle.HIGHEST_PROTOCOL)
-        container.write(self.path(names.CHECKPOINT), checkpoint_file.KIND, {}, {"state": state})
+        container.write(self.path(names.CHECKPOINT), checkpoint.KIND, {}, {"state": state})
         self.assertEqual(checkpoint.load(), {"i": 7})
 
     def test_large_buffers_stand_beside_the_pickle(self):
@@ -144,7 +144,7 @@ class Checkpoints(SlotCase):
         large, one, small = checkpoint.load()
         self.assertEqual((bytearray(large), one, bytearray(small)), (data, 1, bytearray(3)))
         path = self.path(names.CHECKPOINT)
-        self.assertTrue(len(checkpoint_file.container.read(path, "checkpoint").read("state")) < 1000)
+        self.assertTrue(len(checkpoint.container.read(path, "checkpoint").read("state")) < 1000)
 
     def test_every_is_true_from_time_to_time(self):
         self.assertEqual([checkpoint.every(30) for _ in range(3)], [False] * 3)

@@ -9,7 +9,7 @@ import unittest
 
 import running
 from pymw_worker import clock
-from pymw_worker.supervisor import capture, process
+from pymw_worker.supervisor import process
 
 PRELUDE = (
     "import os, subprocess, sys, time\nPRINT = lambda x: (sys.stdout.write(x + '\\n'), sys.stdout.flush())\n"
@@ -241,19 +241,19 @@ class WithPs(TreeCase):
 class Capture(TreeCase):
     def test_the_last_bytes_are_kept_and_the_rest_is_counted(self):
         self.start("for _ in range(1000): sys.stdout.write('0123456789' * 10)\nsys.stdout.write('end')")
-        found = capture.Capture(self.tree.stdout, 250)
+        found = process.Capture(self.tree.stdout, 250)
         data, cut = found.finish(PATIENCE)
         self.assertEqual((len(data), data[-5:].decode("ascii"), cut), (250, "89end", 100003 - 250))
         self.assertTrue(found.closed)
 
     def test_nothing_is_nothing(self):
         self.start("")
-        data, cut = capture.Capture(self.tree.stdout).finish(PATIENCE)
+        data, cut = process.Capture(self.tree.stdout).finish(PATIENCE)
         self.assertEqual((len(data), cut), (0, 0))
 
     def test_finish_does_not_wait_for_ever(self):
         self.start("PRINT('first')\ntime.sleep(60)")
-        found = capture.Capture(self.tree.stdout)
+        found = process.Capture(self.tree.stdout)
         self.wait(lambda: found.finish(0.1)[0])
         watch = clock.Clock()
         self.assertTrue(found.finish(0.1)[0].decode("ascii").startswith("first"))

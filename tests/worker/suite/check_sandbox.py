@@ -9,7 +9,7 @@ import running
 from pymw_worker import durable, names, text
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.posix import landlock, seatbelt
-from pymw_worker.supervisor import state, workspace
+from pymw_worker.supervisor import workspace
 
 WORK = """
 import os, sys
@@ -77,7 +77,7 @@ class SealedWorkspace(running.FolderCase):
         return first
 
     def test_the_worker_finds_its_own_files_again(self):
-        self.assertTrue(state.can_be_sealed(self.folder))
+        self.assertTrue(workspace.can_be_sealed(self.folder))
         first, second = self.started(), self.open()
         self.assertTrue(second.has_checkpoint)
         self.assertEqual(second.checkpoint, first.checkpoint)
@@ -85,7 +85,7 @@ class SealedWorkspace(running.FolderCase):
 
     def test_a_state_that_it_has_not_left_counts_for_nothing(self):
         first = self.started()
-        planted = state.State(first.state.job)
+        planted = workspace.JobState(first.state.job)
         planted.starts = 1
         os.remove(self.path(names.STATE))
         planted.write(self.path(names.STATE))

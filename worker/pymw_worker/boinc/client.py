@@ -7,7 +7,7 @@ from pymw_worker import durable
 from pymw_worker.boinc import channels, init_data, shared_memory
 from pymw_worker.boinc.init_data import InitData
 from pymw_worker.boinc.shared_memory import NoSharedMemory, host
-from pymw_worker.messages import say
+from pymw_worker.stderr import say
 
 # A client's requests. GONE is not sent: the worker notices that the client is dead or silent.
 SUSPEND, RESUME, QUIT, ABORT, GONE = "suspend", "resume", "quit", "abort", "gone"
@@ -15,7 +15,7 @@ SUSPEND, RESUME, QUIT, ABORT, GONE = "suspend", "resume", "quit", "abort", "gone
 TRICKLE_UP_FILE = "trickle_up.xml"
 KILL_GRACE = 1.0  # seconds between SIGTERM and SIGKILL
 ALIVE_CHECK_PERIOD = 10.0  # seconds
-HEARTBEAT_PATIENCE = 30.0  # seconds; only for a client that does not give its process id
+HEARTBEAT_TIMEOUT = 30.0  # seconds; only for a client that does not give its process id
 
 
 def connect(folder, clock):
@@ -48,7 +48,7 @@ class NoClient(object):
     computer = 0
     alarm = None
     reads_stderr = True
-    goes_on = True
+    can_resume = True
     grace = KILL_GRACE
 
     def requests(self):
@@ -65,14 +65,14 @@ class Client(object):
 
     previous_cpu, previous_elapsed: seconds that earlier runs of this job used, up to the last checkpoint.
     alarm: a descriptor that becomes readable when there are requests, or None. reads_stderr: whether stderr
-    must say how the task ended. goes_on: whether an interrupted task may be started again in its slot. grace:
-    seconds that a task gets to end by itself. processors: how many the task may use; a part of one counts as
-    one. computer: its number in the project.
+    must say how the task ended. can_resume: whether an interrupted task may be started again in its slot.
+    grace: seconds that a task gets to end by itself. processors: how many the task may use; a part of one
+    counts as one. computer: its number in the project.
     """
 
     alarm = None
     reads_stderr = True
-    goes_on = True
+    can_resume = True
     grace = KILL_GRACE
 
     def __init__(self, folder, data, memory, clock):
@@ -163,7 +163,7 @@ class Client(object):
         if self._heartbeat is not None and "<heartbeat/>" in (self._heartbeat.receive() or ""):
             self._silence = 0.0
         if self._process is None:
-            return self._heartbeat is not None and self._silence > HEARTBEAT_PATIENCE
+            return self._heartbeat is not None and self._silence > HEARTBEAT_TIMEOUT
         if now - self._checked < ALIVE_CHECK_PERIOD:
             return False
         self._checked = now

@@ -22,7 +22,7 @@ LOCK_FILE = "boinc_lockfile"
 FINISH_FILE = "boinc_finish_called"
 TEMPORARY_EXIT_FILE = "boinc_temporary_exit"
 
-LOCK_PATIENCE = 35.0  # seconds; the stock runtime's
+LOCK_TIMEOUT = 35.0  # seconds; the stock runtime's
 LOCK_POSTPONED = 600  # seconds; the stock runtime's
 
 _MAX_LINK = 512  # bytes of the first line that the stock runtime looks at
@@ -75,14 +75,14 @@ class Slot(object):
         is_from_there = os.path.dirname(os.path.dirname(_ARCHIVE)) == projects
         return not is_from_there or os.path.basename(os.path.dirname(_ARCHIVE)) == parts[3]
 
-    def lock(self, patience=LOCK_PATIENCE):
-        """Try to lock the slot, for `patience` seconds; return whether that succeeded.
+    def lock(self, timeout=LOCK_TIMEOUT):
+        """Try to lock the slot, for `timeout` seconds; return whether that succeeded.
 
         Until then nothing else is done: only the holder of the lock may read the client's channels. The wait
         is shorter than a client waits for an answer (60 s after <quit/>). Raises EnvironmentError if the lock
         file cannot be created.
         """
-        deadline = Deadline(patience)
+        deadline = Deadline(timeout)
         while not self._lock.acquire():
             if deadline.has_passed():
                 return False

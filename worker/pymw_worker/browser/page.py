@@ -12,7 +12,7 @@ from pymw_worker import durable
 from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.browser.process import FOLDER
-from pymw_worker.messages import say
+from pymw_worker.stderr import say
 from pymw_worker.supervisor.interruption import Interruption
 
 # Lines of MD5 and name: for the inputs, from the server; for all files that are left, from here.

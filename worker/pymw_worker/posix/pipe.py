@@ -5,8 +5,8 @@ import os
 import select
 import sys
 
-from pymw_worker.lines import Splitter
 from pymw_worker.posix import descriptors
+from pymw_worker.words import Splitter
 
 _PIECE = 1 << 16
 
@@ -60,12 +60,12 @@ class Lines(object):
         return self._splitter.feed(piece)
 
     def _ready(self, wait):
-        patience = 0
+        timeout = 0
         if wait:
-            patience = None  # without limit
+            timeout = None  # without limit
         poll = select.poll()
         poll.register(self.alarm, select.POLLIN)
         try:
-            return poll.poll(patience) != []
+            return poll.poll(timeout) != []
         except select.error:  # Python < 3.5: a signal came
             return False

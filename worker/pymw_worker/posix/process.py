@@ -1,21 +1,30 @@
-"""Unix: the tree of the task's processes, with its own process group. It also finds those that leave it."""
+"""Unix: the tree of the task's processes, and their output.
+
+The tree has its own process group; processes that leave the group are found, too. The output is read without
+threads, because a process with threads cannot be forked safely.
+"""
 
 import errno
 import os
+import select
 import signal
 import sys
 import time
 
 from pymw_worker import names
-from pymw_worker.clock import Deadline
+from pymw_worker.clock import LONGEST_STEP, Clock, Deadline
+from pymw_worker.log import KEPT, PIECE, Tail
 from pymw_worker.posix import census
 from pymw_worker.posix.guard import Guard
 
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
 _CHASES = 20  # looks for processes that a task starts faster than they are stopped
-_KILL_PATIENCE = 5.0  # seconds; some processes do not end even after SIGKILL
+_KILL_TIMEOUT = 5.0  # seconds; some processes do not end even after SIGKILL
 _CENSUS_COST = 400  # a census may take 1/400 of the time
 _MAXRSS_UNIT = sys.platform != "darwin" and 1024 or 1  # bytes; see getrusage(2)
+
+
+_SHORTEST_WAIT = 0.001  # seconds; shorter waits are beyond poll(2)
 
 
 def spawn(command, folder, environment, listens=False):
@@ -129,7 +138,7 @@ class Tree(object):
             self._signal(signal.SIGTERM)
             self._signal(signal.SIGCONT)
             self._wait(grace)
-        deadline = Deadline(_KILL_PATIENCE)
+        deadline = Deadline(_KILL_TIMEOUT)
         self._take_census()
         while self._members and not deadline.has_passed():
             self._signal(signal.SIGKILL)
@@ -214,3 +223,75 @@ def adopt_orphans():
             ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
         except (ImportError, AttributeError, EnvironmentError):
             pass  # an old kernel, or a Python without ctypes: they are found by their process group
+
+
+class Capture(object):
+    """The last bytes from a pipe, which are read in `wait` and `finish`.
+
+    closed: whether all processes that could write to the pipe have closed it.
+    """
+
+    def __init__(self, pipe, kept=KEPT):
+        self.closed = False
+        self.descriptor = pipe.fileno()
+        self._pipe = pipe
+        self._tail = Tail(kept)
+
+    def finish(self, timeout):
+        """Wait at most `timeout` seconds until the pipe is closed; return (last bytes, bytes cut)."""
+        if not self.closed:
+            wait([self], timeout)
+        return self._tail.read()
+
+    def last(self, size):
+        """Return the last bytes so far, at most this many."""
+        return self._tail.last(size)
+
+    def read(self):
+        """Read the next bytes. Call it when some are available."""
+        try:
+            piece = os.read(self.descriptor, PIECE)
+        except EnvironmentError:
+            piece = None
+        if piece:
+            self._tail.add(piece)
+        else:
+            self.closed = True
+            self._pipe.close()
+
+
+def wait(captures, seconds, alarm=None):
+    """Read for this many seconds, or until all pipes are closed or the descriptor `alarm` is readable."""
+    clock = Clock()
+    deadline = clock.now() + seconds
+    left = seconds
+    open_before = [capture for capture in captures if not capture.closed]
+    while left >= 0.0:
+        still_open = [capture for capture in captures if not capture.closed]
+        if open_before and not still_open:
+            return
+        ready = _ready([capture.descriptor for capture in still_open], min(left, LONGEST_STEP), alarm)
+        for capture in still_open:
+            if capture.descriptor in ready:
+                capture.read()
+        if alarm in ready:
+            return
+        left = deadline - clock.now()
+
+
+def _ready(descriptors, seconds, alarm):
+    """Return the descriptors, including the alarm, that are readable or have ended."""
+    if seconds < _SHORTEST_WAIT and not descriptors:
+        time.sleep(seconds)
+        seconds = 0.0
+    poll = select.poll()
+    for descriptor in descriptors:
+        poll.register(descriptor, select.POLLIN)
+    if alarm is not None:
+        poll.register(alarm, select.POLLIN)
+    try:
+        return [descriptor for descriptor, _ in poll.poll(int(1000 * seconds + 0.5))]
+    except select.error:  # Python < 3.5: a signal came
+        if sys.exc_info()[1].args[0] != errno.EINTR:
+            raise
+        return []

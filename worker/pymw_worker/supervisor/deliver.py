@@ -6,10 +6,10 @@ import time
 
 from pymw_worker import durable, log, names, outcome, outputs, reports
 from pymw_worker.boinc import exit_codes
-from pymw_worker.errors import FormatError
-from pymw_worker.messages import say, say_unloadable, write
-from pymw_worker.supervisor import environment
-from pymw_worker.text import to_text
+from pymw_worker.errors import FormatError, Unloadable
+from pymw_worker.stderr import say, say_unloadable, write
+from pymw_worker.supervisor import environment, process
+from pymw_worker.text import to_bytes, to_text
 
 # The client sends the last 63 KiB of stderr.txt; the rest is for the worker's own messages.
 MAX_QUOTED = 60 << 10
@@ -17,11 +17,11 @@ MAX_QUOTED = 60 << 10
 _NOTHING = ("".encode("ascii"), 0)
 
 
-class Report(object):
+class RunFacts(object):
     """The supervisor's facts about a run of the task, for the log.
 
-    exit: how the task's process ended, as text. state: the job's State. stdout, stderr: (last bytes, number
-    of bytes cut before them).
+    exit: how the task's process ended, as text. state: the job's JobState. stdout, stderr: (last bytes,
+    number of bytes cut before them).
     """
 
     def __init__(self, exit, state, stdout=_NOTHING, stderr=_NOTHING):
@@ -60,7 +60,7 @@ def settle(path, status, description, max_result):
     return written_status
 
 
-def deliver(workspace, result, log_path, files, report, sends_files=False):
+def deliver(workspace, result, log_path, files, run, sends_files=False):
     """Write output files, result and log durably to the paths that the client expects; return the Outcome.
 
     workspace: the Workspace with the task's files. result, log_path, files: absolute paths.
@@ -77,28 +77,28 @@ def deliver(workspace, result, log_path, files, report, sends_files=False):
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
         outputs.write(files, {})  # a client counts a task without this file as failed
     durable.write_bytes(result, data)
-    facts = _facts(workspace, report)
-    if report.left and delivered.files in ("", outputs.NOTHING):
-        facts["left"] = "\n".join(report.left)
+    facts = _facts(workspace, run)
+    if run.left and delivered.files in ("", outputs.NOTHING):
+        facts["left"] = "\n".join(run.left)
     log.write(
         log_path,
         facts,
-        report.stdout[0],
-        report.stderr[0],
+        run.stdout[0],
+        run.stderr[0],
         _traceback(workspace),
         reports.read(workspace.path(names.REPORTS)),
     )
     return delivered
 
 
-def explain(workspace, delivered, report):
+def explain(workspace, delivered, run):
     """Write to stderr how the task ended.
 
     After an error exit the client sends no files, so stderr must explain the failure: first the task's own
     stderr and traceback, then the worker's message. At the end no task can forge it and no client cut it off.
     """
     if exit_codes.of(delivered) != exit_codes.OK:
-        for title, text in (("stderr", to_text(report.stderr[0])), ("traceback", _traceback(workspace))):
+        for title, text in (("stderr", to_text(run.stderr[0])), ("traceback", _traceback(workspace))):
             if text.strip():
                 write("--- the task's %s ---\n%s\n" % (title, text[-MAX_QUOTED // 2 :].rstrip()))
     if delivered.status == outcome.VALUE:
@@ -115,23 +115,23 @@ def _traceback(workspace):
     return to_text(_read(workspace.path(names.TRACEBACK)))
 
 
-def _facts(workspace, report):
+def _facts(workspace, run):
     # A runtime also tells which Python it has.
     sandbox, _, python = to_text(_read(workspace.path(names.SANDBOX))).partition(", Python ")
     return {
-        "started": _utc(report.state.started),
+        "started": _utc(run.state.started),
         "finished": _utc(time.time()),
-        "elapsed": "%.3f" % report.state.elapsed,
-        "cpu": "%.3f" % report.state.cpu,
-        "memory": "%d" % report.state.memory,
-        "restarts": "%d" % max(0, report.state.starts - 1),
+        "elapsed": "%.3f" % run.state.elapsed,
+        "cpu": "%.3f" % run.state.cpu,
+        "memory": "%d" % run.state.memory,
+        "restarts": "%d" % max(0, run.state.starts - 1),
         "python": python or sys.version.split()[0],
         "platform": _platform(),
         "worker": os.path.basename(environment.archive()),
         "sandbox": sandbox or "none",
-        "exit": report.exit,
-        "stdout-cut": "%d" % report.stdout[1],
-        "stderr-cut": "%d" % report.stderr[1],
+        "exit": run.exit,
+        "stdout-cut": "%d" % run.stdout[1],
+        "stderr-cut": "%d" % run.stderr[1],
     }
 
 
@@ -160,3 +160,24 @@ def _read(path):
     if not os.path.exists(path):
         return "".encode("ascii")
     return durable.read_bytes(path)
+
+
+def note_unfit_python(slot, workspace, status, run, mark):
+    """Return whether the task failed for lack of something that another Python may have; if so, record it.
+
+    status: exit status of the task's process. run: the RunFacts, for stderr. mark: identifies
+    this Python to the launcher. Raises EnvironmentError.
+    """
+    left = outcome.read(workspace.path(names.OUTCOME))
+    if left.status == outcome.UNLOADABLE and left.type == Unloadable.MODULE:
+        kind = Unloadable.MODULE
+    elif left.status == outcome.DIED and status in process.UNFIT:
+        kind = outcome.DIED
+    else:
+        return False
+    explain(workspace, left, run)
+    path = slot.path(names.UNFIT)
+    notes = os.path.exists(path) and to_text(durable.read_bytes(path)) or ""
+    line = to_text("%s %s %s\n") % (kind, mark, " ".join(left.message.split()))
+    durable.write_bytes(path, to_bytes(notes + line))
+    return True

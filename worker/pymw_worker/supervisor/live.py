@@ -35,7 +35,7 @@ class Messages(object):
         self._printed = None
         self._next = clock.now() + self._pause()
         self._suspended = None  # since when
-        self._has_said_suspended = False
+        self._has_sent_suspension = False
 
     def tell(self, fraction, captures):
         """Send news if it is time to. captures: those of stdout and stderr."""
@@ -54,12 +54,12 @@ class Messages(object):
 
     def tell_suspended(self):
         """Send that the task is suspended, after a while: a throttling client suspends it for a second."""
-        if self._has_said_suspended or not (self._live and self._live.period and self._slot.has_client):
+        if self._has_sent_suspension or not (self._live and self._live.period and self._slot.has_client):
             return
         seconds = self._clock.now() - self._suspended
         if seconds >= max(SHORTEST_PERIOD, self._live.period):
             message = "<progress>%.6f</progress>\n<suspended>%d</suspended>\n" % (self._fraction, seconds)
-            self._has_said_suspended = self._client.send(VARIETY, message)
+            self._has_sent_suspension = self._client.send(VARIETY, message)
 
     def _pause(self):
         """Return the seconds to wait until the next message.
@@ -82,14 +82,14 @@ class Messages(object):
         """Send the news; return False if the client cannot take it now."""
         last, records = self._new_records()
         is_new = records or printed != self._printed or fraction >= self._fraction + WORTHWHILE
-        if not (is_new or self._has_said_suspended):
+        if not (is_new or self._has_sent_suspension):
             return True
         message = "<progress>%.6f</progress>\n" % fraction
         if records:
             message += "<reports>%s</reports>\n" % _base64(records)
         if not self._client.send(VARIETY, message + _elements(printed)):
             return False
-        self._fraction, self._printed, self._has_said_suspended = fraction, printed, False
+        self._fraction, self._printed, self._has_sent_suspension = fraction, printed, False
         self._remember(last)
         return True
 

@@ -1,4 +1,4 @@
-"""Starts the task's process, and explains how it ended.
+"""Starts the task's process, captures its output, and explains how it ended.
 
 The process and all that it starts are one tree, which is suspended, resumed and killed as a whole.
 """
@@ -8,11 +8,11 @@ import signal
 import sys
 
 if os.name == "nt":
-    from pymw_worker.windows.process import spawn
+    from pymw_worker.windows.process import Capture, spawn, wait
 elif sys.platform == "wasi":
-    from pymw_worker.browser.process import spawn
+    from pymw_worker.browser.process import Capture, spawn, wait
 else:
-    from pymw_worker.posix.process import spawn
+    from pymw_worker.posix.process import Capture, spawn, wait
 
 # Statuses after which the client, too, starts an application again (client/app_control.cpp): the process was
 # killed from outside, perhaps because the memory was full; or it was asked to end, perhaps because the system
@@ -87,4 +87,4 @@ def _signal_name(number):
     return "unknown"
 
 
-__all__ = ["ENDED_FROM_OUTSIDE", "KILLED", "UNFIT", "describe", "spawn"]
+__all__ = ["ENDED_FROM_OUTSIDE", "KILLED", "UNFIT", "Capture", "describe", "spawn", "wait"]

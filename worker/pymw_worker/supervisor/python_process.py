@@ -8,7 +8,7 @@ from pymw_worker.supervisor import environment, portable, workspace
 
 
 class PythonProcess(object):
-    """The part of the supervisor that is special to tasks in a Python process, instead of a Runtime.
+    """The part of the supervisor that is specific to tasks in a Python process; compare WasiProcess.
 
     options: of the command line. slot, files, client: the supervisor's Slot, Workspace and client. start:
     starts the task's process, as Starter.start does. grace: seconds in which the task may end by itself.

@@ -13,21 +13,10 @@ from pymw_worker import arguments, names, outcome, outputs, reporting
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.clock import Stopwatch
-from pymw_worker.messages import say, say_unloadable
-from pymw_worker.supervisor import (
-    capture,
-    deliver,
-    live,
-    process,
-    python_process,
-    runtime,
-    trust,
-    unfit,
-    workspace,
-)
+from pymw_worker.stderr import say, say_unloadable
+from pymw_worker.supervisor import deliver, live, process, python_process, trust, workspace
 from pymw_worker.supervisor.interruption import Interrupted
-from pymw_worker.supervisor.state import can_be_sealed
-from pymw_worker.task_process import task
+from pymw_worker.supervisor.workspace import can_be_sealed
 from pymw_worker.text import message_of
 
 if os.name == "nt":
@@ -39,8 +28,8 @@ POLL_PERIOD = 0.1  # seconds; the stock runtime's
 SHORTEST_PAUSE = 0.0002  # seconds; between the end of a task's output and its own
 REPORT_PERIOD = 1.0  # seconds; the client reads no faster
 CLOCK_TICK = 0.01  # seconds; the unit in which systems count CPU time
-LAST_REPORT_PATIENCE = 2.0  # seconds; the stock runtime's
-OUTPUT_PATIENCE = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
+LAST_REPORT_TIMEOUT = 2.0  # seconds; the stock runtime's
+OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
 
 KILLS_ALLOWED = 2  # retries of a task that was killed from outside
 AT_ONCE = 1  # seconds
@@ -65,7 +54,7 @@ class Supervisor(object):
     """Runs the task of one slot.
 
     options: of the command line. interruption: the Interruption of this process. start: starts the task's
-    process, as Starter.start does. python: the embedded.Runtime that runs this process, None if the Python is
+    process, as Starter.start does. python: the EmbeddedPython that runs this process, None if the Python is
     the computer's own.
     """
 
@@ -87,9 +76,11 @@ class Supervisor(object):
             slot, self._bundle, self._arguments, self._is_sealed, bool(options.runtime)
         )
         if options.runtime:
-            self._place = runtime.Runtime(options, slot, self._workspace, client, clock)
+            from pymw_worker.supervisor import wasi_process  # only now: it imports pickle, which is slow
+
+            self._runner = wasi_process.WasiProcess(options, slot, self._workspace, client, clock)
         else:
-            self._place = python_process.PythonProcess(options, slot, self._workspace, client, start)
+            self._runner = python_process.PythonProcess(options, slot, self._workspace, client, start)
         self._tree = None
         self._scratch = slot.path(workspace.SCRATCH)
         self._suspended = False
@@ -107,7 +98,7 @@ class Supervisor(object):
         if self._workspace.has_outcome():
             self._say("the task has ended in an earlier run; delivering its outcome")
             self._settle(0)
-            return self._finish(deliver.Report("in an earlier run", self._workspace.state))
+            return self._finish(deliver.RunFacts("in an earlier run", self._workspace.state))
         refusal = trust.refusal(self._slot, self._options, self._bundle, self._arguments)
         refusal = refusal or trust.network_refusal(self._slot, self._arguments)
         if refusal:
@@ -118,21 +109,21 @@ class Supervisor(object):
                 type=refusal.kind,
                 message=message_of(refusal),
             )
-            return self._finish(deliver.Report("was not started", self._workspace.state))
+            return self._finish(deliver.RunFacts("was not started", self._workspace.state))
         self._prepare()
         try:
             self._start()
             end = self._watch()
-            if end in _INTERRUPTIONS and self._place.stop((self._stdout, self._stderr)):
+            if end in _INTERRUPTIONS and self._runner.stop((self._stdout, self._stderr)):
                 self._report()
                 if self._tree.poll() == 0:  # the task ended first
                     end = ENDED
         finally:
             if self._tree is not None:
-                self._tree.kill(self._place.grace)
+                self._tree.kill(self._runner.grace)
             self._tidy()
         if end == ENDED:
-            if self._place.has_refused(self._tree.status):
+            if self._runner.has_refused(self._tree.status):
                 self._say("starting from the beginning, the checkpoint cannot be used")
                 self._workspace.clear()
                 return self.run()
@@ -160,8 +151,8 @@ class Supervisor(object):
     def _prepare(self):
         if os.name == "nt" and self._slot.has_client:
             sandbox.open_slot(self._slot.folder)
-        self._workspace.prepare(self._may_go_on())
-        self._place.prepare()
+        self._workspace.prepare(self._may_resume())
+        self._runner.prepare()
         state = self._workspace.state
         state.starts += 1
         self._workspace.remember()
@@ -174,7 +165,7 @@ class Supervisor(object):
         # Seconds of runs that left no checkpoint, which the client still counts.
         self._lost = self._stopwatch.seconds() - state.elapsed
 
-    def _may_go_on(self):
+    def _may_resume(self):
         """Return whether a checkpoint in the slot can be the task's own.
 
         Loading it runs code, and the server can send a file with the same name. If the worker cannot seal its
@@ -187,9 +178,9 @@ class Supervisor(object):
     def _start(self):
         if os.name != "nt":
             self._scratch = short_path.of(self._scratch)
-        self._tree = self._place.start(self._bundle, self._arguments, self._scratch)
-        self._stdout = capture.Capture(self._tree.stdout)
-        self._stderr = capture.Capture(self._tree.stderr)
+        self._tree = self._runner.start(self._bundle, self._arguments, self._scratch)
+        self._stdout = process.Capture(self._tree.stdout)
+        self._stderr = process.Capture(self._tree.stderr)
         self._messages = live.Messages(
             self._slot, self._client, self._clock, self._arguments, self._workspace
         )
@@ -216,7 +207,7 @@ class Supervisor(object):
             if self._suspended:
                 self._messages.tell_suspended()
             else:
-                self._place.save_if_due()
+                self._runner.save_if_due()
                 if self._clock.now() >= self._next_report:
                     self._report()
             self._sleep()
@@ -241,7 +232,7 @@ class Supervisor(object):
         mark = self._checkpoint_mark()
         before, self._checkpoint = self._checkpoint, mark
         if mark not in (None, before):  # a runtime skips one if the disk is full
-            self._place.saved()
+            self._runner.saved()
             # The client detects a checkpoint by an increase; a waiting task may have used no CPU time.
             self._checkpoint_cpu = cpu = max(cpu, self._checkpoint_cpu + CLOCK_TICK)
             self._workspace.state.kills = 0
@@ -278,30 +269,30 @@ class Supervisor(object):
         seconds = POLL_PERIOD
         if self._stdout.closed and self._stderr.closed:
             seconds = self._pause = min(POLL_PERIOD, 2 * self._pause or SHORTEST_PAUSE)
-        capture.wait([self._stdout, self._stderr], seconds, self._client.alarm)
+        process.wait([self._stdout, self._stderr], seconds, self._client.alarm)
 
     def _conclude(self):
         """Deliver the outcome of a task whose process has ended; return the exit code."""
         self._stopwatch.stop()
         status = self._tree.status
-        stdout = self._stdout.finish(OUTPUT_PATIENCE)
-        stderr = self._stderr.finish(OUTPUT_PATIENCE)
+        stdout = self._stdout.finish(OUTPUT_TIMEOUT)
+        stderr = self._stderr.finish(OUTPUT_TIMEOUT)
         if self._slot.has_client:
             self._postpone(status)
-        if self._settle(self._place.settle(status, stderr[0])) != outcome.VALUE:
+        if self._settle(self._runner.settle(status, stderr[0])) != outcome.VALUE:
             self._suspect_python()
         self._remember(self._cpu())
-        report = deliver.Report(process.describe(status), self._workspace.state, stdout, stderr)
+        facts = deliver.RunFacts(process.describe(status), self._workspace.state, stdout, stderr)
         data = [name for name, _ in self._options.data]
-        report.left = outputs.missed(self._workspace.task_folder, self._bundle, data)
+        facts.left = outputs.missed(self._workspace.task_folder, self._bundle, data)
         if (
             self._options.retry
             and self._slot.has_client
-            and unfit.note(self._slot, self._workspace, status, report, self._options.mark)
+            and deliver.note_unfit_python(self._slot, self._workspace, status, facts, self._options.mark)
         ):
             self._workspace.clear()
             raise Postponed(AT_ONCE, "Another Python of this computer is tried.")
-        return self._finish(report)
+        return self._finish(facts)
 
     def _conclude_late(self):
         """Deliver that the task was stopped, in the same words on all computers; return the exit code."""
@@ -312,19 +303,19 @@ class Supervisor(object):
             type=outcome.TOO_LATE,
             message="the task ran for more than its limit of %g s, and was stopped" % self._limit,
         )
-        stdout = self._stdout.finish(OUTPUT_PATIENCE)
-        stderr = self._stderr.finish(OUTPUT_PATIENCE)
+        stdout = self._stdout.finish(OUTPUT_TIMEOUT)
+        stderr = self._stderr.finish(OUTPUT_TIMEOUT)
         self._remember(self._cpu())
         how = "was stopped after its time limit"
-        return self._finish(deliver.Report(how, self._workspace.state, stdout, stderr))
+        return self._finish(deliver.RunFacts(how, self._workspace.state, stdout, stderr))
 
     def _postpone(self, status):
         """Raise Postponed if the task itself did not cause its end, so that it may succeed later."""
-        if self._place.is_busy(status):
+        if self._runner.is_busy(status):
             raise Postponed(LATER, "The computer lacks memory or disk space, or a file is in use.")
         if status in process.ENDED_FROM_OUTSIDE:
             raise Postponed(SOON, "The task %s." % process.describe(status))
-        if status == task.UNWRITABLE:
+        if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
         if status == process.KILLED:
             self._workspace.state.kills += 1
@@ -345,20 +336,18 @@ class Supervisor(object):
             self._workspace.path(names.OUTCOME), status, description, self._options.max_result
         )
 
-    def _finish(self, report):
+    def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""
         sends_files = arguments.ask_for_files(self._arguments)
-        delivered = deliver.deliver(
-            self._workspace, self._result, self._log, self._files, report, sends_files
-        )
-        code = self._place.exit_code(delivered)
+        delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
+        code = self._runner.exit_code(delivered)
         if self._client.reads_stderr:
-            deliver.explain(self._workspace, delivered, report)
-        state = report.state
+            deliver.explain(self._workspace, delivered, facts)
+        state = facts.state
         if state.kills > KILLS_ALLOWED:
             code = exit_codes.OUT_OF_MEMORY
         if code == exit_codes.OK:
-            deadline = self._clock.now() + LAST_REPORT_PATIENCE
+            deadline = self._clock.now() + LAST_REPORT_TIMEOUT
             while not self._client.report(state.cpu, state.cpu, 1.0) and self._clock.now() < deadline:
                 time.sleep(POLL_PERIOD)
             if self._slot.has_client:

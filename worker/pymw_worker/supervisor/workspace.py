@@ -1,14 +1,15 @@
-"""Manages the worker's own files in the slot: keeps or removes those of an earlier run."""
+"""Manages the worker's own files in the slot, and the times and counts that survive a restart of the job."""
 
+import base64
 import os
 import re
 import stat
 import sys
+import time
 
 from pymw_worker import container, durable, names, outcome
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
-from pymw_worker.supervisor import state
 
 SCRATCH = "pymw_scratch"
 
@@ -30,11 +31,92 @@ _SECRET = re.compile("[a-z2-7]{8}\\.(tsk|sav|all)\\Z")
 _NAMED_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.s[0-9][0-9]\\Z" % names.CHECKPOINT)
 
 
+_NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
+_NEWER = ("reported", "memory")  # missing in the state of an older worker
+
+
+class JobState(object):
+    """The state of a job.
+
+    job: identity of the job that the slot's files belong to. cpu, elapsed: seconds up to the last checkpoint.
+    memory: the most bytes that the task's processes have had together. starts: how many times the task was
+    started. kills: how many times in a row it was killed from outside without a new checkpoint. started: unix
+    time of the first start. reported: number of the last report that was sent. secret: the part of the names
+    of the task's folder and checkpoint that no server can know; "" if they need none.
+    """
+
+    def __init__(self, job, sealed=False):
+        self.job = job
+        self.cpu = 0.0
+        self.elapsed = 0.0
+        self.memory = 0.0
+        self.starts = 0
+        self.kills = 0
+        self.started = time.time()
+        self.reported = 0
+        self.secret = sealed and _secret() or ""
+
+    def write(self, path):
+        """Write it durably; with a secret as a note of `seals`. Raises EnvironmentError."""
+        lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret]
+        lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS + _NEWER]
+        if self.secret:
+            _seals().write(path, "".join(lines))
+        else:
+            durable.write_bytes(path, "".join(lines).encode("ascii"))
+
+
+def can_be_sealed(folder):
+    """Return whether this computer can tell its own files in a folder from those of others."""
+    return _seals().can_be_left(folder)
+
+
+def read_state(path, job, sealed=False):
+    """Read the State of a job; return a new one if it is missing, damaged or another job's.
+
+    sealed: whether only a note of `seals` is accepted, with a secret. Raises EnvironmentError if the file
+    cannot be read now: without the state, the job's checkpoint would be removed.
+    """
+    state = JobState(job, sealed)
+    if not os.path.lexists(path):
+        return state
+    try:
+        if sealed:
+            text = _seals().read(path) or ""
+        else:
+            text = durable.read_bytes(path, 4096).decode("ascii")
+        facts = dict([line.split(": ", 1) for line in text.splitlines()])
+        if facts["job"] != job:
+            return state
+        for name in _NUMBERS + _NEWER:
+            if name in facts or name in _NUMBERS:
+                setattr(state, name, type(getattr(state, name))(facts[name]))
+        if sealed:
+            state.secret = facts["secret"]
+    except (KeyError, ValueError):
+        return JobState(job, sealed)
+    return state
+
+
+def _seals():
+    """Return the system's module for notes that no server can forge; the one for Windows loads more DLLs."""
+    if os.name == "nt":
+        from pymw_worker.windows import seals
+    else:
+        from pymw_worker.posix import seals
+    return seals
+
+
+def _secret():
+    """Return 8 random characters. Windows gives longer names a short alias, which can be guessed."""
+    return base64.b32encode(os.urandom(5)).decode("ascii").lower()
+
+
 class Workspace(object):
     """Files of one job in one slot folder.
 
     state: the record of earlier runs. has_checkpoint: whether the task can continue from one.
-    task_folder, checkpoint: paths of the task's current folder and of its checkpoint. said: path of the
+    task_folder, checkpoint: paths of the task's current folder and of its checkpoint. outbox: path of the
     folder in which the task writes its outcome and other files for the supervisor.
     """
 
@@ -43,24 +125,25 @@ class Workspace(object):
 
         sealed: whether to ignore files that the server may have sent. It can have files copied into a slot
         under any name, and before each start, but it cannot know the secret names in the state.
-        has_runtime: whether the task runs in a Runtime, whose checkpoint has these folders in it as well.
+        has_runtime: whether the task runs in the wasi runtime, whose checkpoint has these folders in it as
+        well.
         """
         self._slot = slot
-        self.state = state.read(slot.path(names.STATE), _job(bundle, arguments), sealed)
+        self.state = read_state(slot.path(names.STATE), _job(bundle, arguments), sealed)
         secret = self.state.secret
         self.task_folder = slot.path(secret and secret + _SECRET_FOLDER or names.TASK_FOLDER)
         self.checkpoint = slot.path(secret and secret + _SECRET_CHECKPOINT or names.CHECKPOINT)
-        self.said = slot.folder
+        self.outbox = slot.folder
         self._saved = None
         if has_runtime:
             self._saved = slot.path(secret and secret + _SECRET_SAVED or names.SAVED)
-            self.said = os.path.join(self._saved, names.SAID)
+            self.outbox = os.path.join(self._saved, names.SAID)
             self.checkpoint = os.path.join(self._saved, "snapshot")
         self.has_checkpoint = False
 
     def path(self, name):
         """Return the path of a file from the task to the supervisor."""
-        return os.path.join(self.said, name)
+        return os.path.join(self.outbox, name)
 
     def has_outcome(self):
         """Return whether an earlier run has left a complete outcome, which only has to be delivered.
@@ -76,14 +159,14 @@ class Workspace(object):
             return False
         return True
 
-    def prepare(self, may_go_on=True):
+    def prepare(self, may_resume=True):
         """Make the folders for a run of the task. Raises EnvironmentError.
 
-        may_go_on: whether the task may continue from a checkpoint. The files of another job are removed;
+        may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
         those of an earlier run of this job are kept if there is a checkpoint.
         """
         durable.sweep(self._slot.folder)
-        if self.state.starts == 0 or not may_go_on:
+        if self.state.starts == 0 or not may_resume:
             self.clear()
         self.has_checkpoint = os.path.exists(self.checkpoint)
         if not self.has_checkpoint:
@@ -91,7 +174,7 @@ class Workspace(object):
             remove(self.task_folder)
             remove(self._slot.path(names.REPORTS))
             self._remove_all(_NAMED_CHECKPOINT)
-            self._empty_said()
+            self._empty_outbox()
         for name in (SCRATCH, names.OUTCOME, names.PACKED, names.TRACEBACK, names.PROGRESS, names.SANDBOX):
             remove(self._slot.path(name))
         for path in (self.task_folder, self._slot.path(SCRATCH)):
@@ -111,12 +194,12 @@ class Workspace(object):
     def begin_anew(self):
         """Remove all of the job's files, to make space for an outcome. Raises EnvironmentError."""
         self.clear()
-        self._empty_said()
+        self._empty_outbox()
 
-    def _empty_said(self):
+    def _empty_outbox(self):
         if self._saved:
             remove(self._saved)
-            os.makedirs(self.said)
+            os.makedirs(self.outbox)
 
     def _remove_all(self, *patterns):
         for name in os.listdir(self._slot.folder):

@@ -1,5 +1,6 @@
-"""Restricts the task's process before it reads the bundle, as far as the system can."""
+"""Restricts the task's process before it reads the bundle, and explains errors that this causes."""
 
+import errno
 import os
 import sys
 
@@ -15,6 +16,18 @@ except ImportError:  # Windows
 # Only the client's own user. On a Mac the client may run as another user of the same group.
 _UMASK = 63  # 0077: Python 2.5 and 3 have no common octal syntax
 _UMASK_OF_MACOS = 7
+
+
+HINT = "tasks have no network on volunteers' computers, unless they are submitted with network=True"
+
+_MOST_EXCEPTIONS = 50  # most exceptions to examine
+
+# The errors of refused sockets: by the filter of system calls, by Landlock, and by macOS.
+_REFUSALS = [errno.ENETUNREACH, errno.EACCES]
+if sys.platform == "darwin":
+    _REFUSALS.append(errno.EPERM)
+
+_offline = []
 
 
 def apply(slot, arguments_path, readable):
@@ -79,3 +92,61 @@ def _limit(name, value):
     except Exception:
         if sys.exc_info()[0].__name__ != "error":  # Python 2's resource.error
             raise
+
+
+def note_offline():
+    """Record that this process has no network."""
+    _offline.append(True)
+
+
+def network_hint(error):
+    """Return HINT if the missing network has caused an exception, or an earlier one in its chain; else "".
+
+    The text of the exception that the system has raised gets the hint as well.
+    """
+    waiting, seen = [error], []
+    while _offline and waiting and len(seen) < _MOST_EXCEPTIONS:
+        one = waiting.pop()
+        if not isinstance(one, BaseException) or [True for other in seen if other is one]:
+            continue
+        seen.append(one)
+        if _is_refusal(one):
+            _add_hint(one)
+            return HINT
+        # Not by getattr, which could run the exception's own code.
+        for name in ("args", "__cause__", "__context__"):
+            place = BaseException.__dict__.get(name)
+            value = place is not None and place.__get__(one) or ()
+            waiting += isinstance(value, tuple) and value or [value]
+    return ""
+
+
+def _is_refusal(error):
+    """Return whether this is the error of a socket or an address look-up without a network."""
+    if type(error).__name__ == "gaierror":
+        return True
+    if type(error).__module__ not in ("builtins", "exceptions", "socket", "_socket"):
+        return False
+    return isinstance(error, EnvironmentError) and error.errno in _REFUSALS and error.filename is None
+
+
+def _add_hint(error):
+    if error.strerror and HINT not in error.strerror:
+        error.strerror = "%s (%s)" % (error.strerror, HINT)
+        error.args = (error.errno, error.strerror)
+
+
+def limit_processors(count):
+    """Make `os` report this number of processors."""
+
+    def cpu_count():
+        """Return the number of processors that this task may use."""
+        return count
+
+    for name in ("cpu_count", "process_cpu_count"):
+        if hasattr(os, name):
+            setattr(os, name, cpu_count)
+    if not hasattr(os, "cpu_count"):  # multiprocessing reads this before Python 3.4
+        os.environ["NUMBER_OF_PROCESSORS"] = str(count)
+        sysconf = getattr(os, "sysconf", None)
+        os.sysconf = lambda name: name == "SC_NPROCESSORS_ONLN" and count or sysconf(name)

@@ -14,7 +14,7 @@ _RULE = "tasks there have no network, no threads, no other processes, and no com
 _PACKAGE = "build it with `pymw-package --runtime wasi --package %s`"
 
 # The runtime's own messages. Packages include them in their own exceptions, such as for a failed download.
-_SAID = re.compile(_RUNTIME + " (?:has no|cannot) [^\"'()<>]*")
+_RUNTIME_MESSAGE = re.compile(_RUNTIME + " (?:has no|cannot) [^\"'()<>]*")
 
 # Functions of `os` for processes, users and other features of an operating system.
 _OF_SYSTEM = re.compile(
@@ -38,9 +38,9 @@ def lack(error):
     kind, message = type(error), text.message_of(error)
     if issubclass(kind, ImportError) and message.startswith(_RUNTIME):
         return Unloadable(message, Unloadable.MODULE)  # from the runtime, or from our own module
-    said = _SAID.search(message)
-    if said:
-        return Unloadable(said.group(), Unloadable.MODULE)
+    match = _RUNTIME_MESSAGE.search(message)
+    if match:
+        return Unloadable(match.group(), Unloadable.MODULE)
     rule = _RULE
     if issubclass(kind, ImportError):
         name = _name_of(error)

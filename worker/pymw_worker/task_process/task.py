@@ -11,29 +11,26 @@ import types
 
 from pymw_worker import durable, names, outcome, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
-from pymw_worker.task_process import confinement, leaving, offline
+from pymw_worker.task_process import confinement, leaving
 
 MAX_TRACEBACK = 1 << 18  # bytes
-UNWRITABLE = 74  # exit status when files cannot be written, as on a full disk (EX_IOERR of sysexits.h)
 
 
 _first_main = []  # keeps that module alive, because Python 2 would clear its names
 
 
 def main(preloaded=()):
-    """Run the task; end the process with status 0 after writing the outcome, else with UNWRITABLE.
+    """Run the task; end the process with status 0 after writing the outcome, else with outcome.UNWRITABLE.
 
     preloaded: names of modules that a newly started process would not have loaded yet.
     """
     bundle_path, arguments_path, slot = sys.argv[1:4]
     os.environ[names.SLOT_VARIABLE] = slot
     if confinement.apply(slot, arguments_path, sys.argv[1:3] + sys.argv[4:]):
-        offline.begin()
+        confinement.note_offline()
     use_own_packages()
     if names.PROCESSORS_VARIABLE in os.environ:
-        from pymw_worker.task_process import processors
-
-        processors.limit(int(os.environ[names.PROCESSORS_VARIABLE]))
+        confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
     _open_streams()
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
@@ -42,7 +39,7 @@ def main(preloaded=()):
     except EnvironmentError:
         why = text.reason(sys.exc_info()[1])
         sys.stderr.write("pymw worker: the task's files cannot be written: %s\n" % why)
-        leaving.end(UNWRITABLE)
+        leaving.end(outcome.UNWRITABLE)
     leaving.end(0)
 
 
@@ -78,9 +75,9 @@ def _run(bundle_path, arguments_path, slot, preloaded):
     sys.argv[:] = [sys.modules["__main__"].__file__]
     result = dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
     if patterns:
-        from pymw_worker.task_process import output_files
+        from pymw_worker import outputs
 
-        result = output_files.packed(result, slot, folder, bundle_path, patterns, most)
+        result = outputs.packed(result, slot, folder, bundle_path, patterns, most)
     return result
 
 
@@ -114,7 +111,7 @@ def _raised(slot, folder):
     from pymw_worker.task_process import function
 
     error = sys.exc_info()[1]
-    _keep_traceback(slot, offline.explain(error))
+    _keep_traceback(slot, confinement.network_hint(error))
     fault = function.missing_module(error)
     if not fault:
         from pymw_worker.task_process import faults

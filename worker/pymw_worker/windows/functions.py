@@ -1,6 +1,7 @@
-"""Windows: helpers for calls of the system's own functions."""
+"""Windows: helpers for calls of the system's functions, and for threads that read pipes."""
 
 import ctypes
+import threading
 
 HANDLE = ctypes.c_void_p
 DWORD = ctypes.c_ulong
@@ -20,3 +21,14 @@ def wide(text):
     if hasattr(text, "decode"):
         return text.decode("mbcs")
     return text
+
+
+def start_thread(work):
+    """Start a thread that calls `work`; return it."""
+    thread = threading.Thread(target=work)
+    if hasattr(thread, "daemon"):
+        thread.daemon = True  # novm: Python 2.5 takes the other branch
+    else:
+        thread.setDaemon(True)
+    thread.start()
+    return thread

@@ -5,12 +5,12 @@ import msvcrt
 import os
 import threading
 
-from pymw_worker import background
-from pymw_worker.lines import Splitter
+from pymw_worker.windows import functions
+from pymw_worker.words import Splitter
 
 _PIECE = 1 << 16
 _HANDLE_FLAG_INHERIT = 1
-_PATIENCE = 0.1  # seconds; during such a wait Python on Windows does not notice Ctrl-C
+_TIMEOUT = 0.1  # seconds; during such a wait Python on Windows does not notice Ctrl-C
 
 
 def take_streams():
@@ -48,14 +48,14 @@ class Lines(object):
         self._descriptor = descriptor
         self._lines = []
         self._closed = False
-        self._news = threading.Event()
-        background.start(self._read)
+        self._wakeup = threading.Event()
+        functions.start_thread(self._read)
 
     def take(self, wait):
         """Return the new lines. wait: whether to sleep for a moment if there are none."""
         if wait:
-            self._news.wait(_PATIENCE)
-        self._news.clear()
+            self._wakeup.wait(_TIMEOUT)
+        self._wakeup.clear()
         closed = self._closed  # before the lines are looked at: the thread adds lines first
         lines = self._lines[:]
         del self._lines[: len(lines)]
@@ -70,8 +70,8 @@ class Lines(object):
                 if not piece:
                     break
                 self._lines += splitter.feed(piece)
-                self._news.set()
+                self._wakeup.set()
         except EnvironmentError:
             pass
         self._closed = True
-        self._news.set()
+        self._wakeup.set()

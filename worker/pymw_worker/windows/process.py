@@ -7,9 +7,12 @@ processes in it except the launcher and this one.
 import ctypes
 import os
 import subprocess
+import threading
 import time
 
 from pymw_worker.clock import Deadline
+from pymw_worker.log import KEPT, PIECE, Tail
+from pymw_worker.windows import functions
 from pymw_worker.windows.functions import BOOL, DWORD, HANDLE, declare
 
 _kernel32 = ctypes.windll.kernel32
@@ -23,7 +26,7 @@ _EXTENDED_LIMIT_INFORMATION = 9
 _ERROR_MORE_DATA = 234
 _PROCESS_RIGHTS = 0x0001 | 0x0400 | 0x0800  # terminate, query information, suspend and resume
 _KILLED = 1  # exit status of a process that the worker has ended
-_KILL_PATIENCE = 5.0  # seconds; some processes do not end
+_KILL_TIMEOUT = 5.0  # seconds; some processes do not end
 
 
 class _BasicLimits(ctypes.Structure):
@@ -157,7 +160,7 @@ class Tree(object):
     def kill(self, grace):
         """End the whole tree at once: Windows cannot ask a program without a window to end."""
         self.cpu_time()
-        deadline = Deadline(_KILL_PATIENCE)
+        deadline = Deadline(_KILL_TIMEOUT)
         members = self._members()
         while members and not deadline.has_passed():
             for pid in members:
@@ -222,3 +225,66 @@ def _cpu_time(process):
     if not _process_times(process, *[ctypes.byref(time) for time in (created, ended, kernel, user)]):
         return 0.0
     return (kernel.value + user.value) / 1e7
+
+
+class Capture(object):
+    """The last bytes from a pipe.
+
+    closed: whether all processes that could write to the pipe have closed it.
+    """
+
+    def __init__(self, pipe, kept=KEPT):
+        self.closed = False
+        self._pipe = pipe
+        self._tail = Tail(kept)
+        self._change = threading.Lock()
+        self._thread = functions.start_thread(self._read)
+
+    def finish(self, timeout):
+        """Wait at most `timeout` seconds until the pipe is closed; return (last bytes, bytes cut)."""
+        self._thread.join(timeout)
+        self._change.acquire()
+        try:
+            return self._tail.read()
+        finally:
+            self._change.release()
+
+    def last(self, size):
+        """Return the last bytes so far, at most this many."""
+        self._change.acquire()
+        try:
+            return self._tail.last(size)
+        finally:
+            self._change.release()
+
+    def join(self, seconds):
+        """Wait for this many seconds, or until the pipe is closed."""
+        self._thread.join(seconds)
+
+    def _read(self):
+        try:
+            while True:
+                piece = os.read(self._pipe.fileno(), PIECE)
+                if not piece:
+                    break
+                self._keep(piece)
+            self._pipe.close()
+        except (EnvironmentError, ValueError):
+            pass
+        self.closed = True
+
+    def _keep(self, piece):
+        self._change.acquire()
+        try:
+            self._tail.add(piece)
+        finally:
+            self._change.release()
+
+
+def wait(captures, seconds, alarm=None):
+    """Wait for this many seconds, or until the first open pipe is closed. Windows does not use `alarm`."""
+    for capture in captures:
+        if not capture.closed:
+            capture.join(seconds)
+            return
+    time.sleep(seconds)

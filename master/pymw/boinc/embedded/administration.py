@@ -7,9 +7,9 @@ from pathlib import Path
 
 from pymw.boinc.embedded import task_key_files
 from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import app_versions, bans, exclusion
+from pymw.boinc.embedded.records import app_versions, bans
 from pymw.boinc.embedded.records.app_versions import AppVersion
-from pymw.boinc.embedded.records.exclusion import AccountSummary
+from pymw.boinc.embedded.records.bans import AccountSummary
 from pymw.errors import ProjectError
 from pymw.programs import task_keys
 
@@ -39,7 +39,7 @@ class Administration(Project):
     def accounts(self) -> list[AccountSummary]:
         """Return all accounts, the oldest first."""
         with self._reading() as db:
-            return exclusion.every_account(db)
+            return bans.every_account(db)
 
     def ban(self, *, account: str = "", computer: int = 0, lift: bool = False) -> None:
         """Give an account, by e-mail address or number, or a computer no more work. lift: undo that.
@@ -47,9 +47,9 @@ class Administration(Project):
         What they have to do goes to others. Raises ProjectError.
         """
         with self._writing() as db:
-            kind, identity = exclusion.find(db, account, computer)
+            kind, identity = bans.find(db, account, computer)
             if not lift:
-                exclusion.ban(db, kind, identity, time.time())
+                bans.ban(db, kind, identity, time.time())
             elif not bans.lift(db, kind, identity):
                 raise ProjectError(f"the {kind} {account or computer} is not banned")
 
@@ -60,4 +60,4 @@ class Administration(Project):
         """
         self._require_hashed_keys()
         with self._writing() as db:
-            exclusion.remove(db, *exclusion.find(db, account, computer), time.time())
+            bans.remove(db, *bans.find(db, account, computer), time.time())

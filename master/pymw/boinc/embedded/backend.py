@@ -16,7 +16,7 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Finished, Project, Success
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.backend import Backend, Comparison, FinishedJob, Job
-from pymw.boinc.protocol.pythons import Pythons
+from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError

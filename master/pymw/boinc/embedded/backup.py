@@ -19,7 +19,7 @@ from pathlib import Path
 
 from pymw.boinc.embedded import settings
 from pymw.boinc.embedded.layout import Layout, held
-from pymw.boinc.embedded.records import database, exclusion
+from pymw.boinc.embedded.records import bans, database
 from pymw.boinc.embedded.records.bans import COMPUTER
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
@@ -83,7 +83,7 @@ def restore(archive: Path, folder: Path, url: str = "", *, is_copy: bool = False
         with closing(database.connect(layout.database)) as connection, database.transaction(connection) as db:
             _skip_numbers(db)
             for host in db.execute("SELECT id FROM host").fetchall() if is_copy else ():
-                exclusion.remove(db, COMPUTER, host["id"], time.time())
+                bans.remove(db, COMPUTER, host["id"], time.time())
         if url:
             change_url(layout, url)
     except BaseException:

@@ -36,7 +36,7 @@ from pymw.boinc.embedded.records import (
     input_files,
     job_queries,
     messages,
-    notices,
+    problems,
     removal,
     submission,
     waiting,
@@ -52,11 +52,11 @@ from pymw.boinc.embedded.records.job_queries import (
 )
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import comparisons
-from pymw.boinc.embedded.validation.comparisons import Comparison, Returned
+from pymw.boinc.embedded.validation.comparisons import PendingComparison, Returned
 from pymw.boinc.protocol import code_signing, waiting_reasons
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
-from pymw.boinc.protocol.pythons import Pythons
+from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectConflict, ProjectError
@@ -194,7 +194,7 @@ class Project:
     def problems(self) -> list[str]:
         """Return the problems that stop the project until the owner fixes them, a sentence or two each."""
         with self._reading() as db:
-            found = notices.current(db, time.time())
+            found = problems.notices(db, time.time())
         try:
             self.require_room()
         except ProjectError as error:
@@ -361,7 +361,7 @@ class Project:
         with self._reading() as db:
             return messages.since(db, last, prefix)
 
-    def comparisons(self, batch: str) -> list[Comparison]:
+    def comparisons(self, batch: str) -> list[PendingComparison]:
         """Return the results that the program of a batch must compare: some of them, if there are many."""
         with self._reading() as db:
             return comparisons.waiting(db, by_program=True, prefix=f"{batch}_")

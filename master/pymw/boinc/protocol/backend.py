@@ -10,19 +10,18 @@ from typing import Any
 
 from pymw_worker import names
 
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import (
     MOST_FPOPS,
     RESULT_AND_LOG,
     SNAPSHOTS,
     TYPICAL_FPOPS,
     UNKNOWN_FPOPS,
-    Demand,
     Input,
     Workunit,
     output_files,
 )
-from pymw.boinc.protocol.project_facts import Facts
-from pymw.boinc.protocol.pythons import Pythons
+from pymw.boinc.protocol.project_facts import Facts, Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError, PyMWError

@@ -17,8 +17,9 @@ from pymw_worker.errors import Unloadable
 
 from pymw import results
 from pymw.boinc.protocol.backend import FinishedJob, Replica
+from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
 from pymw.boinc.protocol.markup import as_printed
-from pymw.boinc.protocol.statuses import EXIT_STATUSES, ErrorMask, Outcome
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
 from pymw.results import Reader
 from pymw.results.worker_files import Outputs, digest_of_files, read_ending

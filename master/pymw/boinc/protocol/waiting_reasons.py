@@ -1,12 +1,14 @@
-"""Says why a task waits: the same sentences for programs, commands and pages, of either kind of project."""
+"""Explains why a task waits, in the same sentences for programs, commands and web pages."""
 
 from __future__ import annotations
 
+import logging
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
+from pymw.errors import PyMWError
 from pymw.terminal import in_a_line
 
 DAY = 86_400.0
@@ -14,6 +16,16 @@ NATIVE = "native"
 _UNITS = ((DAY, "days"), (3600.0, "hours"), (60.0, "minutes"))
 _ORDINALS = {2: "second", 3: "third"}
 _LONGEST_PROBLEM = 200  # characters
+
+
+_FIRST_CHECK, _CHECK_PERIOD = (
+    10.0,
+    10.0,
+)  # seconds until the first check, in which a server may start, and between checks
+_CHECKED_JOBS = 100  # jobs that are checked
+_FRESH = 2.0  # seconds for which a reason is reused, so that a program may ask for each of its tasks
+
+log = logging.getLogger("pymw")
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +79,7 @@ class Holder:
 
 
 @dataclass(frozen=True, slots=True)
-class Job:
+class JobFacts:
     """The facts about an unfinished job that explain why it waits.
 
     Attributes:
@@ -157,7 +169,7 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
         yield Reason("errors", text, True)
 
 
-def of_job(project: Situation, job: Job | None, now: float) -> Reason:
+def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     """Return why a job has not ended. job: None if the project does not have it yet."""
     general = of_project(project, now)
     if general is not None and (general.kind == "stopped" or job is None):
@@ -195,7 +207,7 @@ def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Re
     return Reason("computing", f"{name} has it; its deadline is {deadline}")
 
 
-def _of_unsent(job: Job, now: float) -> Reason:
+def _of_unsent(job: JobFacts, now: float) -> Reason:
     if job.unmet:
         return Reason("needs", f"no known computer can take it: it needs {job.unmet}", True)
     if job.wrong_clocks:
@@ -238,3 +250,47 @@ def moment(then: float, now: float) -> str:
     """Return a time, with its day if that is not near. In UTC: who reads it may be anywhere."""
     form = "%H:%M UTC" if abs(then - now) < DAY / 2 else "%Y-%m-%d %H:%M UTC"
     return time.strftime(form, time.gmtime(min(max(then, 0.0), 4e9)))
+
+
+class Delays:
+    """The reasons why a program's jobs are waiting.
+
+    summary: the reasons in words, as of the last check; "" if the jobs are waiting for nothing special.
+    """
+
+    def __init__(self, ask: Callable[[Sequence[str]], dict[str, Reason]]) -> None:
+        """ask: returns the project's reasons for the jobs with these names."""
+        self._ask = ask
+        self._warned = set[str]()
+        self._next = time.monotonic() + _FIRST_CHECK
+        self._known: dict[str, Reason] = {}
+        self._until = 0.0
+        self.summary = ""
+
+    def look(self, names: Sequence[str]) -> None:
+        """Check some of the jobs that have not ended, if the last check is old enough."""
+        now = time.monotonic()
+        if not names:
+            self._next, self.summary = now + _FIRST_CHECK, ""
+        elif now >= self._next:
+            self._next = now + _CHECK_PERIOD
+            reasons = self.of(names[:_CHECKED_JOBS])
+            mendable = [reason for reason in reasons.values() if reason.can_be_mended]
+            self.summary = summary(mendable, len(names) if len(mendable) == len(reasons) else 0)
+            for reason in mendable:
+                if reason.kind not in self._warned:
+                    self._warned.add(reason.kind)
+                    log.warning("tasks are waiting: %s", reason.text)
+
+    def of(self, names: Sequence[str]) -> dict[str, Reason]:
+        """Return why these jobs are waiting, as far as the project knows."""
+        now = time.monotonic()
+        if now > self._until:
+            self._known, self._until = {}, now + _FRESH
+        known = self._known
+        if new := [name for name in names if name not in known]:
+            try:
+                known.update(self._ask(new))
+            except PyMWError as error:
+                known.update(dict.fromkeys(new, Reason("unreachable", str(error), True)))
+        return {name: known[name] for name in names if name in known}

@@ -35,7 +35,7 @@ from pymw.boinc.remote.job_states import (
     JobStates,
     RemoteBatch,
 )
-from pymw.boinc.remote.replies import Refused
+from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
 from pymw.errors import ProjectError
@@ -163,7 +163,7 @@ class RemoteBackend(DescribedBackend):
             last = self._last_messages.get(batch, 0)
             self._last_messages[batch], found = self._impatient_rpc.messages(batch, last)
             return found
-        except (Unreachable, Refused, ReplyTooLarge) as error:
+        except (Unreachable, Rejected, ReplyTooLarge) as error:
             log.info("cannot get messages of running tasks now: %s", error)
             return []
 
@@ -171,7 +171,7 @@ class RemoteBackend(DescribedBackend):
         """Fetch the results that the program must compare, if the project can send them now."""
         try:
             yield from self._collection.comparisons(batch)
-        except (Unreachable, Refused, ReplyTooLarge, Unwritable) as error:
+        except (Unreachable, Rejected, ReplyTooLarge, Unwritable) as error:
             log.info("results cannot be compared now: %s", error)
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
@@ -194,7 +194,7 @@ class RemoteBackend(DescribedBackend):
                     for start in range(0, len(names), _REASONS)
                 ]
                 return {name: reason for part in found for name, reason in part.items()}
-            except Refused:  # by a server of an earlier version
+            except Rejected:  # by a server of an earlier version
                 self._tells_reasons = False
         known = {
             UNSENT: Reason("queue", "no computer has taken it yet"),
@@ -273,7 +273,7 @@ class RemoteBackend(DescribedBackend):
         since = 0.0 if sweep else self._changes_since
         try:
             server_time, statuses = self._impatient_rpc.statuses(batches, since)
-        except Refused as error:
+        except Rejected as error:
             gone = error.reason.removeprefix(_NO_BATCH)
             if gone not in batches:
                 raise
@@ -317,7 +317,7 @@ class RemoteBackend(DescribedBackend):
                     path.unlink(missing_ok=True)
 
 
-def _remote_batches(batch: str, calls: Rpc) -> list[rpc.Batch]:
+def _remote_batches(batch: str, calls: Rpc) -> list[rpc.BatchStatus]:
     """Return the BOINC batches that a program's batch consists of."""
     name = re.compile(re.escape(batch) + "_[0-9]+")
     return [each for each in calls.batches(f"{batch}_") if name.fullmatch(each.name)]
@@ -331,7 +331,7 @@ def check_account(http: HttpClient, key: AccountKey) -> Facts:
     facts = _read_facts(http)
     try:
         Rpc(http, key, threading.Event(), 0.0).batches("")
-    except Refused as error:
+    except Rejected as error:
         explanations = {
             rpc.BAD_KEY: "does not know this account key",
             "no file access": "does not let this account submit jobs: ask the project's administrator to "

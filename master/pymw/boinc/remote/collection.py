@@ -17,7 +17,7 @@ from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.http import ReplyTooLarge, Unreachable
 from pymw.boinc.remote.job_states import CANCELLED, DONE, ERROR, JobStates
-from pymw.boinc.remote.replies import LARGEST_ID, Refused
+from pymw.boinc.remote.replies import LARGEST_ID, Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -59,7 +59,7 @@ class Collection:
                     batch.job_ids.update(self._rpc.job_ids(batch.id))
                 except Unreachable:
                     return []
-                except Refused:  # the project has removed it
+                except Rejected:  # the project has removed it
                     self._jobs.lose(list(batch.jobs))
         jobs = [job for job in jobs if self._jobs.status(job)]
         return [finished for finished in self._executor.map(self._fetch, jobs) if finished is not None]
@@ -79,7 +79,7 @@ class Collection:
     def _find(self, job: str) -> tuple[str, bool]:
         try:
             self._rpc.completed_job(job)
-        except Refused as error:
+        except Rejected as error:
             return job, error.reason != _NO_JOB
         return job, True
 
@@ -94,8 +94,8 @@ class Collection:
         except Unreachable as error:
             log.info("%s: %s", job, error)
             return None
-        except (Refused, ReplyTooLarge) as error:
-            is_gone = isinstance(error, Refused) and error.reason.startswith(_NO_JOB)
+        except (Rejected, ReplyTooLarge) as error:
+            is_gone = isinstance(error, Rejected) and error.reason.startswith(_NO_JOB)
             if is_gone and self._jobs.status(job) != ERROR:
                 self._jobs.reopen(job)  # an earlier state of the project was restored
                 return None
@@ -154,7 +154,7 @@ class Collection:
         for result in self._rpc.results(self._job_id(job)):
             if result.outputs:
                 host = result.host or self._rpc.result_page(result.id).host
-                with contextlib.suppress(Refused, ReplyTooLarge):  # it may have been removed already
+                with contextlib.suppress(Rejected, ReplyTooLarge):  # it may have been removed already
                     yield Replica(str(host or "?"), self._output(job, result.name, 0, result.name))
 
     def _attempts(self, job: str) -> tuple[int | None, str]:

@@ -23,7 +23,7 @@ _HOST = re.compile(r"show_host_detail\.php\?hostid=([0-9]{1,18})")
 _STDERR = re.compile(r"<pre>(.*)</pre>", re.DOTALL)
 
 
-class Refused(ProjectError):
+class Rejected(ProjectError):
     """The project has rejected a request. reason: in its own words."""
 
     def __init__(self, message: str, reason: str) -> None:
@@ -53,7 +53,7 @@ def reply_content(reply: Reply, command: str, url: str) -> str:
         message = f"{url} rejects {command}: {reason}"
         if error.integer("error_num", low=-10_000) in _PASSING:
             raise Unreachable(message)
-        raise Refused(message, reason)
+        raise Rejected(message, reason)
     if start_tag:
         return content.partition(f"</{command}>")[0]
     if reply.status >= 500:

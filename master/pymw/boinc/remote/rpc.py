@@ -23,7 +23,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient, Reply, Unreachable
-from pymw.boinc.remote.replies import LARGEST_ID, Refused, ResultPage
+from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.terminal import in_a_line
 
@@ -37,7 +37,7 @@ _PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)  # seconds before a call is repeated; 
 
 
 @dataclass(frozen=True)
-class Batch:
+class BatchStatus:
     """A batch at the project. state: INIT to RETIRED."""
 
     id: int
@@ -99,11 +99,11 @@ class Rpc:
         """Submit the jobs of a batch in the state INIT. Never repeated."""
         self._call("submit_batch", rpc_format.batch(batch, workunits))
 
-    def batches(self, prefix: str) -> list[Batch]:
+    def batches(self, prefix: str) -> list[BatchStatus]:
         """Return the account's batches whose names begin with a prefix, except retired ones."""
         content = self.again(lambda: self._call("query_batches"))
         return [
-            Batch(fields.integer("id", high=LARGEST_ID), fields.name(), fields.integer("state"))
+            BatchStatus(fields.integer("id", high=LARGEST_ID), fields.name(), fields.integer("state"))
             for fields in replies.elements_named(content, "batch")
             if fields.name().startswith(prefix)
         ]
@@ -225,7 +225,7 @@ class Rpc:
         reply = self.again(download)
         if reply.status != 200 or reply.type != "application/octet-stream":
             reason = html.unescape(reply.body[:200].decode("utf-8", "replace"))
-            raise Refused(f"{self._http.url} does not send the output of {result}: {reason}", reason)
+            raise Rejected(f"{self._http.url} does not send the output of {result}: {reason}", reason)
 
     def result_page(self, result: int) -> ResultPage:
         """Return the content of a result's web page, if there is one. result: its id."""
@@ -251,7 +251,7 @@ class Rpc:
         try:
             self.again(lambda: self._call("abort_batch", batch_id))
             self.again(lambda: self._call("retire_batch", batch_id))
-        except Refused as error:
+        except Rejected as error:
             if error.reason != "no such batch":  # an earlier call succeeded, but its reply was lost
                 raise
 
@@ -262,7 +262,7 @@ class Rpc:
             try:
                 content = self.again(lambda: self._call("query_files", query, path=JOB_FILE))
                 break
-            except Refused as error:
+            except Rejected as error:
                 # The stock server reports this success as a failure, once for each extended file.
                 if _KEPT_LONGER not in error.reason or attempt == len(names):
                     raise
@@ -319,7 +319,7 @@ class Rpc:
         """
         try:
             return replies.reply_content(reply, command, self._http.url)
-        except Refused as error:
+        except Rejected as error:
             if self._renew is None or error.reason != BAD_KEY:
                 raise
             with suppress(KeyFileError):

@@ -9,7 +9,7 @@ from concurrent.futures import Executor
 
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.remote.http import Unreachable
-from pymw.boinc.remote.replies import Refused
+from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError
 
@@ -55,7 +55,7 @@ class Submission:
         except Unreachable:
             if self._closing.wait(_PAUSE):
                 raise
-        return self._rpc.again(lambda: self._complete(name, workunits), (Unreachable, Refused), _BUSY)
+        return self._rpc.again(lambda: self._complete(name, workunits), (Unreachable, Rejected), _BUSY)
 
     def _create(self, name: str, workunits: Sequence[Workunit]) -> int:
         batch_id = self._rpc.create_batch(name, _keep_until())
@@ -82,11 +82,11 @@ class Submission:
     def _upload(self, files: Mapping[str, bytes]) -> None:
         try:
             self._send(files)
-        except (Unreachable, Refused):
+        except (Unreachable, Rejected):
             # The project may have accepted some of them, or another program has just sent the same ones.
             if self._closing.wait(_PAUSE):
                 raise
-            self._rpc.again(lambda: self._send_absent(files), (Unreachable, Refused), _BUSY)
+            self._rpc.again(lambda: self._send_absent(files), (Unreachable, Rejected), _BUSY)
 
     def _send_absent(self, files: Mapping[str, bytes]) -> None:
         if absent := self._absent(list(files)):
@@ -95,7 +95,7 @@ class Submission:
     def _send(self, files: Mapping[str, bytes]) -> None:
         try:
             self._rpc.upload_files(files, _keep_until())
-        except Refused as error:
+        except Rejected as error:
             if not any(limit in error.reason for limit in _LIMITS):
                 raise
             raise ProjectError(

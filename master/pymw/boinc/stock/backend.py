@@ -18,15 +18,15 @@ from pymw_packager.names import APP
 
 from pymw.boinc.protocol import project_facts, templates, waiting_reasons
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.boinc.stock import jobs_table, running, tools
+from pymw.boinc.stock import daemons, jobs_table, tools
 from pymw.boinc.stock.daemons import TRIVIAL
 from pymw.boinc.stock.home import ASSIMILATOR, ServerHome, split_command
 from pymw.boinc.stock.jobs_table import JobsTable
-from pymw.boinc.stock.staging import Bundle, Staging
-from pymw.boinc.stock.task_folder import Batch, MessageFiles, TaskFolder
+from pymw.boinc.stock.staging import StagedBundle, Staging
+from pymw.boinc.stock.task_folder import BatchFolder, MessageFiles, TaskFolder
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import files
 
@@ -57,10 +57,10 @@ class ServerBackend(DescribedBackend):
             raise ProjectError(f"the project {home.folder} has no application {APP}: run pymw_setup there")
         self._app = app
         self._staging = Staging(home, self._folder)
-        self._bundles: dict[str, Bundle] = {}
+        self._bundles: dict[str, StagedBundle] = {}
         self._templates: dict[tuple[Demand, int], tuple[str, str]] = {}  # by demand and number of data files
         self._lock = threading.Lock()
-        self._batches: dict[str, Batch] = {}  # those whose journals are read
+        self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
         self._said: dict[str, MessageFiles] = {}  # by batch
         self._next_check = time.monotonic() + _CHECK
         self._has_warned = False  # about disagreeing results
@@ -152,8 +152,8 @@ class ServerBackend(DescribedBackend):
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended, as far as the daemons and the database show it."""
         stopped = "" if self._home.folder.exists() else waiting_reasons.no_folder(self._home.folder)
-        if not stopped and (daemons := self._stopped_daemons()):
-            stopped = waiting_reasons.no_daemons(daemons, self._home.folder)
+        if not stopped and (programs := self._stopped_daemons()):
+            stopped = waiting_reasons.no_daemons(programs, self._home.folder)
         return self._table.reasons(names, self._app, stopped)
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
@@ -240,13 +240,13 @@ class ServerBackend(DescribedBackend):
 
     def _daemons_run(self) -> dict[str, bool]:
         """Return whether each daemon of this computer runs; for several with one name, whether all do."""
-        processes = sorted(running.local_daemons(self._home), key=lambda process: process.pid is None)
+        processes = sorted(daemons.local_daemons(self._home), key=lambda process: process.pid is None)
         return {process.daemon.program: process.pid is not None for process in processes}
 
     def _stopped_daemons(self) -> list[str]:
         """Return the stopped daemons without which no results arrive."""
         try:
-            processes = running.local_daemons(self._home)
+            processes = daemons.local_daemons(self._home)
         except (ProjectError, OSError):  # config.xml is being written
             return []
         return [
@@ -275,11 +275,11 @@ class ServerBackend(DescribedBackend):
             self._jobs.setdefault(batch, set()).update(jobs)
             self._batches.setdefault(batch, self._folder.batch(batch))
 
-    def _watched(self) -> list[Batch]:
+    def _watched(self) -> list[BatchFolder]:
         with self._lock:
             return list(self._batches.values())
 
-    def _read_journal(self, batch: Batch) -> list[FinishedJob]:
+    def _read_journal(self, batch: BatchFolder) -> list[FinishedJob]:
         finished = batch.news()
         if not finished and not batch.exists():
             self._folder.check()
@@ -305,7 +305,7 @@ class ServerBackend(DescribedBackend):
             late = self._table.disagreeing(batch, _PATIENCE)
             self._table.give_up([name for name, is_hopeless in late.items() if is_hopeless])
 
-    def _lost_jobs(self, batch: Batch) -> list[FinishedJob]:
+    def _lost_jobs(self, batch: BatchFolder) -> list[FinishedJob]:
         """Return jobs that the project has finished or deleted, but not for this TASK_DIR, and late news."""
         with self._lock:
             jobs = self._jobs.get(batch.folder.name, set()) - batch.seen

@@ -1,8 +1,10 @@
-"""Reads the daemons in config.xml, and adds or changes PyMW's daemons."""
+"""The daemons of a stock project: their entries in config.xml, whether they run, and how to restart them."""
 
 from __future__ import annotations
 
 import shlex
+import socket
+import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
@@ -10,8 +12,10 @@ from pathlib import Path
 
 from pymw_packager.names import APP
 
-from pymw.boinc.stock.home import AGREE, ASSIMILATOR, is_assimilator, split_command, with_task_dir
+from pymw.boinc.stock import tools
+from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator, split_command, with_task_dir
 from pymw.boinc.stock.xml_edit import New, Node, XmlText
+from pymw.errors import ProjectError
 
 TRIVIAL, BITWISE = "sample_trivial_validator", "sample_bitwise_validator"
 # It runs bin/pymw_agree with the output files of two results.
@@ -26,8 +30,13 @@ COMMON = {
 VALIDATOR_LOG, VALIDATOR_PID = "pymw_validator.log", "pymw_validator.pid"
 
 
+STOP_SECONDS = 60.0  # seconds for all daemons to stop; a transitioner or validator finishes its round first
+_FINISHING = 600.0  # additional seconds for a daemon that is writing large files
+_PAUSE = 0.1
+
+
 @dataclass(frozen=True)
-class Daemon:
+class DaemonEntry:
     """A daemon of config.xml.
 
     Attributes:
@@ -54,13 +63,13 @@ class Daemon:
         return "validator" in self.program and ("app", APP) in pairwise(words)
 
 
-def daemons_of(config: XmlText) -> list[Daemon]:
+def daemons_of(config: XmlText) -> list[DaemonEntry]:
     """Return the daemons that bin/start reads: those of the first <daemons>."""
     parent = next(config.root.all("daemons"), None)
     return [_daemon(config, node) for node in (parent.children if parent else ()) if node.tag == "daemon"]
 
 
-def _daemon(config: XmlText, node: Node) -> Daemon:
+def _daemon(config: XmlText, node: Node) -> DaemonEntry:
     def entry(tag: str) -> str:
         child = next(node.all(tag), None)
         return config.text(child).strip() if child else ""
@@ -69,7 +78,7 @@ def _daemon(config: XmlText, node: Node) -> Daemon:
     # Like bin/start: the first word, ignoring quotes.
     words = command.split()[:2] or [""]
     program = Path(words[-1] if words[0] == "run_in_ops" else words[0]).name
-    return Daemon(
+    return DaemonEntry(
         node,
         command,
         program,
@@ -140,7 +149,7 @@ def _add_assimilator(config: XmlText, task_dir: Path) -> Iterator[str]:
                 yield f"{ASSIMILATOR} number {number + 1} has {name}"
 
 
-def _assimilators(config: XmlText) -> list[Daemon]:
+def _assimilators(config: XmlText) -> list[DaemonEntry]:
     return [daemon for daemon in daemons_of(config) if is_assimilator(daemon.command)]
 
 
@@ -168,3 +177,91 @@ def _add(config: XmlText, *entries: New) -> None:
         config.append(config.root, New("daemons", children=(daemon,)))
     else:
         config.append(parent, daemon)
+
+
+@dataclass(frozen=True)
+class DaemonProcess:
+    """A daemon that bin/start would start on this computer.
+
+    Attributes:
+        daemon: from config.xml.
+        pid: of its process; None if it is not running.
+        started: unix time.
+    """
+
+    daemon: DaemonEntry
+    pid: int | None
+    started: float = 0.0
+
+
+def short_host() -> str:
+    """Return this computer's name in the form that bin/start uses."""
+    return socket.gethostname().split(".")[0]
+
+
+def local_daemons(home: ServerHome) -> list[DaemonProcess]:
+    """Return the daemons of this computer. Raises ProjectError."""
+    config = XmlText((home.folder / "config.xml").read_bytes(), "config.xml")
+    return [
+        _process(home, daemon)
+        for daemon in daemons_of(config)
+        if (daemon.host or home.host) == short_host() and not daemon.disabled
+    ]
+
+
+def _process(home: ServerHome, daemon: DaemonEntry) -> DaemonProcess:
+    # The pid file stays when a daemon dies, and another process may get its number.
+    file = home.folder / f"pid_{short_host()}" / daemon.pid
+    try:
+        pid, started = int(file.read_text(encoding="ascii").strip()), file.stat().st_mtime
+        folder = Path(f"/proc/{pid}/cwd").readlink()
+    except PermissionError:
+        return DaemonProcess(daemon, pid, started)  # another user's process, which cannot be inspected
+    except (OSError, ValueError):
+        return DaemonProcess(daemon, None)  # also for a zombie, which has no folder
+    runs = folder == (home.folder / f"tmp_{short_host()}").resolve()
+    return DaemonProcess(daemon, pid, started) if runs else DaemonProcess(daemon, None)
+
+
+def restart(home: ServerHome) -> str:
+    """Stop all daemons, start them, and report how many are running. Raises ProjectError."""
+    pids = [process.pid for process in local_daemons(home) if process.pid]
+    tools.run(home.folder, "stop")
+    # Under Python 3, bin/stop does not wait for them, and bin/start skips those that are still running.
+    slow = _wait_for_end(pids, STOP_SECONDS)
+    _, output = tools.run(home.folder, "start")
+    if slow:  # meanwhile the others are running again
+        slow = _wait_for_end(slow, _FINISHING)
+        _, output = tools.run(home.folder, "start")
+    deadline = time.monotonic() + STOP_SECONDS
+    while missing := [process.daemon.program for process in local_daemons(home) if not process.pid]:
+        if time.monotonic() > deadline:
+            raise ProjectError(
+                f"bin/start has not started {missing[0]}, and said: {tools.error_line(output)}; "
+                f"{home.folder / f'log_{short_host()}' / missing[0]}.log may say why"
+            )
+        time.sleep(_PAUSE)
+    if slow:
+        raise ProjectError(
+            f"the project runs, but the daemon with process id {slow[0]} still finishes its work: run "
+            "bin/start when it has ended"
+        )
+    return f"{len(local_daemons(home))} daemons run"
+
+
+def _wait_for_end(pids: list[int], seconds: float) -> list[int]:
+    """Wait until these processes have ended, and return those that have not."""
+    deadline = time.monotonic() + seconds
+    while (alive := [pid for pid in pids if _is_alive(pid)]) and time.monotonic() < deadline:
+        time.sleep(_PAUSE)
+    return alive
+
+
+def _is_alive(pid: int) -> bool:
+    try:
+        Path(f"/proc/{pid}/cwd").readlink()
+    except FileNotFoundError:
+        return False
+    except PermissionError:  # it belongs to another user
+        return True
+    return True

@@ -14,8 +14,9 @@ from typing import Any, TypeVar
 import pymysql
 
 from pymw.boinc.protocol import endings, waiting_reasons
-from pymw.boinc.protocol.statuses import UNSTARTED_LATE, ErrorMask, Outcome, State, Validity
-from pymw.boinc.protocol.waiting_reasons import DAY, Holder, Job, Reason, Situation
+from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
 from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import DatabaseAccess
 from pymw.errors import ProjectError
@@ -228,7 +229,7 @@ def waiting_reasons_of(rows: Rows, names: Sequence[str], versions: Sequence[str]
     }
 
 
-def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> Job:
+def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> JobFacts:
     holders, clocks, tried = list[Holder](), list[int](), set[int]()
     successes = errors = unchecked = 0
     problem = ""
@@ -246,6 +247,6 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> Jo
             clocks.append(host)
     quorum = results[0][0]
     is_unchecked = unchecked > 0 and successes >= quorum
-    return Job(
+    return JobFacts(
         holders, successes, quorum, errors, bool(active - tried), None, clocks, is_unchecked, problem=problem
     )

@@ -28,7 +28,7 @@ _FEW = 8  # files; up to this number, syncing them individually is cheaper than 
 
 
 @dataclass(frozen=True)
-class Bundle:
+class StagedBundle:
     """A staged code bundle: name, URL, size in bytes, and MD5."""
 
     name: str
@@ -45,7 +45,7 @@ class Staging:
         self._folder = folder
         self._made_folders = set[Path]()
 
-    def bundle(self, data: bytes | Path, batch: str) -> Bundle:
+    def bundle(self, data: bytes | Path, batch: str) -> StagedBundle:
         """Stage a code bundle for a batch, or a data file: its content or its path."""
         sha256, md5, nbytes = hashlib.sha256(), hashlib.md5(usedforsecurity=False), 0
         for piece in files.pieces(data):
@@ -63,7 +63,7 @@ class Staging:
                 self._make_folder(path.parent, sync=True)
                 files.write(path, files.pieces(data), files.PUBLIC)
                 files.sync_folder(path.parent)
-        return Bundle(name, self._home.url_of(name), nbytes, md5.hexdigest())
+        return StagedBundle(name, self._home.url_of(name), nbytes, md5.hexdigest())
 
     def arguments(self, jobs: Sequence[Job], batch: str) -> None:
         """Stage the arguments of jobs. They survive a power failure, like the jobs' rows in the database.

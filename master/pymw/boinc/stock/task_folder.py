@@ -54,7 +54,7 @@ FOLDER = "said"
 
 
 @dataclass
-class Batch:
+class BatchFolder:
     """The folder of a batch.
 
     Attributes:
@@ -187,15 +187,15 @@ class TaskFolder:
                     f"{self.path} is not a folder that pymw_setup has made, or its file system is not mounted"
                 ) from error
 
-    def batch(self, name: str) -> Batch:
+    def batch(self, name: str) -> BatchFolder:
         """Return the batch of this name, which may not exist."""
-        return Batch(self.path / name)
+        return BatchFolder(self.path / name)
 
     def batches(self) -> list[str]:
         """Return the names of the batches with waiting programs."""
         return sorted(path.parent.name for path in self.path.glob(f"[!.]*/{BUNDLES}"))
 
-    def create(self, name: str) -> Batch:
+    def create(self, name: str) -> BatchFolder:
         """Create the folder of a batch, with the permissions of TASK_DIR. Raises ProjectError."""
         self.check()  # otherwise it could be created in the mount point of a missing file system
         batch = self.batch(name)

@@ -23,7 +23,7 @@ from pymw.tasks.ending import Ending
 _TRACEBACK = re.compile(r"^in call (\d+) of this job:\n", re.MULTILINE)
 
 
-class Job(Future[Any]):
+class PackedJob(Future[Any]):
     """A task that makes the calls of several others.
 
     tasks: by the number of their call, without those that are no longer needed. each: seconds of a call on a
@@ -83,7 +83,9 @@ class Job(Future[Any]):
 def comparing(agree: Callable[[Any, Any], bool], task: Task) -> Callable[[Any, Any], bool]:
     """Return a function that compares the results of a task, given the user's function for one call's."""
     return (
-        each_agrees(agree) if isinstance(task, Job) or isinstance(task.work.function, SeveralCalls) else agree
+        each_agrees(agree)
+        if isinstance(task, PackedJob) or isinstance(task.work.function, SeveralCalls)
+        else agree
     )
 
 

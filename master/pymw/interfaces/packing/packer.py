@@ -19,8 +19,8 @@ from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, ResultsDisagree
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.packing.group import FILLING, Group
-from pymw.interfaces.packing.job import Job
+from pymw.interfaces.packing.calls_per_job import FILLING, Group
+from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -53,7 +53,7 @@ class Packer(Interface):
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
         self._groups_of: dict[Task, Group] = {}  # by job
         # By the interface's handle, while the interface has the job.
-        self._adopted: weakref.WeakValueDictionary[str, Job] = weakref.WeakValueDictionary()
+        self._adopted: weakref.WeakValueDictionary[str, PackedJob] = weakref.WeakValueDictionary()
         self._computers: dict[str, int] = {}  # the number of processors of each
 
     # Called by the master.
@@ -115,7 +115,7 @@ class Packer(Interface):
         """Stop a task; its job continues as long as one of its calls is needed."""
         with self._lock:
             job, number = self._jobs.pop(task, (task, 0))
-            if isinstance(job, Job):
+            if isinstance(job, PackedJob):
                 job.tasks.pop(number, None)
                 if job.tasks:
                     return
@@ -170,8 +170,8 @@ class Packer(Interface):
             if group is not None:
                 group.untaken.discard(task)
                 self._note_computer(worker, 0)
-            tasks = list(task.tasks.values()) if isinstance(task, Job) else [task]
-        if isinstance(task, Job):
+            tasks = list(task.tasks.values()) if isinstance(task, PackedJob) else [task]
+        if isinstance(task, PackedJob):
             task.run(worker)
         wanted = [self.listener.started(each, worker) for each in tasks]
         self.listener.room_again()
@@ -183,7 +183,7 @@ class Packer(Interface):
         for job, end in reports:
             with self._lock:
                 group = self._groups_of.get(job)
-                tasks = list(job.tasks.values()) if isinstance(job, Job) else [job]
+                tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
                 for task in tasks:
                     task.worker = job.worker
                 self._forget(job)
@@ -201,7 +201,7 @@ class Packer(Interface):
         """Save the interface's handle of a job for each of its tasks, with the number of the call."""
         noted = []
         for job, text in handles:
-            if isinstance(job, Job):
+            if isinstance(job, PackedJob):
                 noted += [(task, f"{text}:{number}") for number, task in job.tasks.copy().items()]
             else:
                 noted.append((job, text))
@@ -233,22 +233,22 @@ class Packer(Interface):
         group = self._groups_of.pop(job, None)
         if group is not None:
             group.note_end(job)
-        for task in list(job.tasks.values()) if isinstance(job, Job) else [job]:
+        for task in list(job.tasks.values()) if isinstance(job, PackedJob) else [job]:
             self._jobs.pop(task, None)
 
     def _enter(self, group: Group, tasks: dict[int, Task]) -> Task:
         """Return a new job for these tasks; a single task is its own job."""
-        job = Job(tasks, each=group.sizes.each() * group.speed) if len(tasks) > 1 else tasks[0]
+        job = PackedJob(tasks, each=group.sizes.each() * group.speed) if len(tasks) > 1 else tasks[0]
         self._groups_of[job] = group
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
         return job
 
-    def _adopt(self, handle: str, tasks: dict[int, Task]) -> Job | None:
+    def _adopt(self, handle: str, tasks: dict[int, Task]) -> PackedJob | None:
         """Return a job of an earlier program; None if it was found before, and has got these tasks too."""
         job = self._adopted.get(handle)
         is_known = job is not None and job in self._groups_of
         if job is None or not is_known:
-            job = self._adopted[handle] = Job(tasks)
+            job = self._adopted[handle] = PackedJob(tasks)
             self._groups_of[job] = self._group(job.tasks[min(tasks)])
         job.tasks.update(tasks)
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
@@ -301,7 +301,7 @@ class Packer(Interface):
         """Without the lock: start these jobs. group: for jobs with several calls."""
         try:
             for job in jobs:
-                if isinstance(job, Job):
+                if isinstance(job, PackedJob):
                     assert group is not None
                     job.bundle = group.bundle()
                     calls = self._number(job)
@@ -311,10 +311,10 @@ class Packer(Interface):
             self.ended([(job, Ending(ending.REFUSED, error=error)) for job in jobs])
             return
         for job in jobs:
-            if isinstance(job, Job) and not job.tasks:  # cancelled before the interface received it
+            if isinstance(job, PackedJob) and not job.tasks:  # cancelled before the interface received it
                 self._interface.cancel(job)
 
-    def _number(self, job: Job) -> list[bytes]:
+    def _number(self, job: PackedJob) -> list[bytes]:
         """Without the lock: return the job's calls, and number its tasks: some may have been cancelled."""
         calls: list[bytes] = []
         with self._lock:
@@ -333,7 +333,7 @@ class Packer(Interface):
     ) -> Iterable[tuple[Task, Ending]]:
         """Without the lock: return how a job's tasks ended, except those that go into other jobs."""
         size = len(end.data or b"")
-        ends = job.endings(end, self.read, self._to_keep) if isinstance(job, Job) else [(job, end)]
+        ends = job.endings(end, self.read, self._to_keep) if isinstance(job, PackedJob) else [(job, end)]
         with self._lock:
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
             if ends is not None:

@@ -18,10 +18,10 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from pymw.boinc.embedded.http import downloads, fast_path, request_limits
-from pymw.boinc.embedded.http.fast_path import Direct, RateLimiter, busy
+from pymw.boinc.embedded.http import fast_path, file_server, request_limits
+from pymw.boinc.embedded.http.fast_path import Direct
 from pymw.boinc.embedded.http.new_versions import NewVersions
-from pymw.boinc.embedded.http.request_limits import Rate
+from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, busy
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
 from pymw.boinc.embedded.http.upload_process import UploadProcess
@@ -29,7 +29,7 @@ from pymw.boinc.embedded.http.uploads import Digest, Uploads
 from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.http.writer import Checkpoints, Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import accounts, database, notices, removal, upgrade
+from pymw.boinc.embedded.records import accounts, database, problems, removal
 from pymw.boinc.embedded.records.accounts import AccountError
 from pymw.boinc.embedded.rpc.handler import RemoteHandler
 from pymw.boinc.embedded.scheduling import learning, reports, request
@@ -68,10 +68,10 @@ class Application:
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
         self._uploads = Uploads(layout, settings.disk_reserve)
-        self._downloads = downloads.Downloads(layout)
+        self._downloads = file_server.Downloads(layout)
         public = files.read_text(layout.key("code_sign_public"))
         secret = files.read_text(layout.key("upload_secret")).encode()
-        upgrade.upgrade(layout)
+        database.upgrade(layout)
         self._disk = Disk()
         self._reader = database.connect(layout.database)
         self._scheduler = Scheduler(settings, public, secret, self._uploads.forget, browsers)
@@ -150,9 +150,9 @@ class Application:
         """Tell the owner about a problem of this kind; "" if it is fixed."""
         try:
             if text:
-                await self._writer.run(partial(notices.put, kind=kind, text=text, now=time.time()))
+                await self._writer.run(partial(problems.put_notice, kind=kind, text=text, now=time.time()))
             else:
-                await self._writer.run(partial(notices.clear, kind=kind))
+                await self._writer.run(partial(problems.clear_notice, kind=kind))
         except (ProjectError, sqlite3.Error) as error:
             log.error("%s (which `status` cannot say: %s)", text, error)
 

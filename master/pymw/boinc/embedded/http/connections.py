@@ -10,14 +10,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Container
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field
+from itertools import chain
+from operator import attrgetter
 from typing import Any
 
 from uvicorn.protocols.http.auto import AutoHTTPProtocol
 
 from pymw.boinc.embedded.http import rounds
-from pymw.boinc.embedded.http.admission import Admission
 from pymw.boinc.embedded.http.fast_path import Direct, Small
 
 log = logging.getLogger(__name__)
@@ -35,6 +36,53 @@ _STREAM_BYTES = 524_288  # that are kept of such a request
 _SMALL_SECONDS = 2.0  # in which a small request has to arrive, or uvicorn gets it
 _OK = b"HTTP/1.1 200 OK\r\n"
 _BUSY = b"HTTP/1.1 503 Service Unavailable\r\n", b"retry-after: 60\r\ncontent-length: 0\r\n\r\n"
+
+
+class Admission:
+    """The open connections, by address.
+
+    Clients keep their connections. So where many computers share an address, or where there are very many,
+    one that waits for its next request makes room for a new one.
+    """
+
+    def __init__(self, per_address: int, most: int, is_proxy: Callable[[str], bool]) -> None:
+        """per_address, most: connections of one and of all. is_proxy: whether one may have any number."""
+        self._per_address, self._most = per_address, most
+        self._is_proxy = is_proxy
+        self._open = dict[str, set[Any]]()
+        self._count = 0
+
+    def admit(self, connection: Any, address: str) -> bool:
+        """Count a connection, once; return False if there are too many."""
+        same = self._open.get(address, ())
+        if self._is_proxy(address) or connection in same:
+            return True
+        if len(same) >= self._per_address and not self._make_room(same):
+            log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
+            return False
+        if self._count >= self._most:
+            self._make_room(chain.from_iterable(self._open.values()))
+        self._open.setdefault(address, set()).add(connection)
+        self._count += 1
+        return True
+
+    def leave(self, connection: Any, address: str) -> None:
+        """Note that a connection has ended."""
+        same = self._open.get(address, set())
+        if connection in same:
+            same.remove(connection)
+            self._count -= 1
+            if not same:
+                del self._open[address]
+
+    def _make_room(self, connections: Iterable[Any]) -> bool:
+        """Close the one that has waited for its next request for longest; return False if none waits."""
+        idle = [each for each in connections if each.is_idle()]
+        if idle:
+            longest = min(idle, key=attrgetter("quiet"))
+            longest.transport.close()
+            self.leave(longest, longest.address)
+        return bool(idle)
 
 
 class Arriving:

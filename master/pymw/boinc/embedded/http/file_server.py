@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import stat
 from collections.abc import AsyncIterator
 
 from starlette.applications import Starlette
+from starlette.requests import Request
+from starlette.responses import FileResponse, PlainTextResponse, Response
 
-from pymw.boinc.embedded.http.downloads import Downloads
-from pymw.boinc.embedded.http.fast_path import Direct, RateLimiter
-from pymw.boinc.embedded.http.request_limits import Rate
+from pymw.boinc.embedded.http import fast_path
+from pymw.boinc.embedded.http.fast_path import Direct
+from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
 from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import Uploads
@@ -17,7 +21,55 @@ from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import database
 from pymw.boinc.embedded.settings import Settings
+from pymw.boinc.protocol import job_names
 from pymw.system import files
+
+_SMALL = 262_144  # bytes of a file that is read whole
+_AT_ONCE = 65_536  # bytes, less than which a file has that is read with one call
+_CACHE = "public, max-age=31536000, immutable"
+_HEADERS = {"Cache-Control": _CACHE}
+_TYPE = "application/octet-stream"
+_READ = os.O_RDONLY | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0) | getattr(os, "O_NONBLOCK", 0)
+
+
+class Downloads:
+    """Serves a project's files; after a broken connection, a client continues with a Range."""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+
+    async def answer(self, http: Request) -> Response:
+        """Send the file that the URL names, whole or from a byte on."""
+        name = http.path_params["name"]
+        if not job_names.is_name(name):
+            return PlainTextResponse("no such file\n", 404)
+        path = self._layout.download(name)
+        try:
+            status = path.stat()
+            if not stat.S_ISREG(status.st_mode):
+                raise FileNotFoundError
+            if status.st_size <= _SMALL and "range" not in http.headers:
+                return Response(path.read_bytes(), headers=_HEADERS, media_type=_TYPE)
+        except FileNotFoundError:
+            return PlainTextResponse("no such file\n", 404)
+        return FileResponse(path, headers=_HEADERS, media_type=_TYPE, stat_result=status)
+
+    def answer_small(self, name: bytes, _: str) -> bytes | None:
+        """Return the answer with a small file; None if it is not one."""
+        text = name.decode("ascii")
+        if not job_names.is_name(text):
+            return None
+        try:
+            file = os.open(self._layout.file("download", text), _READ)
+            try:
+                content = os.read(file, _AT_ONCE)
+            finally:
+                os.close(file)
+        except OSError:
+            return None
+        if len(content) == _AT_ONCE:
+            return None
+        return fast_path.reply(content, _TYPE, f"cache-control: {_CACHE}\r\n")
 
 
 class FileServer:

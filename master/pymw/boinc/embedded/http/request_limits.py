@@ -5,11 +5,18 @@ A connection that falls silent within a body ends by itself: see connections.py.
 
 from __future__ import annotations
 
+import logging
+import sqlite3
 import time
-from collections.abc import AsyncIterator
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 
 from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from pymw.errors import ProjectError
 
 # A client reports each finished task, with up to 64 KiB of stderr, in every request until it is acknowledged.
 # So a request may be much longer than what is read of it at once.
@@ -20,6 +27,11 @@ FIRST_SECONDS = 60.0  # for which a body may arrive as slowly as it likes
 BYTES_PER_SECOND = 500  # the least average speed of a body after the first minute
 HELD_BYTES_PER_SECOND = 5000  # the same of a body that stays in memory until all of it is there
 _ADDRESSES = 100_000  # whose requests are counted
+
+
+log = logging.getLogger(__name__)
+_CLOSE = {"Connection": "close"}  # the rest of the body is not waited for
+Handler = Callable[[Request], Awaitable[Response]]
 
 
 class TooLarge(Exception):
@@ -104,3 +116,82 @@ class Rate:
 
     def _refilled(self, bucket: _Bucket, now: float) -> float:
         return min(self._most, bucket.tokens + (now - bucket.at) * self._most / 60)
+
+
+class RateLimiter:
+    """Refuses addresses that ask too often, and answers errors in a word, without a traceback.
+
+    A client tries again later after 5xx only: to it, any 4xx means that the file does not exist.
+    """
+
+    def __init__(
+        self, app: ASGIApp, rate: Rate, at_once: int, posts: dict[str, Handler], gets: dict[str, Handler]
+    ) -> None:
+        """Pass requests on to these handlers, and all others to `app`.
+
+        at_once: the most requests of an address that are answered at the same time. Without a proxy, the
+        limit on its connections has the same effect.
+        posts: handlers of POST requests, by path. gets: handlers of GET requests for files, by folder.
+        """
+        self._app = app
+        self._rate = rate
+        self._at_once = at_once
+        self._open = Counter[str]()
+        self._posts = posts
+        self._gets = gets
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request, as a web server asks for it."""
+        if scope["type"] != "http":
+            await self._app(scope, receive, send)
+            return
+        address = (scope.get("client") or ("",))[0]
+        if not self._rate.allows(address):
+            log.warning("%s must wait: it exceeds requests_per_minute of pymw_project.toml", address)
+            await busy()(scope, receive, send)
+            return
+        if self._open[address] >= self._at_once:
+            log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
+            await busy()(scope, receive, send)
+            return
+        self._open[address] += 1
+        try:
+            await self._pass_on(scope, receive, send)
+        except TooLarge as error:
+            log.warning("%s: %s", address, error)
+            await PlainTextResponse("too large\n", 413, _CLOSE)(scope, receive, send)
+        except Broken as error:
+            log.info("%s: %s", address, error)
+            await PlainTextResponse("too slow\n", 408, _CLOSE)(scope, receive, send)
+        except (ProjectError, sqlite3.Error, OSError) as error:
+            log.error("%s: %s", address, error)
+            await busy()(scope, receive, send)
+        finally:
+            self._open[address] -= 1
+            if not self._open[address]:
+                del self._open[address]
+
+    async def _pass_on(self, scope: Scope, receive: Receive, send: Send) -> None:
+        handler, method = None, scope["method"]
+        if method == "POST":
+            handler = self._posts.get(scope["path"])
+        elif method in ("GET", "HEAD"):
+            folder, slash, name = scope["path"].rpartition("/")
+            handler = self._gets.get(folder + slash)
+            scope["path_params"] = {"name": name}
+            # Ranges of other units are ignored (RFC 9110, 14.2). Starlette takes them for mistakes.
+            scope["headers"] = [
+                (name, value)
+                for name, value in scope["headers"]
+                if name != b"range" or value.lower().startswith(b"bytes=")
+            ]
+        if handler is None:
+            await self._app(scope, receive, send)
+        else:
+            response = await handler(Request(scope, receive))
+            await response(scope, receive, send)
+
+
+def busy() -> Response:
+    """Return the answer that lets a client try again later."""
+    return PlainTextResponse("busy, try again later\n", 503, {"Retry-After": "60"})

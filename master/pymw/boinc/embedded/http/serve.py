@@ -17,21 +17,23 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 import uvicorn
-from starlette.types import ASGIApp
+from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import ASGIApp, Receive, Scope, Send
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 from pymw.boinc.embedded import settings as settings_file
-from pymw.boinc.embedded.http import connections
-from pymw.boinc.embedded.http.admission import Admission, SecureListener
+from pymw.boinc.embedded.http import connections, request_limits
 from pymw.boinc.embedded.http.app import Application
-from pymw.boinc.embedded.http.certificate import Certificate
+from pymw.boinc.embedded.http.connections import Admission
 from pymw.boinc.embedded.http.fast_path import Direct
 from pymw.boinc.embedded.http.file_server import FileServer
-from pymw.boinc.embedded.http.redirect import Redirect
+from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
 from pymw.boinc.embedded.http.rounds import regularly
+from pymw.boinc.embedded.http.tls import Certificate, SecureListener
 from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.settings import Settings, is_loopback
 from pymw.errors import ProjectError
@@ -48,6 +50,9 @@ RENEWAL_SECONDS = 60.0  # between two looks at the certificate's files
 _WARNING_DAYS = 21  # certbot renews a month before the end
 _SWITCH_SECONDS = 0.0005
 _OBJECTS = 5_000  # more than at the last look for garbage, before the next one
+
+
+_LARGEST_BODY = 10_000_000_000  # bytes of a body, which clients send before they follow
 
 
 @dataclass(frozen=True, slots=True)
@@ -298,3 +303,31 @@ def _all_bound(listening: Listening) -> Iterator[list[socket.socket]]:
             except ProjectError as error:  # as where the system has no IPv6
                 log.info("IPv4 only: %s", error)
         yield listeners
+
+
+class Redirect:
+    """The web application at an earlier URL of a project."""
+
+    def __init__(self, old: str, new: str) -> None:
+        self._path = urlsplit(old).path
+        self._new = new
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request, as a web server asks for it."""
+        if scope["type"] == "http":
+            response = await self._answer(Request(scope, receive))
+            await response(scope, receive, send)
+
+    async def _answer(self, http: Request) -> Response:
+        try:
+            async for _ in request_limits.pieces(http, _LARGEST_BODY):
+                pass
+        except (Broken, TooLarge) as error:
+            log.info("%s", error)
+            return PlainTextResponse("too slow or too large\n", 408, {"Connection": "close"})
+        path = http.scope["path"]
+        if not f"{path}/".startswith(self._path):
+            return PlainTextResponse("nothing is here\n", 404)
+        query = f"?{http.url.query}" if http.url.query else ""
+        # 308 keeps POST as it is.
+        return PlainTextResponse("", 308, {"Location": self._new + quote(path[len(self._path) :]) + query})

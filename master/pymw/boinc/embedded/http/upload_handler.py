@@ -22,9 +22,9 @@ from pymw.boinc.embedded.http.uploads import (
     LONGEST_HEAD,
     NEVER,
     OK,
-    Refused,
     Upload,
     UploadHead,
+    UploadRefused,
     Uploads,
 )
 from pymw.boinc.embedded.http.work_queue import Disk
@@ -62,7 +62,7 @@ class UploadHandler:
         address = http.client.host if http.client else ""
         try:
             return PlainTextResponse(await self._answer(body, longest))
-        except Refused as error:
+        except UploadRefused as error:
             with contextlib.suppress(Broken):
                 await _drain(body, longest)
             return PlainTextResponse(_refused(error, address))
@@ -96,7 +96,7 @@ class UploadHandler:
             if self._process.is_ready:
                 self._files.require_room(announced)
             upload = self._files.begin(announced)
-        except Refused as error:
+        except UploadRefused as error:
             return fast_path.reply(_refused(error, address).encode())
         if self._process.is_ready:
             return asyncio.get_running_loop().create_task(self._take(announced, data, address))
@@ -109,7 +109,7 @@ class UploadHandler:
         digest = None
         try:
             digest = await self._process.take(announced, data)
-        except Refused as error:
+        except UploadRefused as error:
             return fast_path.reply(_refused(error, address).encode())
         except OSError as error:
             return fast_path.reply(_not_written(error).encode())
@@ -121,9 +121,9 @@ class UploadHandler:
         """Return what a client announces, if we want it. Raises Refused."""
         announced = uploads.read_head(head, self._secret)
         if not has_data:
-            raise Refused(NEVER, "Missing <data> tag")
+            raise UploadRefused(NEVER, "Missing <data> tag")
         if not self._is_ours(announced.name):
-            raise Refused(NEVER, "the task of this file is not known any more")
+            raise UploadRefused(NEVER, "the task of this file is not known any more")
         return announced
 
     def _is_ours(self, name: str) -> bool:
@@ -141,7 +141,7 @@ class UploadHandler:
         return True
 
 
-def _refused(error: Refused, address: str) -> str:
+def _refused(error: UploadRefused, address: str) -> str:
     log.info("%s: upload refused: %s", address, error)
     return uploads.reply(error.status, str(error))
 
@@ -156,7 +156,7 @@ def _finish(upload: Upload, data: bytes, address: str) -> bytes:
     try:
         if upload.is_wanted():
             upload.finish(data)
-    except Refused as error:
+    except UploadRefused as error:
         return fast_path.reply(_refused(error, address).encode())
     except OSError as error:
         return fast_path.reply(_not_written(error).encode())
@@ -175,7 +175,7 @@ async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:
         if end >= 0:
             return head[:end], head[end + len(_DATA) :], True
         if len(head) > LONGEST_HEAD:
-            raise Refused(NEVER, "Missing <data> tag")
+            raise UploadRefused(NEVER, "Missing <data> tag")
     return head, b"", False
 
 

@@ -22,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pymw.boinc.embedded.http.uploads import LATER, Digest, Refused, Upload, UploadHead, Uploads
+from pymw.boinc.embedded.http.uploads import LATER, Digest, Upload, UploadHead, UploadRefused, Uploads
 from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.layout import Layout
 
@@ -142,7 +142,7 @@ class UploadProcess:
         if future.done():  # the request was cancelled
             return
         if refusal:
-            future.set_exception(Refused(*refusal))
+            future.set_exception(UploadRefused(*refusal))
         elif error:
             future.set_exception(OSError(*error))
         else:
@@ -161,7 +161,7 @@ class UploadProcess:
         waiting, self._waiting = self._waiting, {}
         for future in waiting.values():
             if not future.done():
-                future.set_exception(Refused(LATER, "the server was interrupted"))
+                future.set_exception(UploadRefused(LATER, "the server was interrupted"))
 
 
 class _Writing:
@@ -189,7 +189,7 @@ def _write(upload: Upload, data: bytes) -> tuple[tuple[Any, ...] | None, tuple[A
     """Write a file; return its digest, or how it was refused, or why it cannot be written."""
     try:
         digest = upload.finish(data) if upload.is_wanted() else None
-    except Refused as refused:
+    except UploadRefused as refused:
         return None, (refused.status, str(refused)), ()
     except OSError as error:
         return None, (), (error.errno, error.strerror)

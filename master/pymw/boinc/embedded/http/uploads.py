@@ -47,7 +47,7 @@ OK, LATER, NEVER = 0, 1, -1  # LATER: a client tries again; NEVER: it gives up
 LONGEST_HEAD = 16_384
 
 
-class Refused(Exception):
+class UploadRefused(Exception):
     """An upload is not taken. status: LATER or NEVER; the message is for the client."""
 
     def __init__(self, status: int, text: str) -> None:
@@ -91,7 +91,7 @@ def size_query(head: bytes) -> str | None:
         return None
     name = fields.name("get_file_size")
     if not name:
-        raise Refused(NEVER, "Bad filename")
+        raise UploadRefused(NEVER, "Bad filename")
     return name
 
 
@@ -100,26 +100,26 @@ def read_head(head: bytes, secret: bytes) -> UploadHead:
     text = head.decode("latin-1")
     start = text.find("<file_upload>")
     if start < 0:
-        raise Refused(LATER, "no command")
+        raise UploadRefused(LATER, "no command")
     fields = Fields(text[start + len("<file_upload>") :])
     file_info = Fields(fields.get("file_info", ""))
     name = file_info.name()
     if not name:
-        raise Refused(NEVER, "Missing or bad file name")
+        raise UploadRefused(NEVER, "Missing or bad file name")
     max_nbytes = file_info.integer("max_nbytes", -1, -1, 2**53)
     signature = file_info.get("xml_signature", "")
     if not signature.strip():
-        raise Refused(NEVER, "missing signature")
+        raise UploadRefused(NEVER, "missing signature")
     if not code_signing.is_certified(name, max_nbytes, signature, secret):
-        raise Refused(NEVER, "invalid signature")
+        raise UploadRefused(NEVER, "invalid signature")
     nbytes = fields.integer("nbytes", -1, -1, 2**53)
     if nbytes < 0:
-        raise Refused(NEVER, "nbytes missing or negative")
+        raise UploadRefused(NEVER, "nbytes missing or negative")
     if nbytes > max_nbytes:
-        raise Refused(NEVER, f"file size ({nbytes} bytes) exceeds limit ({max_nbytes} bytes)")
+        raise UploadRefused(NEVER, f"file size ({nbytes} bytes) exceeds limit ({max_nbytes} bytes)")
     offset = fields.integer("offset", 0, -1, 2**53)
     if not 0 <= offset <= nbytes:
-        raise Refused(NEVER, "offset out of range")
+        raise UploadRefused(NEVER, "offset out of range")
     return UploadHead(name, nbytes, fields.text("md5_cksum", 32).lower(), offset)
 
 
@@ -161,7 +161,7 @@ class Uploads:
         """Begin to take a file; call `end` of what this returns. Raises Refused."""
         path = self._layout.file("upload", head.name)
         if head.name in self._open:
-            raise Refused(LATER, "the file is being uploaded by another connection")
+            raise UploadRefused(LATER, "the file is being uploaded by another connection")
         self._open.add(head.name)
         return Upload(self, path, head)
 
@@ -178,7 +178,7 @@ class Uploads:
             if not self._is_full:  # said once, not for each file
                 log.warning("volunteers have to keep their results: %s", error)
             self._is_full = True
-            raise Refused(LATER, "the server's disk is full") from error
+            raise UploadRefused(LATER, "the server's disk is full") from error
         if self._is_full:
             log.info("volunteers can upload again")
         self._is_full = False
@@ -248,7 +248,7 @@ class Upload:
             return False
         name, offset = self.head.name, self.head.offset
         if offset and (received := _size(self._part)) < offset:
-            raise Refused(LATER, f"length of file {name} {received} bytes < offset {offset} bytes")
+            raise UploadRefused(LATER, f"length of file {name} {received} bytes < offset {offset} bytes")
         self._uploads.require_room(self.head)
         return True
 
@@ -272,14 +272,14 @@ class Upload:
         """
         self.write(data)
         if self.missing:
-            raise Refused(LATER, f"{self.missing} bytes are missing")
+            raise UploadRefused(LATER, f"{self.missing} bytes are missing")
         md5, sha256 = self._hashes
         digest = Digest(self.head.nbytes, md5.hexdigest(), sha256.digest(), *_stated(self._beginning))
         if self.head.offset:  # the beginning was not hashed
             digest = digest_of(Path(self._part))
         if (digest.nbytes, digest.md5) != (self.head.nbytes, self.head.md5):
             os.unlink(self._part)
-            raise Refused(LATER, "the MD5 of the uploaded file is wrong")
+            raise UploadRefused(LATER, "the MD5 of the uploaded file is wrong")
         os.fsync(self._file)
         self._close()  # Windows renames no open file
         os.replace(self._part, self._path)

@@ -17,7 +17,7 @@ from pymw_platforms import PlatformError
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol import code_signing
 from pymw.boinc.protocol.code_signing import PrivateKey
-from pymw.boinc.protocol.pythons import Pythons
+from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
 

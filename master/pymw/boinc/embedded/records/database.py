@@ -8,11 +8,13 @@ their tasks, so that lost ones are sent again, and a master submits missing work
 from __future__ import annotations
 
 import sqlite3
+import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
 
-from pymw.boinc.embedded.records import schema
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.records import accounts, schema
 from pymw.boinc.embedded.records.schema import APPLICATION, OLDEST, SCHEMA
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -104,3 +106,16 @@ def transaction(connection: sqlite3.Connection, has_begun: bool = False) -> Iter
 def error_context(action: str, database: object = "the project's database") -> AbstractContextManager[None]:
     """Turn SQLite's errors in this block into a ProjectError: "DATABASE cannot be ACTION: reason"."""
     return files.database_context(database, action, ProjectError)
+
+
+def upgrade(layout: Layout) -> None:
+    """Upgrade the database, if it needs it. Raises ProjectError; then nothing has changed."""
+    with closing(connect(layout.database)) as connection:
+        if schema_of(connection) == schema.SCHEMA:
+            return
+        connection.execute("PRAGMA secure_delete = ON")  # or the keys stay in the file's free pages
+        with transaction(connection) as db:
+            layout.write_key("owner_key", accounts.hash_keys(db))
+            layout.write_key("volunteer_key", accounts.create_volunteers(db, time.time()))
+            db.execute(f"PRAGMA user_version = {schema.SCHEMA}")
+        connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # the log has the keys, too

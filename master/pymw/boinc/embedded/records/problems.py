@@ -1,6 +1,6 @@
-"""Why attempts have failed, a line for each, so that a page can put equal causes together.
+"""Problems for the project's owner: the causes of failed results, and notices from the server.
 
-A success has one as well if the task raised an exception: that is its result, and not what its owner wanted.
+A successful result also has a problem if its task raised an exception, which is not what the owner wanted.
 """
 
 from __future__ import annotations
@@ -22,6 +22,10 @@ CASE WHEN host.errors > 0
 THEN (SELECT problem FROM result WHERE host = host.id AND problem != '' ORDER BY id DESC LIMIT 1) END"""
 
 
+_SHOWN_SECONDS = 7 * 86_400.0  # after which it is past
+_AGAIN_SECONDS = 3600.0  # for which it is not written again: any client may cause some of them
+
+
 @dataclass(frozen=True, slots=True)
 class Cause:
     """A problem that attempts have had. count: how many. workunit: the latest of their workunits."""
@@ -40,3 +44,21 @@ def causes(db: sqlite3.Connection, batch: str | None = None) -> list[Cause]:
         if row["id"] > latest.setdefault(row["problem"], row)["id"]:
             latest[row["problem"]] = row
     return [Cause(text, count, latest[text]["workunit"]) for text, count in counts.most_common()]
+
+
+def put_notice(db: sqlite3.Connection, kind: str, text: str, now: float) -> None:
+    """Note something. kind: a later notice of the same kind replaces it."""
+    row = db.execute("SELECT text, at FROM notice WHERE kind = ?", (kind,)).fetchone()
+    if row is None or not 0 <= now - row["at"] < _AGAIN_SECONDS:
+        db.execute("INSERT OR REPLACE INTO notice VALUES (?, ?, ?)", (kind, text, now))
+
+
+def clear_notice(db: sqlite3.Connection, kind: str) -> None:
+    """Forget a notice, as its problem is fixed."""
+    db.execute("DELETE FROM notice WHERE kind = ?", (kind,))
+
+
+def notices(db: sqlite3.Connection, now: float) -> list[str]:
+    """Return the notices of the last days, a sentence or two each."""
+    rows = db.execute("SELECT text FROM notice WHERE at > ? ORDER BY kind", (now - _SHOWN_SECONDS,))
+    return [row["text"] for row in rows]

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from pymw.boinc.embedded.http.uploads import Uploads
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import exclusion, submission
+from pymw.boinc.embedded.records import bans, submission
 from pymw.boinc.embedded.records.accounts import OWNER, VOLUNTEERS
 from pymw.boinc.embedded.records.bans import ACCOUNT, COMPUTER
 from pymw.boinc.embedded.settings import Settings
@@ -94,7 +94,7 @@ def remove_gone(db: sqlite3.Connection, settings: Settings, now: float) -> int:
     before, removed = now - settings.keep_computers * _DAY, 0
     for kind, query in ((COMPUTER, _GONE), (ACCOUNT, _UNUSED)):
         for row in db.execute(query, (before,)).fetchall():
-            exclusion.remove(db, kind, row["id"], now)
+            bans.remove(db, kind, row["id"], now)
             removed += 1
     return removed
 

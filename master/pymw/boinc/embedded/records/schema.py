@@ -9,7 +9,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator
 
-from pymw.boinc.protocol.statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GUI, Outcome, State
+from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GUI
+from pymw.boinc.protocol.statuses import Outcome, State
 
 SCHEMA = 2
 OLDEST = 1  # has the keys of accounts in clear: see upgrade.py

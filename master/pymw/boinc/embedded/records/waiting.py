@@ -9,12 +9,13 @@ from collections.abc import Iterable, Sequence
 from pymw_packager import names
 
 from pymw.boinc.embedded.records import hosts, messages
-from pymw.boinc.embedded.scheduling import needs
+from pymw.boinc.embedded.scheduling import workload
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol import jobs, waiting_reasons
-from pymw.boinc.protocol.statuses import UNSTARTED_LATE, Outcome, State, Validity
-from pymw.boinc.protocol.waiting_reasons import DAY, Holder, Job, Reason, Situation
+from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
+from pymw.boinc.protocol.statuses import Outcome, State, Validity
+from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
 
 _KNOWN_DAYS = 30
 _LEAST_SILENCE, _SILENT_PERIODS = 120.0, 10.0  # seconds; multiples of next_rpc_delay
@@ -86,7 +87,7 @@ def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> 
     return dataclasses.replace(situation, versions=versions, runtime=runtime or waiting_reasons.NATIVE)
 
 
-def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now: float) -> Job:
+def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now: float) -> JobFacts:
     rows = db.execute(_RESULTS, (workunit["id"],)).fetchall()
     successes = sum(row["outcome"] == Outcome.SUCCESS and row["validity"] != Validity.INVALID for row in rows)
     holders = [
@@ -101,7 +102,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
     ]
     patience = workunit["delay_bound"] if successes else settings.retry_patience
     unsent = [row["created"] + patience for row in rows if row["state"] == State.UNSENT]
-    return Job(
+    return JobFacts(
         holders,
         successes,
         workunit["min_quorum"],
@@ -112,7 +113,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         problem=next(
             (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
         ),
-        unmet="" if holders else needs.unmet(db, jobs.read(workunit["job"]), now - _KNOWN_DAYS * DAY),
+        unmet="" if holders else workload.unmet(db, jobs.read(workunit["job"]), now - _KNOWN_DAYS * DAY),
     )
 
 

@@ -22,7 +22,7 @@ from starlette.responses import FileResponse, HTMLResponse, Response
 from starlette.routing import Route
 
 from pymw.boinc.embedded.http import request_limits
-from pymw.boinc.embedded.http.fast_path import Handler
+from pymw.boinc.embedded.http.request_limits import Handler
 from pymw.boinc.embedded.http.uploads import Uploads
 from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.http.writer import Writer
@@ -33,7 +33,7 @@ from pymw.boinc.embedded.rpc import commands, input_uploads, queries
 from pymw.boinc.embedded.rpc.input_uploads import InputFiles, Part
 from pymw.boinc.embedded.rpc.queries import Query, Refusal
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import sessions
+from pymw.boinc.embedded.web import owner
 from pymw.boinc.embedded.web.owner import Reader
 from pymw.boinc.protocol import jobs, markup
 from pymw.boinc.protocol.markup import BadRequest, Fields
@@ -166,7 +166,7 @@ class RemoteHandler:
 
     def _check(self, http: Request, request: str) -> None:
         key = Fields(request).get("authenticator", "").strip()
-        if not sessions.same(key, self._key):
+        if not owner.same_secret(key, self._key):
             log.warning("%s submits without the owner's key", _address(http))
             raise Refusal("bad authenticator" if key else "no authenticator")
 
@@ -177,7 +177,7 @@ class RemoteHandler:
         proof = hashlib.md5((self._key + name).encode("utf-8", "replace"), usedforsecurity=False).hexdigest()
         if query.get("cmd") != "result_file":
             return HTMLResponse("bad command\n")
-        if not sessions.same(query.get("auth_str", ""), proof):
+        if not owner.same_secret(query.get("auth_str", ""), proof):
             return HTMLResponse("ERROR: bad authenticator")
         file = await self._read(lambda db: _output_name(db, name, number))
         if not file or not (path := self._layout.upload(file)).is_file():

@@ -13,13 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from pymw.boinc.embedded.records.hosts import Host
-from pymw.boinc.protocol.jobs import (
-    SNAPSHOTS,
-    UNKNOWN_DELAY,
-    UNKNOWN_FPOPS,
-    UNKNOWN_MEMORY,
-    Workunit,
-)
+from pymw.boinc.protocol.job_defaults import DEFAULT_DEADLINE, DEFAULT_MEMORY
+from pymw.boinc.protocol.jobs import SNAPSHOTS, UNKNOWN_FPOPS, Workunit
 
 _OWN = "SELECT tasks, operations, memory FROM learned WHERE function = ? AND host = ?"
 _OTHERS = "SELECT operations, memory FROM learned WHERE function = ? AND host != ? LIMIT 50"
@@ -127,15 +122,15 @@ def _with(workunit: Workunit, figures: _Figures, fpops: float, is_retry: bool) -
     operations, delay = workunit.rsc_fpops_est, workunit.delay_bound
     if operations == UNKNOWN_FPOPS:
         operations = figures.operations
-        if delay != UNKNOWN_DELAY:  # what is said of the deadline holds: some computer has to try
+        if delay != DEFAULT_DEADLINE:  # what is said of the deadline holds: some computer has to try
             operations = min(operations, delay * fpops / 2)
         # Twice the time that a computer has: later its result is of no use.
         bound = 2 * max(delay * fpops, _DELAYS * operations)
         changes |= {"rsc_fpops_est": operations, "rsc_fpops_bound": min(bound, workunit.rsc_fpops_bound)}
-    if delay == UNKNOWN_DELAY:
+    if delay == DEFAULT_DEADLINE:
         learned = max(_DAY, _DELAYS * operations / fpops)
         changes["delay_bound"] = max(delay, learned) if is_retry else learned
-    if workunit.memory_bound == UNKNOWN_MEMORY:
+    if workunit.memory_bound == DEFAULT_MEMORY:
         memory = max(workunit.memory_bound, _MARGIN * figures.memory)
         changes["memory_bound"] = memory
         if workunit.runtime:

@@ -11,21 +11,13 @@ from collections.abc import Iterable, Mapping
 from pymw.boinc.embedded.http.uploads import Digest, Uploads
 from pymw.boinc.embedded.records import hosts, messages
 from pymw.boinc.embedded.scheduling import learning
-from pymw.boinc.embedded.scheduling.request import Report, SchedulerRequest
+from pymw.boinc.embedded.scheduling.request import ReportedResult, SchedulerRequest
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import comparisons, transitions
 from pymw.boinc.protocol import endings, jobs
+from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, OVERDUE, UNSTARTED_LATE, Fault, fault_of
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.protocol.statuses import (
-    ABORTED_BY_PROJECT,
-    OVERDUE,
-    UNSTARTED_LATE,
-    ErrorMask,
-    Fault,
-    Outcome,
-    State,
-    fault_of,
-)
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 
 log = logging.getLogger(__name__)
 
@@ -44,7 +36,7 @@ UPDATE result SET state = {State.OVER:d}, outcome = ?, fault = ?, digest = ?, ho
     exit_status = ?, cpu = ?, elapsed = ?, stderr = ?, problem = ? WHERE id = ?"""
 
 
-def digests(uploads: Uploads, reports: Iterable[Report]) -> dict[str, Digest]:
+def digests(uploads: Uploads, reports: Iterable[ReportedResult]) -> dict[str, Digest]:
     """Return the digests of these reports' files that have arrived. Reads files, which takes time."""
     digests = dict[str, Digest]()
     for report in reports:
@@ -95,7 +87,7 @@ def _take(
     db: sqlite3.Connection,
     row: sqlite3.Row,
     host: int,
-    report: Report,
+    report: ReportedResult,
     digests: Mapping[str, Digest],
     key: str,
     now: float,
@@ -137,7 +129,7 @@ def _learn(
     row: sqlite3.Row,
     workunit: Workunit,
     host: int,
-    report: Report,
+    report: ReportedResult,
     digests: Mapping[str, Digest],
     now: float,
 ) -> None:
@@ -151,7 +143,9 @@ def _learn(
     learning.note(db, workunit, host, min(report.elapsed, now - row["sent"]), memory, arrived[0].nbytes, now)
 
 
-def _may_differ(nonce: int, workunit: Workunit, report: Report, digests: Mapping[str, Digest]) -> bool:
+def _may_differ(
+    nonce: int, workunit: Workunit, report: ReportedResult, digests: Mapping[str, Digest]
+) -> bool:
     """Return whether a result may agree with others that are not equal. Of several outputs, all must be."""
     first = digests.get(jobs.output_name(report.name, nonce, 0))
     states_agreement = first is not None and first.has_agreement
@@ -159,7 +153,9 @@ def _may_differ(nonce: int, workunit: Workunit, report: Report, digests: Mapping
     return has_one_output and (workunit.by_program or states_agreement)
 
 
-def _verified(nonce: int, workunit: Workunit, report: Report, digests: Mapping[str, Digest]) -> bytes | None:
+def _verified(
+    nonce: int, workunit: Workunit, report: ReportedResult, digests: Mapping[str, Digest]
+) -> bytes | None:
     """Return the digest of all validated outputs; None if one is missing or is not what was reported."""
     combined = hashlib.sha256()
     for position, output in enumerate(workunit.outputs):

@@ -34,7 +34,7 @@ class UploadedFile:
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class ReportedResult:
     """A finished task. state: 5 if its files are uploaded. cpu, elapsed: seconds. files: by name."""
 
     name: str
@@ -95,7 +95,7 @@ class SchedulerRequest:
     instances: float
     code_sign_key: str
     computer: Computer
-    reports: list[Report] = field(default_factory=list)
+    reports: list[ReportedResult] = field(default_factory=list)
     others: set[str] | None = None
     files: list[str] = field(default_factory=list)
     trickles: int = 0
@@ -134,7 +134,7 @@ def _read(text: str) -> SchedulerRequest:
     text, sections = markup.without_raw_text(text)
     content = markup.inside(text, "scheduler_request")
     fields = Fields("")
-    reports, alternatives, files = list[Report](), list[str](), list[str]()
+    reports, alternatives, files = list[ReportedResult](), list[str](), list[str]()
     others: set[str] | None = None
     trickles, messages = 0, list[tuple[int, str, TaskMessages]]()
     for tag, inner in islice(markup.elements(content), _ELEMENTS):
@@ -209,7 +209,7 @@ def _computer(request: Fields) -> Computer:
     )
 
 
-def _report(text: str, sections: list[str]) -> Report | None:
+def _report(text: str, sections: list[str]) -> ReportedResult | None:
     fields, files = Fields(""), dict[str, UploadedFile]()
     for tag, inner in markup.elements(text):
         if tag == "file_info" and len(files) < 100:
@@ -223,7 +223,7 @@ def _report(text: str, sections: list[str]) -> Report | None:
     if not (name := fields.name()):
         return None
     raw = markup.raw_text(fields.get("stderr_out", ""), sections)
-    return Report(
+    return ReportedResult(
         name=name,
         exit_status=fields.integer("exit_status", 204, -(2**31)),
         state=fields.integer("state"),

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pymw_platforms import BROWSER
 
 from pymw.boinc.embedded.http.uploads import Digest
-from pymw.boinc.embedded.records import accounts, app_versions, bans, hosts, messages, notices
+from pymw.boinc.embedded.records import accounts, app_versions, bans, hosts, messages, problems
 from pymw.boinc.embedded.records.accounts import Account
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.hosts import Host, TooManyHosts
@@ -23,7 +23,7 @@ from pymw.boinc.embedded.scheduling import learning, replies, reports
 from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
-from pymw.boinc.embedded.scheduling.work_choice import Assignment, Queue, Vanished
+from pymw.boinc.embedded.scheduling.work_choice import Assignment, ResultQueue, SilentHosts, WorkRequest
 from pymw.boinc.embedded.scheduling.workload import Shares, Task, Workload
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import transitions
@@ -78,15 +78,15 @@ class Scheduler:
         self._secret = secret
         self._forget = forget
         self._urls = ProjectUrls(settings.url, settings.files_url)
-        self._queue = Queue(settings.one_result_per_account)
+        self._queue = ResultQueue(settings.one_result_per_account)
         self._shares = Shares(settings.next_rpc_delay)
-        self._vanished = Vanished(settings)
+        self._silent_hosts = SilentHosts(settings)
         self._versions: Sequence[AppVersion] = ()
         self._newest = 0
 
     def start_again(self) -> None:
         """Forget what was remembered of the queue, as what was written in a transaction has been undone."""
-        self._queue = Queue(self.settings.one_result_per_account)
+        self._queue = ResultQueue(self.settings.one_result_per_account)
 
     def answer(
         self,
@@ -100,7 +100,7 @@ class Scheduler:
         account = accounts.authenticate(db, request.authenticator)
         if account is None:
             log.warning("%s has the key of no account", address)
-            notices.put(db, "account", _UNKNOWN_KEY.format(address=address), now)
+            problems.put_notice(db, "account", _UNKNOWN_KEY.format(address=address), now)
             return self.refusal("Invalid or missing account key: please remove this project and add it again")
         try:
             host = hosts.identify(db, request, account.id, address, now, self.settings.daily_new_computers)
@@ -183,35 +183,43 @@ class Scheduler:
             return notice + element("request_delay", NO_APPLICATION_SECONDS)
         rows = db.execute(_IN_PROGRESS, (host.id,)).fetchall()
         estimates = Estimates(db, host)
-        resent, said = self._resend_lost(db, request, rows, versions, estimates, now), ""
+        resent, log_lines = self._resend_lost(db, request, rows, versions, estimates, now), ""
         if resent:
-            said = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
+            log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
         limit = hosts.allowance(host, self.settings, now) - len(rows)
         limit = min(limit, self.settings.max_results_per_rpc - len(resent))
         assigned = list(resent)
         if request.wants_work and limit > 0:
             limit = min(limit, hosts.left_today(db, host, self.settings, now))
             if not limit:
-                said += message("This computer has had all tasks that it gets in a day")
+                log_lines += message("This computer has had all tasks that it gets in a day")
         if request.wants_work and limit > 0:
             workload = _workload(request, rows, resent, host, estimates, now)
             processors = request.computer.processors
             share = self._shares.of(db, host.ncpus * host.fpops, processors, workload.cores, now)
-            order = (db, request, host, versions, limit, workload, share, estimates, now)
-            new = self._queue.take(*order)
+            wanted = WorkRequest(
+                request=request,
+                host=host,
+                versions=versions,
+                limit=limit,
+                workload=workload,
+                share=share,
+                estimates=estimates,
+            )
+            new = self._queue.take(db, wanted, now)
             is_idle = not new and not rows
-            if is_idle and (extra := self._vanished.replace(db, host, min(limit, processors), now)):
-                new = self._queue.take(*order)
-                self._vanished.withdraw(db, extra)
+            if is_idle and (extra := self._silent_hosts.replace(db, host, min(limit, processors), now)):
+                new = self._queue.take(db, wanted, now)
+                self._silent_hosts.withdraw(db, extra)
             assigned += new
             if new:
                 hosts.count_sent(db, host.id, len(new), now)
             elif workload.lacking:
-                said += message(workload.lacking)
+                log_lines += message(workload.lacking)
         if not assigned:
-            return said
+            return log_lines
         staged = _staged(db, assigned)
-        return said + replies.work(assigned, host.fpops, staged, self._secret, self._urls)
+        return log_lines + replies.work(assigned, host.fpops, staged, self._secret, self._urls)
 
     def _resend_lost(
         self,

@@ -19,10 +19,10 @@ from pymw_platforms import BROWSER
 
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.hosts import Host
-from pymw.boinc.embedded.scheduling import homogeneous, learning, needs
+from pymw.boinc.embedded.scheduling import homogeneous, learning
 from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.request import Computer, SchedulerRequest
-from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload
+from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload, lacking
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol import jobs
@@ -89,7 +89,30 @@ class Assignment:
     version: AppVersion
 
 
-class Queue:
+@dataclass(slots=True, kw_only=True)
+class WorkRequest:
+    """A computer's request for work, with everything that decides which results it gets.
+
+    Attributes:
+        request: as the client sent it.
+        host: the computer.
+        versions: its app versions, by runtime.
+        limit: the maximum number of results.
+        workload: the tasks that it already has.
+        share: its share of the waiting work.
+        estimates: the learned run times and memory of functions on this computer.
+    """
+
+    request: SchedulerRequest
+    host: Host
+    versions: Mapping[str, AppVersion]
+    limit: int
+    workload: Workload
+    share: Share
+    estimates: Estimates
+
+
+class ResultQueue:
     """Remembers each computer's position in the queue. Everything else is in the database."""
 
     def __init__(self, one_result_per_account: bool) -> None:
@@ -97,23 +120,9 @@ class Queue:
         self._positions: dict[tuple[int, int], int] = {}
         self._cleared_at = time.monotonic()
 
-    def take(
-        self,
-        db: sqlite3.Connection,
-        request: SchedulerRequest,
-        host: Host,
-        versions: Mapping[str, AppVersion],
-        limit: int,
-        workload: Workload,
-        share: Share,
-        estimates: Estimates,
-        now: float,
-    ) -> list[Assignment]:
-        """Hand out at most `limit` results to a computer. Call it in a transaction.
-
-        versions: the app versions for it, by runtime. workload: what it has to do already; what it gets is
-        added. share: what it may have.
-        """
+    def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
+        """Assign results to a computer, and add them to its workload. Call it in a transaction."""
+        request, host, versions, workload = wanted.request, wanted.host, wanted.versions, wanted.workload
         taken = list[Assignment]()
         seconds, cores, examined, postponed = 0.0, 0, 0, 0
         kind = homogeneous.kind_of(request, versions[""].id if "" in versions else 0)
@@ -125,15 +134,15 @@ class Queue:
                 rows = db.execute(_QUEUE, (retry, position, window)).fetchall()
                 for row in rows:
                     filled = seconds >= request.seconds and cores >= request.instances
-                    filled = filled or not share.allows_more(workload.cores, workload.seconds)
-                    if filled or len(taken) >= limit or postponed >= _MOST_LATER:
+                    filled = filled or not wanted.share.allows_more(workload.cores, workload.seconds)
+                    if filled or len(taken) >= wanted.limit or postponed >= _MOST_LATER:
                         self._positions[host.id, retry] = position if later is None else later
                         return taken
                     examined += 1
                     before, position = position, row["id"]
                     if not self._suits(db, row, host, kind, now):
                         continue
-                    workunit = estimates.apply(jobs.read(row["job"]), bool(retry))
+                    workunit = wanted.estimates.apply(jobs.read(row["job"]), bool(retry))
                     if (version := versions.get(workunit.runtime)) is None:
                         continue
                     run_time = workunit.seconds_on(host.fpops)
@@ -191,12 +200,12 @@ class Queue:
 
 def _lacks(computer: Computer, workunit: Workunit, workload: Workload) -> bool:
     """Return whether a computer lacks something for a workunit, and remember what."""
-    lacking = needs.lacking(computer, workunit)
-    workload.lacking = lacking or workload.lacking
-    return bool(lacking)
+    shortage = lacking(computer, workunit)
+    workload.lacking = shortage or workload.lacking
+    return bool(shortage)
 
 
-class Vanished:
+class SilentHosts:
     """Makes one more result of workunits that silent computers have."""
 
     def __init__(self, settings: Settings) -> None:

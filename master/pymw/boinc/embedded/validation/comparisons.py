@@ -38,7 +38,7 @@ class Returned:
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class PendingComparison:
     """A result that must be compared with others. job: name of its workunit.
 
     earlier: one result of each group that agrees, the first that came.
@@ -58,18 +58,18 @@ def wait(db: sqlite3.Connection, result: int, workunit: int, digest: bytes, by_p
     db.execute(_WAIT, values)
 
 
-def waiting(db: sqlite3.Connection, by_program: bool = False, prefix: str = "") -> list[Comparison]:
+def waiting(db: sqlite3.Connection, by_program: bool = False, prefix: str = "") -> list[PendingComparison]:
     """Return the next comparisons of workunits whose names begin with a prefix.
 
     There is one of each workunit, as it may decide what the others are compared with.
     """
-    found = dict[int, Comparison]()
+    found = dict[int, PendingComparison]()
     for row in db.execute(_WAITING, (by_program, prefix, prefix, _AT_ONCE)).fetchall():
         if row["workunit"] not in found:
             earlier = dict[bytes, Returned]()
             for other in db.execute(_EARLIER, (row["workunit"],)):
                 earlier.setdefault(other["digest"], _returned(other))
-            found[row["workunit"]] = Comparison(row["job"], _returned(row), list(earlier.values()))
+            found[row["workunit"]] = PendingComparison(row["job"], _returned(row), list(earlier.values()))
     return list(found.values())
 
 

@@ -13,7 +13,8 @@ from pymw_worker.boinc import exit_codes
 
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import transitions
-from pymw.boinc.protocol.statuses import UNSTARTED_LATE, ErrorMask, Fault, Outcome, State, Validity
+from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 CLOCK_SECONDS = 3600  # after which a task that seemed late may go to the same computer again
 

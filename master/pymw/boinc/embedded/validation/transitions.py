@@ -20,7 +20,8 @@ from dataclasses import dataclass, field
 
 from pymw.boinc.embedded.records.schema import LEAST_QUOTA
 from pymw.boinc.protocol import jobs
-from pymw.boinc.protocol.statuses import ErrorMask, Fault, Outcome, State, Validity
+from pymw.boinc.protocol.exit_statuses import Fault
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 PER_OPERATION = 200 / (86_400 * 1e9)
 LIMIT = 1e6  # for one result

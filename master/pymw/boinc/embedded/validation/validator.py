@@ -12,7 +12,7 @@ from pymw.boinc.embedded.http import rounds
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.validation import comparisons
-from pymw.boinc.embedded.validation.comparisons import Comparison
+from pymw.boinc.embedded.validation.comparisons import PendingComparison
 from pymw.results.comparison.process import Comparer
 
 _PAUSE = 10.0  # seconds after an error
@@ -51,10 +51,10 @@ class Validator:
         """Stop comparing."""
         self._comparer.close()
 
-    def _compare(self, waiting: Sequence[Comparison]) -> Verdicts:
+    def _compare(self, waiting: Sequence[PendingComparison]) -> Verdicts:
         return [(comparison.result.name, self._agreeing(comparison)) for comparison in waiting]
 
-    def _agreeing(self, comparison: Comparison) -> str:
+    def _agreeing(self, comparison: PendingComparison) -> str:
         """Return the name of the first result with which this one agrees; "" if there is none."""
         path = self._layout.upload(comparison.result.file)
         for earlier in comparison.earlier:
@@ -63,7 +63,7 @@ class Validator:
         return ""
 
 
-def _record(db: sqlite3.Connection, verdicts: Verdicts, now: float) -> list[Comparison]:
+def _record(db: sqlite3.Connection, verdicts: Verdicts, now: float) -> list[PendingComparison]:
     """Record the verdicts, and return the next comparisons."""
     for result, agrees_with in verdicts:
         comparisons.end(db, result, agrees_with, now)

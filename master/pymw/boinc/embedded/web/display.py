@@ -10,8 +10,9 @@ import unicodedata
 from pymw_platforms import BROWSER, all_platforms, load
 from rich.filesize import decimal
 
+from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
 from pymw.boinc.protocol.job_names import label_of
-from pymw.boinc.protocol.statuses import EXIT_STATUSES, ErrorMask, Outcome, State, Validity
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 SHORTENED = "…"
 

@@ -11,8 +11,16 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from pymw_worker import log as log_file
+from pymw_worker import names
+from pymw_worker.errors import FormatError
+
+from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import bans, problems
-from pymw.boinc.protocol.statuses import Fault, State
+from pymw.boinc.embedded.web import display
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.exit_statuses import Fault
+from pymw.boinc.protocol.statuses import State
 
 ROWS = 50
 SHOWN = 10  # rows of a list beside another one
@@ -77,6 +85,11 @@ _RESULTS = """
 SELECT result.*, account.name AS account_name, host.platform, host.domain_name
 FROM result LEFT JOIN host ON host.id = result.host LEFT JOIN account ON account.id = result.account
 WHERE result.workunit = ? AND result.id > ? ORDER BY result.id LIMIT ?"""
+
+
+_LOG_CHARACTERS = 8_000  # characters shown of each text
+_FILE_BYTES = 4_000_000
+_MEMBER_BYTES = 16_000_000  # after decompression
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,3 +204,37 @@ def _pair(text: str, default: tuple[float, int]) -> tuple[float, int]:
     except ValueError:
         return default
     return (start, _number(second, default[1])) if math.isfinite(start) else default
+
+
+@dataclass(frozen=True, slots=True)
+class TaskLog:
+    """Texts of a log, shortened. problem: why they cannot be shown; "" if they can."""
+
+    stdout: str = ""
+    stderr: str = ""
+    traceback: str = ""
+    problem: str = ""
+
+
+def task_log(layout: Layout, job: str, result: sqlite3.Row) -> TaskLog | None:
+    """Return the log of a result; None if it sent none."""
+    outputs = [output.logical_name for output in jobs.read(job).outputs]
+    if names.LOG not in outputs:
+        return None
+    path = layout.upload(jobs.output_name(result["name"], result["nonce"], outputs.index(names.LOG)))
+    try:
+        if path.stat().st_size > _FILE_BYTES:
+            return TaskLog(problem=f"The log is too large to be shown here: {path.stat().st_size} bytes.")
+        content = log_file.read(path.read_bytes(), _MEMBER_BYTES)
+    except FileNotFoundError:
+        return None
+    except (OSError, FormatError) as error:
+        return TaskLog(problem=f"The log cannot be read: {display.line(str(error), 200)}.")
+    return TaskLog(
+        _text(content.stdout), _text(content.stderr), display.block(content.traceback, _LOG_CHARACTERS)
+    )
+
+
+def _text(data: bytes) -> str:
+    # A character has at most four bytes: earlier ones are not shown, and not decoded.
+    return display.block(data[-8 * _LOG_CHARACTERS :].decode("utf-8", "replace"), _LOG_CHARACTERS)

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
+import hmac
 import logging
+import secrets
 import sqlite3
 import time
+from collections import OrderedDict
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol, TypeVar
 from urllib.parse import parse_qsl, urlencode, urlsplit
@@ -20,14 +25,13 @@ from pymw.boinc.embedded.http import request_limits
 from pymw.boinc.embedded.http.request_limits import Rate
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import bans, exclusion, notices, problems, submission, tallies, waiting
+from pymw.boinc.embedded.records import bans, problems, submission, tallies, waiting
 from pymw.boinc.embedded.records.problems import Cause
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import figures, listings, metrics, sessions, task_log
+from pymw.boinc.embedded.web import figures, listings, metrics
 from pymw.boinc.embedded.web.figures import plot
 from pymw.boinc.embedded.web.listings import Page
 from pymw.boinc.embedded.web.rendering import Renderer
-from pymw.boinc.embedded.web.sessions import Session, Sessions
 from pymw.errors import ProjectError
 
 T = TypeVar("T")
@@ -37,6 +41,54 @@ SIGN_INS_PER_MINUTE = 10  # from one address
 COOKIE = "pymw_owner"
 _CAUSES = 3  # of failures on the first page
 _ATTEMPTS = 10  # of a workunit on a page, each with a log that may be large
+
+
+SESSION_SECONDS = 12 * 3600.0  # that a session lasts
+_MOST_SESSIONS = 100  # sessions, after which the oldest ends
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """A browser that has signed in. form_token: in each of its forms. until: unix time."""
+
+    form_token: str
+    until: float
+
+
+class Sessions:
+    """Open sessions, by the hash of the token that the browser has."""
+
+    def __init__(self) -> None:
+        self._open: OrderedDict[bytes, Session] = OrderedDict()
+
+    def begin(self, now: float) -> str:
+        """Begin one; returns the token that the browser must keep."""
+        token = secrets.token_urlsafe(32)
+        self._open[_digest(token)] = Session(secrets.token_urlsafe(32), now + SESSION_SECONDS)
+        if len(self._open) > _MOST_SESSIONS:
+            self._open.popitem(last=False)
+        return token
+
+    def find(self, token: str, now: float) -> Session | None:
+        """Return the session of a token; None if it is unknown or over."""
+        session = self._open.get(_digest(token))
+        if session is not None and session.until < now:
+            self.end(token)
+            return None
+        return session
+
+    def end(self, token: str) -> None:
+        """End one."""
+        self._open.pop(_digest(token), None)
+
+
+def same_secret(given: str, secret: str) -> bool:
+    """Return whether two secrets are equal, in a time that does not depend on them."""
+    return hmac.compare_digest(given.encode("utf-8", "replace"), secret.encode())
+
+
+def _digest(token: str) -> bytes:
+    return hashlib.sha256(token.encode("utf-8", "replace")).digest()
 
 
 class Reader(Protocol):
@@ -99,7 +151,7 @@ class OwnerPages:
             problem = "Too many attempts from this address. Wait a minute."
             return self._render.page("sign_in.html", 429, problem=problem)
         form = await _form(http)
-        if not self._from_here(http) or not sessions.same(form.get("key", "").strip(), self._key):
+        if not self._from_here(http) or not same_secret(form.get("key", "").strip(), self._key):
             log.warning("%s did not sign in: not the owner's key", address)
             return self._render.page("sign_in.html", 403, problem="That is not the owner's key.")
         log.info("%s signed in as the owner", address)
@@ -107,7 +159,7 @@ class OwnerPages:
         answer.set_cookie(
             COOKIE,
             self._sessions.begin(time.time()),
-            max_age=int(sessions.SECONDS),
+            max_age=int(SESSION_SECONDS),
             path=f"{self._settings.path}owner",
             secure=self._settings.url.startswith("https:"),
             httponly=True,
@@ -125,7 +177,7 @@ class OwnerPages:
     async def _metrics(self, http: Request) -> Response:
         """Answer a program that watches the project, and has the owner's key as its bearer token."""
         scheme, _, key = http.headers.get("authorization", "").partition(" ")
-        if scheme.lower() != "bearer" or not sessions.same(key.strip(), self._key):
+        if scheme.lower() != "bearer" or not same_secret(key.strip(), self._key):
             headers = {"WWW-Authenticate": 'Bearer realm="the owner\'s key"'}
             return Response("the owner's key is needed as a bearer token\n", 401, headers, "text/plain")
         text = await self._read(lambda db: metrics.read(db, self._settings, self._layout.folder))
@@ -138,7 +190,7 @@ class OwnerPages:
                 "tally": tallies.tally(db),
                 "total": tallies.totals(db)[0],
                 "active": figures.active(db, time.time()),
-                "notices": notices.current(db, time.time()),
+                "notices": problems.notices(db, time.time()),
                 "hours": hours,
                 "plot": plot(hours),
                 "causes": problems.causes(db)[:_CAUSES],
@@ -229,7 +281,7 @@ class OwnerPages:
         name = workunit["name"]
         reasons = await self._read(lambda db: waiting.of_workunits(db, self._settings, [name], time.time()))
         logs = await asyncio.to_thread(
-            lambda: [task_log.read(self._layout, workunit["job"], row) for row in page.rows]
+            lambda: [listings.task_log(self._layout, workunit["job"], row) for row in page.rows]
         )
         return self._page(
             "task.html",
@@ -262,7 +314,7 @@ class OwnerPages:
             if lift:
                 bans.lift(db, bans.COMPUTER, computer)
             else:
-                exclusion.ban(db, bans.COMPUTER, computer, time.time())
+                bans.ban(db, bans.COMPUTER, computer, time.time())
 
         with suppress(ProjectError):  # it has been removed
             await self._writer.run(change)
@@ -293,7 +345,7 @@ class OwnerPages:
         session, form = self._session(http), await _form(http)
         if session is None or not self._from_here(http):
             return None
-        return form if sessions.same(form.get("form_token", ""), session.form_token) else None
+        return form if same_secret(form.get("form_token", ""), session.form_token) else None
 
     def _from_here(self, http: Request) -> bool:
         """Return whether a form is from a page of this project, as far as the browser says so.

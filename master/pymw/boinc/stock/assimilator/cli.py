@@ -14,9 +14,8 @@ from pymw_packager import command, names
 from pymw_packager.user_path import user_path
 from pymw_packager.version import __version__
 
+from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
 from pymw.boinc.stock.assimilator.daemon import Daemon
-from pymw.boinc.stock.assimilator.log import Level, Log
-from pymw.boinc.stock.assimilator.stopping import Stop
 from pymw.boinc.stock.home import ASSIMILATOR, ServerHome
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError

@@ -6,12 +6,11 @@ from pathlib import Path
 
 from pymw_packager.names import APP
 
+from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
 from pymw.boinc.stock.assimilator.expired_files import ExpiredFiles
 from pymw.boinc.stock.assimilator.finished_workunits import ROUND, FinishedWorkunits
 from pymw.boinc.stock.assimilator.handover import Handover
-from pymw.boinc.stock.assimilator.log import Level, Log
 from pymw.boinc.stock.assimilator.running_tasks import RunningTasks
-from pymw.boinc.stock.assimilator.stopping import Stop
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError

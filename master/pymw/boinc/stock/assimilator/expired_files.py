@@ -16,8 +16,7 @@ from collections.abc import Iterator, Sequence
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.boinc.stock import jobs_table
-from pymw.boinc.stock.assimilator.log import Level, Log
-from pymw.boinc.stock.assimilator.stopping import Stop
+from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
 from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import ServerHome
 from pymw.errors import ProjectError

@@ -23,16 +23,15 @@ from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.boinc.stock import task_folder
 from pymw.boinc.stock.assimilator import outputs
+from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
 from pymw.boinc.stock.assimilator.finished_workunits import (
     FinishedWorkunit,
     FinishedWorkunits,
     ReturnedResult,
 )
-from pymw.boinc.stock.assimilator.log import Level, Log
-from pymw.boinc.stock.assimilator.outputs import LostOutput, Output, UnreadableOutput
-from pymw.boinc.stock.assimilator.stopping import Stop
+from pymw.boinc.stock.assimilator.outputs import LostOutput, ReportedOutput, UnreadableOutput
 from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.task_folder import Batch, TaskFolder
+from pymw.boinc.stock.task_folder import BatchFolder, TaskFolder
 from pymw.errors import ProjectError
 from pymw.system import files
 
@@ -53,7 +52,7 @@ class _Delivery:
         jobs: names of the jobs in the lines.
     """
 
-    batch: Batch
+    batch: BatchFolder
     lines: dict[int, bytes] = field(default_factory=dict)
     done: list[int] = field(default_factory=list)
     jobs: list[str] = field(default_factory=list)
@@ -134,7 +133,7 @@ class Handover:
                 deliveries[name] = delivery
         return deliveries
 
-    def _is_removed(self, batch: Batch) -> bool:
+    def _is_removed(self, batch: BatchFolder) -> bool:
         """Return whether the program has removed a batch. Raises ProjectError if that is unknown."""
         if batch.exists():
             return False
@@ -175,7 +174,7 @@ class Handover:
         return self._journaled[delivery.name]
 
     def _success(
-        self, batch: Batch, workunit: FinishedWorkunit, result: ReturnedResult, sync: bool
+        self, batch: BatchFolder, workunit: FinishedWorkunit, result: ReturnedResult, sync: bool
     ) -> FinishedJob:
         try:
             return self._copy_outputs(batch, workunit.name, result, sync)
@@ -185,14 +184,14 @@ class Handover:
             return endings.lost(workunit.name, str(error), tried)
 
     def _failure(
-        self, batch: Batch, workunit: FinishedWorkunit, tried: Sequence[Attempt], sync: bool
+        self, batch: BatchFolder, workunit: FinishedWorkunit, tried: Sequence[Attempt], sync: bool
     ) -> FinishedJob:
         mask = workunit.error_mask or ErrorMask.NO_CANONICAL_RESULT
         if mask & (ErrorMask.TOO_MANY_SUCCESSES | ErrorMask.TOO_MANY_TOTAL):
             self._copy_replicas(batch, workunit, sync)
         return endings.failed(workunit.name, mask, tried)
 
-    def _copy_outputs(self, batch: Batch, job: str, result: ReturnedResult, sync: bool) -> FinishedJob:
+    def _copy_outputs(self, batch: BatchFolder, job: str, result: ReturnedResult, sync: bool) -> FinishedJob:
         outputs_by_name = outputs.find(result.expected, result.reported)
         if names.RESULT not in outputs_by_name:
             raise LostOutput(f"its output template has no {names.RESULT}")
@@ -207,7 +206,7 @@ class Handover:
             files = self._copy(outputs_by_name[names.FILES], batch.file(job, task_folder.FILES), sync)
         return FinishedJob(job, path, log, by=endings.facts(result.attempt), files=files)
 
-    def _copy_replicas(self, batch: Batch, workunit: FinishedWorkunit, sync: bool) -> None:
+    def _copy_replicas(self, batch: BatchFolder, workunit: FinishedWorkunit, sync: bool) -> None:
         """Copy the returned files of a workunit without a valid result, as far as they exist."""
         folder = batch.file(workunit.name, task_folder.REPLICAS)
         for result in self._finished.successes(workunit):
@@ -219,7 +218,7 @@ class Handover:
                 with contextlib.suppress(LostOutput):
                     self._copy(found, folder / str(result.attempt.host), sync)
 
-    def _copy(self, output: Output, target: Path, sync: bool) -> Path:
+    def _copy(self, output: ReportedOutput, target: Path, sync: bool) -> Path:
         # A killed daemon may have left a file of this name: replace it.
         temporary = target.with_name(f".{target.name}{durable.TEMPORARY}")
         temporary.unlink(missing_ok=True)

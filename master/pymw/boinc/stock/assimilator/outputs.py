@@ -31,7 +31,7 @@ class UnreadableOutput(Exception):
 
 
 @dataclass(frozen=True)
-class Output:
+class ReportedOutput:
     """An output file.
 
     Attributes:
@@ -44,7 +44,7 @@ class Output:
     md5: str = ""
 
 
-def find(expected: bytes, reported: bytes) -> dict[str, Output]:
+def find(expected: bytes, reported: bytes) -> dict[str, ReportedOutput]:
     """Return the output files by logical name. expected, reported: a result's xml_doc_in and xml_doc_out."""
     reports: dict[bytes, dict[bytes, bytes]] = {}
     for fields in _elements(reported, b"file_info"):
@@ -58,7 +58,11 @@ def find(expected: bytes, reported: bytes) -> dict[str, Output]:
 
 
 def copy(
-    output: Output, source: Path, target: Path, sync: bool, must_stop: Callable[[], bool] = lambda: False
+    output: ReportedOutput,
+    source: Path,
+    target: Path,
+    sync: bool,
+    must_stop: Callable[[], bool] = lambda: False,
 ) -> None:
     """Copy an output file to a new file.
 
@@ -129,7 +133,7 @@ def _elements(document: bytes, tag: bytes) -> Iterator[dict[bytes, bytes]]:
         yield fields
 
 
-def _output(name: bytes, report: dict[bytes, bytes]) -> Output:
+def _output(name: bytes, report: dict[bytes, bytes]) -> ReportedOutput:
     nbytes = _NBYTES.fullmatch(report.get(b"nbytes", b""))
     md5 = _MD5.fullmatch(report.get(b"md5_cksum", b"").lower())
-    return Output(name.decode(), int(nbytes[1]) if nbytes else -1, md5[0].decode() if md5 else "")
+    return ReportedOutput(name.decode(), int(nbytes[1]) if nbytes else -1, md5[0].decode() if md5 else "")

@@ -15,7 +15,7 @@ from pymw.boinc.protocol.backend import batch_of
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import State
 from pymw.boinc.stock import task_folder
-from pymw.boinc.stock.assimilator.log import Level, Log
+from pymw.boinc.stock.assimilator.conventions import Level, Log
 from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.task_folder import TaskFolder

@@ -21,13 +21,13 @@ from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, version_te
 from pymw_platforms import BROWSER
 
 from pymw.boinc.protocol import job_names, project_facts
-from pymw.boinc.stock import running
+from pymw.boinc.stock import daemons
+from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw.boinc.stock.running import DaemonProcess, short_host
-from pymw.boinc.stock.setup import homogeneous, publishing, scheduling, sharing
+from pymw.boinc.stock.setup import project_files, publishing, scheduling
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
-from pymw.boinc.stock.setup.state import AppVersion, State, read_state
+from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
 from pymw.boinc.stock.setup.steps import check_assimilator, read_xml
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
@@ -62,15 +62,15 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         _host(home),
         _daemons(home),
         _assimilator(home, task_dir),
-        sharing.check(home),
+        project_files.check_sharing(home),
         _keys(home),
     ):
         yield from _errors_as_faults(findings)
     try:
         with contextlib.closing(Database(home.database)) as database:
-            state = read_state(home, database)
+            state = read_installation(home, database)
             config = read_xml(home.folder / "config.xml")
-            kinds = homogeneous.read(config, database)
+            kinds = scheduling.read_kinds(config, database)
     except ProjectError as error:
         yield fault(str(error), "start it, and see db_host, db_user and db_passwd in config.xml")
         return
@@ -81,7 +81,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         _versions(home, state),
         _facts(home, state),
         scheduling.check(config, quorum),
-        homogeneous.check(config, kinds),
+        scheduling.check_kinds(config, kinds),
         _web_server(home, state),
     ):
         yield from _errors_as_faults(findings)
@@ -112,7 +112,7 @@ def _host(home: ServerHome) -> Iterator[Finding]:
 
 
 def _daemons(home: ServerHome) -> Iterator[Finding]:
-    processes = running.local_daemons(home)
+    processes = daemons.local_daemons(home)
     programs = {process.daemon.program for process in processes}
     for program in ("feeder", "transitioner", "file_deleter", ASSIMILATOR):
         if program not in programs:
@@ -177,7 +177,7 @@ def _keys(home: ServerHome) -> Iterator[Finding]:
         yield ok("the project's keys exist")
 
 
-def _application(state: State) -> Iterator[Finding]:
+def _application(state: Installation) -> Iterator[Finding]:
     if not state.app:
         yield fault(f"the database has no application {APP}", "pymw_setup -p TASK_DIR")
     elif state.deprecated:
@@ -189,7 +189,7 @@ def _application(state: State) -> Iterator[Finding]:
         yield ok(f"the application {APP} is in the database")
 
 
-def _versions(home: ServerHome, state: State) -> Iterator[Finding]:
+def _versions(home: ServerHome, state: Installation) -> Iterator[Finding]:
     current = state.current()
     if not current:
         yield fault("volunteers have no version of the application to download", "pymw_setup -p TASK_DIR")
@@ -198,7 +198,7 @@ def _versions(home: ServerHome, state: State) -> Iterator[Finding]:
         yield _version(home, platform, version, trusted)
 
 
-def _version(home: ServerHome, platform: str, version: AppVersion, trusted: set[str] | None) -> Finding:
+def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted: set[str] | None) -> Finding:
     name = f"version {version_text(version.version_num)} for {platform}"
     folder = home.folder / "apps" / APP / version_text(version.version_num) / platform
     verdict = check_version(folder)
@@ -219,7 +219,7 @@ def _version(home: ServerHome, platform: str, version: AppVersion, trusted: set[
     return fault(problem, "pymw_setup --upgrade")
 
 
-def _facts(home: ServerHome, state: State) -> Iterator[Finding]:
+def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:
     if state.facts is None:
         yield fault(f"there is no {home.facts}: a setup was not completed", "run it again")
     else:
@@ -231,7 +231,7 @@ def _facts(home: ServerHome, state: State) -> Iterator[Finding]:
         yield fault(f"there is no {program}, so that no results agree", "pymw_setup -p TASK_DIR --agreement")
 
 
-def _web_server(home: ServerHome, state: State) -> Iterator[Finding]:
+def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
     """Send the requests of clients, and of programs on other computers, to the web server."""
     base = home.master_url
     if not base:
@@ -303,7 +303,7 @@ def _browser_page(url: str) -> Iterator[Finding]:
         )
 
 
-def _download(home: ServerHome, state: State) -> Iterator[Finding]:
+def _download(home: ServerHome, state: Installation) -> Iterator[Finding]:
     """Check that volunteers can download the application. The web server may lack permission to read it."""
     for name in sorted({name for version in state.current().values() for name in version.files}):
         _get(f"{home.download_url}/{name}", whole=False)

@@ -16,12 +16,12 @@ from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
 from pymw_platforms import BROWSER, PlatformError
 
-from pymw.boinc.stock import running
+from pymw.boinc.stock import daemons
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup import preflight
+from pymw.boinc.stock.setup.installation import read_installation
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, PYTHON, Plan, make_plan
-from pymw.boinc.stock.setup.state import read_state
 from pymw.boinc.stock.setup.steps import Setup, Step
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import locks
@@ -177,7 +177,7 @@ def _run(options: argparse.Namespace) -> int:
         raise ProjectError("name a folder for results with -p TASK_DIR; see pymw_setup --help")
     preflight.check_folder(home)
     with contextlib.closing(Database(home.database)) as database, _locked(home):
-        state = read_state(home, database)
+        state = read_installation(home, database)
         plan = make_plan(options, home, state)
         setup = Setup(home, database, state, plan, progress.for_stderr())
         preflight.check_plan(home, state, plan)
@@ -186,7 +186,7 @@ def _run(options: argparse.Namespace) -> int:
         print(f"the project {home.folder}: {_summary(plan)}", flush=True)
         steps = list(setup.steps())
         if options.restart:
-            steps.append(Step("bin/stop and bin/start", lambda: running.restart(home)))
+            steps.append(Step("bin/stop and bin/start", lambda: daemons.restart(home)))
         if options.dry_run:
             for number, step in enumerate(steps, 1):
                 print(f"{number:2}. would do: {step.description}")
@@ -248,12 +248,12 @@ def _run_steps(steps: Sequence[Step]) -> None:
 
 
 def _what_next(home: ServerHome) -> str:
-    if home.host != running.short_host():
-        host = running.short_host()
+    if home.host != daemons.short_host():
+        host = daemons.short_host()
         return (
             f"done; but config.xml says <host>{home.host}</host>, not {host}: bin/start would start nothing"
         )
-    started = [process.started for process in running.local_daemons(home) if process.pid]
+    started = [process.started for process in daemons.local_daemons(home) if process.pid]
     if any(time < (home.folder / "config.xml").stat().st_mtime for time in started):
         return (
             "done; daemons read config.xml when they start, so restart them: run the same command with\n"

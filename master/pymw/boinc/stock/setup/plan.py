@@ -15,9 +15,9 @@ from pymw_packager.task_keys import id_of, key_id, read_public
 from pymw_platforms import BROWSER, Platform, all_platforms, load
 
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.jobs import MOST_CORES
+from pymw.boinc.protocol.job_defaults import MOST_CORES
 from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.setup.state import State
+from pymw.boinc.stock.setup.installation import Installation
 from pymw.errors import ProjectError
 from pymw.programs import task_keys
 
@@ -97,7 +97,7 @@ class Plan:
         return tuple(key for key in self.trust if id_of(key) not in self.revoked)
 
 
-def make_plan(options: argparse.Namespace, home: ServerHome, state: State) -> Plan:
+def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation) -> Plan:
     """Plan a setup with these options for this project. Raises ProjectError, PackagerError, PlatformError."""
     if options.quorum is not None and not 1 <= options.quorum <= MAX_QUORUM:
         raise ProjectError(f"--quorum {options.quorum}: it must be from 1 to {MAX_QUORUM}")
@@ -131,14 +131,14 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: State) -> Pl
     )
 
 
-def _runtime(options: argparse.Namespace, state: State) -> str:
+def _runtime(options: argparse.Namespace, state: Installation) -> str:
     """Return the runtime for tasks: the option's, or the same as before."""
     if options.runtime is None:
         return state.runtime
     return "" if options.runtime == PYTHON else str(options.runtime)
 
 
-def _cores(options: argparse.Namespace, state: State, runtime: str) -> int:
+def _cores(options: argparse.Namespace, state: Installation, runtime: str) -> int:
     if not runtime:
         return options.cores or (state.facts.cores if state.facts else 1)
     if (options.cores or 1) > 1:
@@ -184,7 +184,7 @@ def _refuse_version_options(options: argparse.Namespace) -> None:
 
 
 def _platforms(
-    options: argparse.Namespace, state: State, runtime: str
+    options: argparse.Namespace, state: Installation, runtime: str
 ) -> tuple[tuple[Platform, ...], frozenset[str]]:
     buildable = {each.name for each in all_platforms()}
     if runtime:
@@ -200,7 +200,7 @@ def _platforms(
     return tuple(load(name) for name in dict.fromkeys(names)), frozenset(optional)
 
 
-def _trust(options: argparse.Namespace, state: State) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _trust(options: argparse.Namespace, state: Installation) -> tuple[tuple[str, ...], tuple[str, ...]]:
     revoked = tuple(dict.fromkeys(key_id(key) for key in options.revoked))
     if options.unsigned:
         if revoked:
@@ -227,7 +227,7 @@ def _default_key() -> str:
     return task_keys.read_public(path).public.hex()
 
 
-def _version(option: str | None, state: State, names: set[str]) -> str:
+def _version(option: str | None, state: Installation, names: set[str]) -> str:
     """Return the version to create: the option's, an unfinished one, or the next one."""
     unfinished = _is_unfinished(state, names)
     if option is None:
@@ -245,7 +245,7 @@ def _version(option: str | None, state: State, names: set[str]) -> str:
     return version
 
 
-def _is_unfinished(state: State, names: set[str]) -> bool:
+def _is_unfinished(state: Installation, names: set[str]) -> bool:
     """Return whether a setup was interrupted while it created the newest version. names: of its folders."""
     number = state.newest
     folders = {name for version, name in state.folders if version == number} & names

@@ -17,8 +17,8 @@ from pymw.boinc.stock import tools
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup import project_files
+from pymw.boinc.stock.setup.installation import Installation
 from pymw.boinc.stock.setup.plan import Plan
-from pymw.boinc.stock.setup.state import State
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
 
@@ -94,7 +94,7 @@ def _check_owner(folder: Path) -> None:
             raise ProjectError(f"you cannot read {path}: run chmod u+r on it")
 
 
-def check_plan(home: ServerHome, state: State, plan: Plan) -> None:
+def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
     """Check that a plan can be carried out. Raises ProjectError."""
     _check_task_dir(plan.task_dir)
     check_waiting_programs(home, plan.task_dir)
@@ -128,7 +128,7 @@ def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None
         )
 
 
-def check_tasks(home: ServerHome, database: Database, state: State, plan: Plan) -> None:
+def check_tasks(home: ServerHome, database: Database, state: Installation, plan: Plan) -> None:
     """Check that the new app versions can run the tasks that BOINC already has. Raises ProjectError."""
     if plan.runtime != state.runtime and (waiting := database.rows(_WAITING, (APP,))):
         name = str(waiting[0][0])
@@ -184,7 +184,7 @@ def _check_signing(home: ServerHome) -> None:
         )
 
 
-def _is_signed(home: ServerHome, state: State, plan: Plan) -> bool:
+def _is_signed(home: ServerHome, state: Installation, plan: Plan) -> bool:
     """Return whether each file that update_versions will add was signed on another computer."""
     for platform in plan.platforms:
         name = plan.folder_name(platform)

@@ -1,16 +1,20 @@
-"""Changes project.xml and plan_class_spec.xml, keeping their mode, their owner and a backup."""
+"""Changes files of the project: its XML files, keeping mode, owner and a backup, and its shared folders."""
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import stat
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 
 from pymw_packager.names import APP
 from pymw_platforms import Platform
 
+from pymw.boinc.protocol import templates
+from pymw.boinc.stock.home import ServerHome
+from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.xml_edit import New, XmlText
 from pymw.system import files
 from pymw.system.files import PUBLIC, error_context, write_durably
@@ -19,6 +23,9 @@ BACKUP = ".pymw-backup"
 
 NAME = "plan_class_spec.xml"
 FRIENDLY_NAME = "PyMW"
+
+
+_SHARED = stat.S_ISGID | stat.S_IRWXG
 
 
 def rewrite(path: Path, data: bytes) -> Path:
@@ -126,3 +133,58 @@ def add_application(project: XmlText, platforms: Iterable[Platform]) -> list[str
 def _add(project: XmlText, tag: str, name: str, friendly_name: str) -> None:
     entries = (New("name", name), New("user_friendly_name", friendly_name))
     project.append(project.root, New(tag, children=entries))
+
+
+def share(home: ServerHome) -> str:
+    """Create the folders, open those that this user can open, and describe the result.
+
+    Raises ProjectError.
+    """
+    facts = home.download_dir.stat()
+    mode, closed = stat.S_IMODE(facts.st_mode) | _SHARED, 0
+    for folder in _folders(home):
+        with files.error_context(folder, "made"):
+            folder.mkdir(exist_ok=True)
+            if not _is_shared(folder, home):
+                with contextlib.suppress(PermissionError):  # the web server created it
+                    os.chown(folder, -1, facts.st_gid)
+                    folder.chmod(mode)
+                closed += not _is_shared(folder, home)
+    return f"{closed} belong to other users: see pymw_setup --check" if closed else "open"
+
+
+def check_sharing(home: ServerHome) -> Iterator[Finding]:
+    """Check that all members of the project's group can write into the folders for input files."""
+    folders = list(_folders(home))
+    closed = [folder for folder in folders if folder.is_dir() and not _is_shared(folder, home)]
+    if closed:
+        places = f"{home.download_dir} {home.folder / templates.FOLDER}"
+        yield fault(
+            f"{len(closed)} folders, such as {closed[0]}, are closed to other users in the project's group: "
+            "programs, the web server or the daemons may fail there",
+            f"sudo chgrp -R {_group(home)} {places}; sudo find {places} -type d -exec chmod g+rwxs {{}} +",
+        )
+    elif not all(folder.is_dir() for folder in folders):
+        yield fault("some folders for input files do not exist yet", "pymw_setup -p TASK_DIR")
+    else:
+        yield ok(f"all users in the group {_group(home)} may submit")
+
+
+def _folders(home: ServerHome) -> Iterator[Path]:
+    yield home.download_dir
+    for number in range(home.fanout):
+        yield home.download_dir / f"{number:x}"
+    yield home.folder / templates.FOLDER
+    yield home.folder / templates.FOLDER / "tmp"  # for jobs submitted by URL
+
+
+def _is_shared(folder: Path, home: ServerHome) -> bool:
+    facts = folder.stat()
+    return facts.st_mode & _SHARED == _SHARED and facts.st_gid == home.download_dir.stat().st_gid
+
+
+def _group(home: ServerHome) -> str:
+    try:
+        return home.download_dir.group()
+    except KeyError:
+        return str(home.download_dir.stat().st_gid)

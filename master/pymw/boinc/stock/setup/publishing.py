@@ -11,8 +11,9 @@ import filecmp
 import tempfile
 from collections.abc import Collection, Iterable
 from pathlib import Path
+from urllib.parse import urlsplit
 
-from pymw_packager.names import APP, VERSION_XML, hash_in
+from pymw_packager.names import APP, BROWSER_PAGE, VERSION_XML, hash_in
 
 from pymw.boinc.stock import tools
 from pymw.boinc.stock.home import ServerHome
@@ -92,3 +93,18 @@ def _run(
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(path, target_is_directory=True)
         return tools.run(home.folder, tool, *arguments, folder=folder)[1]
+
+
+def write_browser_page(home: ServerHome, name: str, version: Path) -> None:
+    """Write the page. Raises ProjectError. name: the project's. version: folder of the app version."""
+    from pymw.boinc.embedded.web import browser  # noqa: PLC0415  it imports a web server
+
+    downloads = [path for path in version.iterdir() if path.name != VERSION_XML and path.suffix != ".sig"]
+    nbytes = sum(path.stat().st_size for path in downloads)
+    folder = home.folder / "html" / "user" / BROWSER_PAGE
+    with files.error_context(folder, "written"):
+        folder.mkdir(exist_ok=True)
+        for file, content in browser.site(
+            browser.StockProject(name, urlsplit(home.master_url).path), nbytes
+        ).items():
+            files.write_durably(folder / file, content, files.PUBLIC)

@@ -3,15 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
+from pymw_packager.names import APP
+
+from pymw.boinc.stock.daemons import daemons_of
+from pymw.boinc.stock.database import Database
+from pymw.boinc.stock.home import split_command
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.xml_edit import New, Node, XmlText
+from pymw.errors import ProjectError
 
 # With either, the results of a task go to different computers; with neither, one could confirm its own error.
 _PER_HOST, _PER_USER = "one_result_per_host_per_wu", "one_result_per_user_per_wu"
 _RESEND = "resend_lost_results"
 _QUOTA = "daily_result_quota"
 _DAY = 86400
+
+
+_ALL_APPS = "--allapps"
+_FINE = 1  # by operating system and processor; 2 is coarser
+_LEVELS = """
+SELECT name, homogeneous_redundancy, homogeneous_app_version FROM app WHERE deprecated = 0 OR name = %s"""
+_CHANGE = "UPDATE app SET homogeneous_redundancy = %s, homogeneous_app_version = %s WHERE name = %s"
 
 
 def add_settings(config: XmlText, quorum: int | None) -> list[str]:
@@ -82,3 +96,95 @@ def _turn_on(config: XmlText, name: str) -> None:
         config.set_text(node, "1")
     elif parent is not None:
         config.append(parent, New(name, "1"))
+
+
+class Kinds(NamedTuple):
+    """The rules by which a project sends results to computers of one kind.
+
+    everywhere: the level in config.xml, for all applications; 0 for none. ours: the level of PyMW's
+        application.
+    version: whether its results also come from one app version. others: the other applications' levels.
+    """
+
+    everywhere: int
+    ours: int
+    version: bool
+    others: frozenset[int]
+
+    @property
+    def are_alike(self) -> bool:
+        """Return whether all results of a PyMW task come from computers of one kind."""
+        return bool(self.everywhere or self.ours) and self.version
+
+    def changed(self, alike: bool | None) -> Kinds:
+        """Return the required rules. alike: None leaves them unchanged, unless the feeder would exit."""
+        if alike is None and not (self.everywhere and self.ours):
+            return self
+        if alike is False:
+            return self._replace(ours=0, version=False)
+        return self._replace(ours=0 if self.everywhere else self.ours or _FINE, version=True)
+
+    @property
+    def differ(self) -> bool:
+        """Return whether the feeder needs --allapps."""
+        return not self.everywhere and len({self.ours, *self.others}) > 1
+
+
+def read_kinds(config: XmlText, database: Database) -> Kinds:
+    """Read a project's rules. Raises ProjectError. config: config.xml."""
+    everywhere = setting(config, "homogeneous_redundancy") or ""
+    rows = database.rows(_LEVELS, (APP,))
+    levels = {str(name): (int(level), bool(version)) for name, level, version in rows}
+    ours, version = levels.pop(APP, (0, False))
+    others = frozenset(level for level, _ in levels.values())
+    return Kinds(int(everywhere) if everywhere.isdecimal() else 0, ours, version, others)
+
+
+def let_differ(config: XmlText) -> list[str]:
+    """Let feeders run although applications differ. Return a description of the changes in config.xml."""
+    changes = []
+    for daemon in daemons_of(config):
+        if daemon.program == "feeder" and not _takes_all(daemon.command):
+            config.set_text(next(daemon.node.all("cmd")), f"{daemon.command} {_ALL_APPS}")
+            changes.append(f"feeder now has {_ALL_APPS}")
+    return changes
+
+
+def _takes_all(command: str) -> bool:
+    return _ALL_APPS.lstrip("-") in (word.lstrip("-") for word in split_command(command))
+
+
+def write_kinds(database: Database, kinds: Kinds) -> None:
+    """Write the rules into the database: bin/xadd does not read them from project.xml.
+
+    Raises ProjectError.
+    """
+    values = kinds.ours, int(kinds.version)
+    database.change(_CHANGE, (*values, APP))
+    if (APP, *values) not in database.rows(_LEVELS, (APP,)):
+        raise ProjectError(f"the database does not have what was written for {APP}")
+
+
+def check_kinds(config: XmlText, kinds: Kinds) -> Iterator[Finding]:
+    """Check that the feeder can run, and report which computers get tasks."""
+    if kinds.everywhere and (kinds.ours or any(kinds.others)):
+        yield fault(
+            "the feeder exits, and no volunteer gets a task: homogeneous redundancy is set both in "
+            "config.xml and for an application",
+            "remove <homogeneous_redundancy> from config.xml"
+            if any(kinds.others)
+            else "pymw_setup -p TASK_DIR --restart",
+        )
+    elif kinds.differ and not all(
+        _takes_all(daemon.command) for daemon in daemons_of(config) if daemon.program == "feeder"
+    ):
+        yield fault(
+            "the feeder exits, and no volunteer gets a task: applications differ in homogeneous redundancy, "
+            f"and it has no {_ALL_APPS}",
+            "pymw_setup -p TASK_DIR --restart",
+        )
+    if kinds.everywhere or kinds.ours:
+        yield ok(
+            "homogeneous redundancy: a task's results come from computers with one system and one name of "
+            "the processor; Macs with Apple's processors get none"
+        )

@@ -16,15 +16,14 @@ from pymw_packager.progress import Progress
 from pymw_platforms import BROWSER, Platform, load
 
 from pymw.boinc.protocol import job_names, project_facts
-from pymw.boinc.protocol.project_facts import Facts
-from pymw.boinc.protocol.pythons import Pythons
+from pymw.boinc.protocol.project_facts import Facts, Pythons
 from pymw.boinc.stock import daemons, tools
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw.boinc.stock.setup import browser_page, homogeneous, project_files, publishing, scheduling, sharing
+from pymw.boinc.stock.setup import project_files, publishing, scheduling
+from pymw.boinc.stock.setup.installation import Installation, read_installation
 from pymw.boinc.stock.setup.plan import Plan
 from pymw.boinc.stock.setup.preflight import MODULE, check_waiting_programs
-from pymw.boinc.stock.setup.state import State, read_state
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.boinc.stock.xml_edit import XmlText
 from pymw.errors import ProjectError
@@ -61,7 +60,7 @@ class Setup:
     """All steps of one call. The XML files are first changed in memory, so that errors appear early."""
 
     def __init__(
-        self, home: ServerHome, database: Database, state: State, plan: Plan, progress: Progress
+        self, home: ServerHome, database: Database, state: Installation, plan: Plan, progress: Progress
     ) -> None:
         """Raise ProjectError if config.xml or project.xml cannot be changed."""
         self._home, self._database, self._plan, self._progress = home, database, plan, progress
@@ -70,11 +69,11 @@ class Setup:
         self.project = read_xml(home.folder / "project.xml")
         self._config_changes = daemons.add_daemons(self._config, plan.task_dir, plan.quorum, plan.agreement)
         self._config_changes += scheduling.add_settings(self._config, plan.quorum)
-        self._old_kinds = homogeneous.read(self._config, database)
+        self._old_kinds = scheduling.read_kinds(self._config, database)
         # Results of the runtime are the same on all platforms.
         self._kinds = self._old_kinds.changed(False if plan.runtime else plan.alike)
         if self._kinds.differ:
-            self._config_changes += homogeneous.let_differ(self._config)
+            self._config_changes += scheduling.let_differ(self._config)
         self._project_changes: list[str] = []
         if plan.mode != "folder":
             unknown = [platform for platform in plan.platforms if platform.name not in state.platforms]
@@ -85,7 +84,9 @@ class Setup:
         """Yield the steps in order."""
         plan = self._plan
         yield Step(f"the task folder {plan.task_dir}", self._make_task_dir)
-        yield Step("the folders for input files, for the project's group", lambda: sharing.share(self._home))
+        yield Step(
+            "the folders for input files, for the project's group", lambda: project_files.share(self._home)
+        )
         yield Step(f"bin/{ASSIMILATOR}", self._put_assimilator)
         if plan.agreement:
             yield Step(f"bin/{AGREE}, which compares results", self._put_agree)
@@ -139,7 +140,7 @@ class Setup:
         return "volunteers get its tasks again"
 
     def _write_kinds(self) -> str:
-        homogeneous.write(self._database, self._kinds)
+        scheduling.write_kinds(self._database, self._kinds)
         return f"{'on' if self._kinds.are_alike else 'off'}; the feeder reads them when it starts"
 
     def _write_config(self) -> str:
@@ -221,11 +222,11 @@ class Setup:
 
     def _add_versions(self) -> str:
         number = version_num(self._plan.version)
-        before = read_state(self._home, self._database)
+        before = read_installation(self._home, self._database)
         built = self._home.folder / "apps" / APP / self._plan.version
         folders = (built / self._plan.folder_name(platform) for platform in self._built)
         output = publishing.add_versions(self._home, folders)
-        after = read_state(self._home, self._database)
+        after = read_installation(self._home, self._database)
         reported, done = tools.added_versions(output), []
         for platform in self._built:
             version = after.version(number, self._plan.folder_name(platform))
@@ -252,7 +253,7 @@ class Setup:
             self._home.folder / "apps" / APP / self._plan.version / self._plan.folder_name(load(BROWSER))
         )
         name = scheduling.setting(self._config, "long_name") or self._home.folder.name
-        browser_page.write(self._home, name, version)
+        publishing.write_browser_page(self._home, name, version)
         return f"written; {self._home.master_url}{BROWSER_PAGE}"
 
     def _other_classes(self) -> set[str]:
@@ -263,7 +264,7 @@ class Setup:
         # BOINC would choose the version that it considers the fastest.
         others = WASI, f"{job_names.MULTITHREADED}%"
         self._database.change(_END_OTHERS, (APP, self._plan.plan_class, *others))
-        if left := self._other_classes() & read_state(self._home, self._database).current().keys():
+        if left := self._other_classes() & read_installation(self._home, self._database).current().keys():
             raise ProjectError(f"the database still offers {min(left)}")
         return "volunteers get no more of them"
 

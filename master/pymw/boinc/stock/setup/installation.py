@@ -20,7 +20,7 @@ _SIGNATURE = re.compile(r"<file_signature>([^<]*)</file_signature>")
 
 
 @dataclass(frozen=True)
-class AppVersion:
+class InstalledVersion:
     """A row of app_version.
 
     Attributes:
@@ -42,7 +42,7 @@ class AppVersion:
 
 
 @dataclass(frozen=True)
-class State:
+class Installation:
     """The parts of PyMW that a project has.
 
     Attributes:
@@ -57,7 +57,7 @@ class State:
 
     app: bool
     deprecated: bool
-    versions: tuple[AppVersion, ...]
+    versions: tuple[InstalledVersion, ...]
     folders: frozenset[tuple[int, str]]
     platforms: frozenset[str]
     facts: Facts | None
@@ -79,12 +79,12 @@ class State:
         numbers = {version.version_num for version in self.versions} | {number for number, _ in self.folders}
         return max(numbers, default=0)
 
-    def version(self, number: int, folder: str) -> AppVersion | None:
+    def version(self, number: int, folder: str) -> InstalledVersion | None:
         """Return the version with this number in a folder of this name."""
         matches = (each for each in self.versions if (each.version_num, each.folder) == (number, folder))
         return next(matches, None)
 
-    def current(self) -> dict[str, AppVersion]:
+    def current(self) -> dict[str, InstalledVersion]:
         """Return the volunteers' current versions, by the names of their folders.
 
         That is the highest version of each folder that is not deprecated.
@@ -93,11 +93,11 @@ class State:
         return {version.folder: version for version in sorted(offered, key=lambda each: each.version_num)}
 
 
-def read_state(home: ServerHome, database: Database) -> State:
+def read_installation(home: ServerHome, database: Database) -> Installation:
     """Read a project's state. Raises ProjectError."""
     app = next(iter(database.rows("SELECT id, deprecated FROM app WHERE name = %s", (APP,))), None)
     facts = project_facts.read(home.facts) if home.facts.exists() else None
-    return State(
+    return Installation(
         app=app is not None,
         deprecated=bool(app and app[1]),
         versions=_versions(database, app[0]) if app else (),
@@ -108,7 +108,7 @@ def read_state(home: ServerHome, database: Database) -> State:
     )
 
 
-def _versions(database: Database, app: int) -> tuple[AppVersion, ...]:
+def _versions(database: Database, app: int) -> tuple[InstalledVersion, ...]:
     rows = database.rows(
         "SELECT v.id, v.version_num, p.name, v.create_time, v.deprecated, v.xml_doc, v.plan_class "
         "FROM app_version v JOIN platform p ON p.id = v.platformid WHERE v.appid = %s",
@@ -123,7 +123,7 @@ def _versions(database: Database, app: int) -> tuple[AppVersion, ...]:
         signatures = [signature for signature in _SIGNATURE.findall(text) if signature.strip()]
         signed = len(signatures) >= len(files) > 0
         versions.append(
-            AppVersion(
+            InstalledVersion(
                 version_id,
                 number,
                 folder_name(platform, plan_class),

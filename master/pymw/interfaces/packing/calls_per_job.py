@@ -1,4 +1,4 @@
-"""The calls of one function that are waiting for a job, and how many of them form one."""
+"""Decides how many calls of a function go into one job, from the run times of its finished jobs."""
 
 from __future__ import annotations
 

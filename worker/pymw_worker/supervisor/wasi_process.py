@@ -6,13 +6,13 @@ of the computer. The program can save the task's whole state to a file, a snapsh
 
 import os
 
-from pymw_worker import checkpoint_file, durable, names, outcome, text
+from pymw_worker import checkpoint, durable, names, outcome, text
 from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.checkpoint import COST, PERIOD
 from pymw_worker.errors import Unloadable
-from pymw_worker.supervisor import capture, environment, process, workspace
+from pymw_worker.supervisor import environment, process, workspace
 
-PATIENCE = 40.0  # seconds for a last snapshot; clients wait for 60
+TIMEOUT = 40.0  # seconds for a last snapshot; clients wait for 60
 
 # Exit statuses of the program, besides those of a task's process: the computer lacks something now; ...
 _BUSY = 73
@@ -34,7 +34,7 @@ _SLOWEST = 600.0  # seconds after which a missing snapshot is requested again: t
 _STEP = 0.05  # seconds between two checks that it has stopped
 
 # The folders that the task sees.
-_TASK, _SAID, _INPUTS = "/task", "/slot", "/in/"
+_TASK, _OUTBOX, _INPUTS = "/task", "/slot", "/in/"
 
 # The same on every computer, or results could differ.
 _VARIABLES = {
@@ -42,13 +42,13 @@ _VARIABLES = {
     "PYTHONIOENCODING": "utf-8:backslashreplace",
     "PYTHONUTF8": "1",
     "PYTHONDONTWRITEBYTECODE": "1",
-    "TMPDIR": _SAID + "/tmp",
-    names.SLOT_VARIABLE: _SAID,
+    "TMPDIR": _OUTBOX + "/tmp",
+    names.SLOT_VARIABLE: _OUTBOX,
 }
 
 
-class Runtime(object):
-    """The part of the supervisor that is special to tasks in a runtime, instead of a PythonProcess.
+class WasiProcess(object):
+    """The part of the supervisor that is specific to tasks in the wasi runtime; compare PythonProcess.
 
     options: of the command line. They name the program, whose folder also has Python's library. slot, files,
     client, clock: the supervisor's Slot, Workspace, client and Clock. grace: seconds in which the program may
@@ -65,7 +65,7 @@ class Runtime(object):
         self._client = client
         self._clock = clock
         self._tree = None
-        self._period = checkpoint_file.period_of_client(slot.folder, PERIOD)
+        self._period = checkpoint.period_of_client(slot.folder, PERIOD)
         self._next = 0.0
         self._asked = None
         self._disk = init_data.known(slot.folder).integer("rsc_disk_bound")
@@ -93,7 +93,7 @@ class Runtime(object):
         command = [self._program, "--library", os.path.join(os.path.dirname(self._program), "library.zip")]
         for name, path in inputs:
             command += ["--read", "%s=%s" % (name, os.path.realpath(path))]
-        for name, path in ((_TASK, self._files.task_folder), (_SAID, self._files.said)):
+        for name, path in ((_TASK, self._files.task_folder), (_OUTBOX, self._files.outbox)):
             command += ["--folder", "%s=%s" % (name, path)]
         for name, value in sorted(_VARIABLES.items()):
             command += ["--env", "%s=%s" % (name, value)]
@@ -102,7 +102,7 @@ class Runtime(object):
             command += ["--room", "%d" % (self._disk - self._disk // _OTHERS)]
         command += ["--seed", self._options.task, "--snapshot", self._files.checkpoint]
         command += ["--", "-c", names.START % "task_process.task"]
-        command += [_INPUTS + name for name, _ in inputs] + [_SAID]
+        command += [_INPUTS + name for name, _ in inputs] + [_OUTBOX]
         variables = environment.common_variables(os.environ, self._slot.has_client)
         self._tree = process.spawn(command, self._files.task_folder, variables, True)
         self._next = self._clock.now() + self._period
@@ -110,7 +110,7 @@ class Runtime(object):
 
     def save_if_due(self):
         """Ask for a snapshot if the last one is old enough. Call it often while the task runs."""
-        if self._client.goes_on and self._clock.now() >= self._next:
+        if self._client.can_resume and self._clock.now() >= self._next:
             self._tree.tell("save")
             self._asked = self._clock.now()
             self._next = self._asked + max(self._period, _SLOWEST)  # unless `saved` is called before
@@ -127,13 +127,13 @@ class Runtime(object):
 
         captures: of its output.
         """
-        if not self._client.goes_on:
+        if not self._client.can_resume:
             return False
         self._tree.resume()
         self._tree.tell("stop")
-        deadline = self._clock.now() + PATIENCE
+        deadline = self._clock.now() + TIMEOUT
         while self._tree.poll() is None and self._clock.now() < deadline:
-            capture.wait(captures, _STEP)
+            process.wait(captures, _STEP)
         return True
 
     def has_refused(self, status):

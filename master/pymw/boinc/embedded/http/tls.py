@@ -1,18 +1,27 @@
-"""The server's TLS certificate: read again when it was renewed, without a restart."""
+"""HTTPS: accepts encrypted connections, and reloads a renewed certificate without a restart."""
 
 from __future__ import annotations
 
+import asyncio
 import getpass
 import logging
 import math
 import os
+import socket
 import ssl
 import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
+from pymw.boinc.embedded.http.connections import Admission
 from pymw.errors import ProjectError
 
 log = logging.getLogger(__name__)
+
+
+_HANDSHAKE_SECONDS = 30.0
+_PAUSE = 1.0  # seconds after which we try again to accept connections, if there are too many open files
 
 
 class Certificate:
@@ -85,3 +94,61 @@ class Certificate:
             f"the key {self._key} needs a passphrase, which the server cannot ask for: remove it with "
             f"`openssl pkey -in {os.fspath(self._key)} -out NEW`"
         )
+
+
+class SecureListener:
+    """Accepts connections with TLS; has the methods of an asyncio.Server that uvicorn calls.
+
+    asyncio's own tells a protocol of its connection after the handshake. Until then no limit would hold.
+    """
+
+    def __init__(
+        self,
+        listener: socket.socket,
+        context: ssl.SSLContext,
+        protocol: Callable[[], asyncio.Protocol],
+        admission: Admission,
+    ) -> None:
+        """Begin to accept. protocol: makes one for each connection."""
+        listener.setblocking(False)
+        self._listener, self._context = listener, context
+        self._protocol, self._admission = protocol, admission
+        self._tasks = {asyncio.create_task(self._accept())}
+
+    async def _accept(self) -> None:
+        loop = asyncio.get_running_loop()
+        while True:
+            try:
+                connection, (address, *_) = await loop.sock_accept(self._listener)
+                protocol = self._protocol()
+            except Exception as error:
+                log.error("no new connections for a moment: %s", error)
+                await asyncio.sleep(_PAUSE)
+                continue
+            if not self._admission.admit(protocol, address):
+                connection.close()
+                continue
+            task = loop.create_task(self._encrypt(connection, protocol, address))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    async def _encrypt(self, connection: socket.socket, protocol: asyncio.Protocol, address: str) -> None:
+        encrypt = partial(
+            asyncio.get_running_loop().connect_accepted_socket,
+            ssl=self._context,
+            ssl_handshake_timeout=_HANDSHAKE_SECONDS,
+        )
+        try:
+            await encrypt(lambda: protocol, connection)
+        except OSError as error:
+            log.debug("%s: no TLS: %s", address, error)
+            self._admission.leave(protocol, address)
+
+    def close(self) -> None:
+        """Accept no more, and end all handshakes."""
+        for task in self._tasks:
+            task.cancel()
+
+    async def wait_closed(self) -> None:
+        """Return when that is done."""
+        await asyncio.gather(*self._tasks, return_exceptions=True)

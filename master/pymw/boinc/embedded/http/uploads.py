@@ -265,8 +265,8 @@ class Upload:
             for digest in self._hashes:
                 digest.update(piece)
 
-    def finish(self, data: bytes) -> Digest:
-        """Take the last bytes, and keep the file under its name, once it is on the disk; return its digest.
+    def finish(self, data: bytes) -> None:
+        """Take the last bytes, and keep the file under its name, once it is on the disk.
 
         Raises Refused if it is not what was announced, OSError.
         """
@@ -285,7 +285,6 @@ class Upload:
         os.replace(self._part, self._path)
         _sync_name(self._path)
         self._digest = digest
-        return digest
 
     def end(self) -> None:
         """Let go of the file; what came in stays."""

@@ -43,11 +43,6 @@ class WorkQueue(ABC):
     def perform(self, works: Sequence[Callable[..., Any]]) -> list[Outcome]:
         """Carry out these functions, in a thread; return an outcome for each."""
 
-    @property
-    def waiting(self) -> int:
-        """How many pieces of work no thread has begun."""
-        return self._orders.qsize()
-
     def order(self, work: Callable[..., Any]) -> asyncio.Future[Any]:
         """Have this function carried out, and return a future for what it returns or raises."""
         loop = asyncio.get_running_loop()

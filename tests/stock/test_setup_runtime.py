@@ -81,6 +81,24 @@ def test_all_tasks_may_run_in_the_runtime(
     assert (facts.runtimes, facts.agreements, facts.min_quorum) == (("",), (), 2)
 
 
+def test_what_an_interrupted_setup_built_is_removed_if_the_next_has_another_runtime(
+    fresh_project: FreshProject, key: Path, tmp_path: Path, runtimes: Path
+) -> None:
+    """BOINC's own update_versions publishes every folder that it finds."""
+    options = "-p", tmp_path / "tasks", "--key", key, *QUICK
+    apps, xadd = fresh_project.folder / "apps" / "pymw", fresh_project.folder / "bin" / "xadd"
+    (apps / "0.50" / "of_the_administrator").mkdir(parents=True)
+    xadd.rename(tmp_path / "xadd")
+    xadd.write_text("#!/bin/sh\nexit 1\n", encoding="utf-8")
+    xadd.chmod(0o755)
+    fresh_project.setup(*options, status=2)
+    assert (apps / "1.00" / DEFAULT_PLATFORMS[0]).is_dir()
+    (tmp_path / "xadd").replace(xadd)
+    fresh_project.setup(*options, "--runtime", "wasi", "--runtime-from", runtimes)
+    left = {path.relative_to(apps).as_posix() for path in apps.glob("*/*")}
+    assert left == {"0.50/of_the_administrator", *(f"1.01/{name}__wasi" for name in DEFAULT_PLATFORMS)}
+
+
 def test_browsers_need_the_runtime_and_get_a_page(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:

@@ -8,20 +8,23 @@ run in a temporary one, which contains only our part of the project.
 from __future__ import annotations
 
 import filecmp
+import shutil
 import tempfile
 from collections.abc import Collection, Iterable
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from pymw_packager.names import APP, BROWSER_PAGE, VERSION_XML, hash_in
+from pymw_packager.names import APP, BROWSER_PAGE, VERSION_XML, hash_in, version_num
 
 from pymw.boinc.stock import tools
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup import project_files
+from pymw.boinc.stock.setup.installation import Installation
 from pymw.boinc.stock.xml_edit import XmlText
 from pymw.system import files
 
 _SIGNATURE = ".sig"
+_UNFINISHED = ".pymw_unfinished"  # update_versions skips names that begin with a dot
 # Programs in html/inc find each other through the current folder, so this folder itself is not a link.
 _INCLUDED = Path("html", "inc")
 
@@ -108,3 +111,24 @@ def write_browser_page(home: ServerHome, name: str, version: Path) -> None:
             browser.StockProject(name, urlsplit(home.master_url).path), nbytes
         ).items():
             files.write_durably(folder / file, content, files.PUBLIC)
+
+
+def begin_version(folder: Path) -> None:
+    """Create apps/pymw/VERSION, and mark it as unfinished unless it already has files. Raises OSError."""
+    folder.mkdir(parents=True, exist_ok=True)
+    if not any(folder.iterdir()):  # otherwise the administrator may have built and signed them
+        (folder / _UNFINISHED).touch()
+
+
+def remove_unpublished(home: ServerHome, installation: Installation) -> None:
+    """Remove the unpublished app versions in all marked folders, and the marks. Raises OSError.
+
+    An interrupted setup leaves them. If the next one has other options, it does not complete them, and the
+    administrator's next bin/update_versions would give them to volunteers.
+    """
+    for mark in (home.folder / "apps" / APP).glob(f"*/{_UNFINISHED}"):
+        number = version_num(mark.parent.name)
+        for folder in mark.parent.glob("[!.]*/"):
+            if folder.is_dir() and installation.version(number, folder.name) is None:
+                shutil.rmtree(folder)
+        mark.unlink()

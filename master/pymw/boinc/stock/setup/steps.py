@@ -174,7 +174,7 @@ class Setup:
     def _make_version(self) -> str:
         folder = self._home.folder / "apps" / APP / self._plan.version
         existed = folder.is_dir()
-        folder.mkdir(parents=True, exist_ok=True)
+        publishing.begin_version(folder)
         return "exists" if existed else "made"
 
     def _build(self, platform: Platform) -> str:
@@ -239,6 +239,7 @@ class Setup:
                 reason = tools.error_line(output)
                 raise ProjectError(f"it has added {platform.name} without signatures: {reason}")
             done.append(f"{platform.name} {'added' if is_new else 'exists'} with ID {version.id}")
+        publishing.remove_unpublished(self._home, after)
         return ", ".join(done)
 
     def _put_plan_class(self) -> str:

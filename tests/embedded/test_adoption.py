@@ -59,7 +59,7 @@ def test_jobs_are_found_again_as_they_are(
     client.finish(f"{names[0]}_0")
     client.ask(0)
     project.cancel([names[1]])
-    monkeypatch.setattr(EmbeddedBackend, "news", no_news)
+    monkeypatch.setattr(EmbeddedBackend, "poll", no_news)
     interface, heard = BOINCInterface(project.folder), Heard()
     interface.open(heard)
     work = UserFunction(len, Options())

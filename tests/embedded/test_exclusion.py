@@ -38,11 +38,11 @@ def test_a_banned_computer_s_tasks_go_to_another_one(project: Project, play: Pla
     bad.ask()
     assert list(bad.tasks) == ["wu_0"]
     run("ban", project.folder, "--computer", bad.hostid)
-    assert "takes no more results of this computer" in bad.ask().text
+    assert "no longer accepts results from this computer" in bad.ask().text
     good.ask()
     assert list(good.tasks) == ["wu_1"]
     run("ban", project.folder, "--computer", bad.hostid, "--lift")
-    assert "takes no more" not in bad.ask().text
+    assert "no longer accepts" not in bad.ask().text
     assert "is not banned" in run("ban", project.folder, "--computer", bad.hostid, "--lift", status=2)
     assert "there is no computer 99" in run("ban", project.folder, "--computer", 99, status=2)
 
@@ -60,7 +60,7 @@ def test_accounts_are_listed_banned_and_removed(project: Project, http: httpx.Cl
     run("ban", project.folder, "--account", "eve@example.org")
     assert "banned" in run("accounts", project.folder)
     eve.hostid = 0  # another computer of hers
-    assert "takes no more results" in eve.ask().text
+    assert "no longer accepts results" in eve.ask().text
     run("remove", project.folder, "--account", listed[2]["id"])
     assert "Invalid or missing account key" in eve.ask().text
     assert (len(project.hosts()), project.counts().succeeded) == (0, 1)

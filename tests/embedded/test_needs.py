@@ -61,7 +61,7 @@ def test_what_no_known_computer_can_take_is_said(
     assert "it needs 64 processors, and a computer lends 1 at most" in why(project, "cores")
     assert "it needs 100 TB of disk, and a computer lends 10 GB at most" in why(project, "disk")
     assert "no known computer" not in why(project, "fits")
-    assert project.reasons(["memory"])["memory"].can_be_mended
+    assert project.reasons(["memory"])["memory"].is_fixable
 
 
 def test_a_client_that_does_not_say_what_it_lends_gets_tasks(play: Play, submit: Submit) -> None:

@@ -54,7 +54,7 @@ def test_signing_out_ends_it_and_so_does_time(full: Site, monkeypatch: pytest.Mo
     full.cookies.set(owner.COOKIE, kept, domain="127.0.0.1", path=OWNER)
     assert full.get(f"{OWNER}/running").status_code == 303
     full.cookies.clear()
-    monkeypatch.setattr(owner, "SECONDS", -1.0)
+    monkeypatch.setattr(owner, "SESSION_SECONDS", -1.0)
     full.sign_in()
     assert full.get(f"{OWNER}/running").status_code == 303
 

@@ -78,10 +78,10 @@ def test_a_function_can_be_called_when_the_project_has_removed_its_files(
 def test_an_unexpected_error_while_results_are_collected_ends_the_tasks(
     master: pymw.Master, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def news(*_: object) -> None:
+    def poll(*_: object) -> None:
         raise OSError(errno.EIO, "Input/output error")
 
-    monkeypatch.setattr(EmbeddedBackend, "news", news)
+    monkeypatch.setattr(EmbeddedBackend, "poll", poll)
     error = master.submit(same, 1).exception(SOON)
     assert isinstance(error, errors.InterfaceError) and "Input/output error" in str(error)
     assert isinstance(master.submit(same, 2).exception(SOON), errors.InterfaceError)

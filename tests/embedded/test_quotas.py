@@ -66,7 +66,7 @@ def test_a_computer_that_claims_thousands_of_processors_does_not_take_everything
     while greedy.ask(1e9).tasks():
         pass
     assert len(greedy.tasks) == 64 * 24
-    assert "all tasks that it gets in a day" in greedy.ask(1e9).text
+    assert "has reached its daily limit of tasks" in greedy.ask(1e9).text
     assert play().ask().tasks()
 
 

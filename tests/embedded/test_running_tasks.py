@@ -122,7 +122,7 @@ def test_nothing_is_kept_of_who_goes_on_with_a_job_that_has_ended(
         eventually(future.done)
         second.ask(0, message(*second.tasks, TaskMessages(0.5, records(1))))
         eventually(lambda: any(interface._backend._last_messages.values()))  # type: ignore[attr-defined]
-        eventually(lambda: not interface._heard)
+        eventually(lambda: not interface._messages)
 
 
 def test_a_program_that_is_started_again_hears_everything(

@@ -155,7 +155,7 @@ def _news(backend: RemoteBackend, count: int) -> list[tuple[str, bool]]:
     found: list[FinishedJob] = []
     end = time.monotonic() + SOON
     while len(found) < count and time.monotonic() < end:
-        found += backend.news(0.2)
+        found += backend.poll(0.2)
     return [(each.name, each.cancelled) for each in found]
 
 
@@ -237,7 +237,7 @@ def test_jobs_that_the_project_has_deleted_are_told(
     monkeypatch.setattr(Rpc, "statuses", without_two)
     monkeypatch.setattr(Rpc, "completed_job", refused)
     backend._last_sweep = float("-inf")
-    (lost,) = backend.news(SOON)
+    (lost,) = backend.poll(SOON)
     assert lost.name == deleted and lost.result is None and "no such job" in lost.reason
 
 

@@ -50,7 +50,7 @@ def test_the_files_of_a_success_are_there_with_who_has_done_it(
 ) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE})
     assert one_pass() == 0
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     facts = {"host": "7", "boinc-platform": "windows_intelx86", "cpu": "1.500", "elapsed": "2.250"}
     result, log = batch.folder / f"{BATCH}_1.result", batch.folder / f"{BATCH}_1.log"
     assert ended == FinishedJob(f"{BATCH}_1", result, log, by=facts)
@@ -80,7 +80,7 @@ def test_a_failure_says_why_and_what_every_computer_said(
     ]
     stock_project.failed(f"{BATCH}_1", mask, attempts)
     assert one_pass() == 0
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     assert ended.name == f"{BATCH}_1"
     assert (ended.result, ended.log) == (None, None)
     assert ended.reason.startswith(f"the job {BATCH}_1 has no result: ")
@@ -102,7 +102,7 @@ def test_results_that_never_agree_come_with_their_computers(
     attempts.append(Attempt(host=8, files={"pymw_result": b"two"}))
     stock_project.failed(f"{BATCH}_1", ErrorMask.TOO_MANY_SUCCESSES, attempts)
     assert one_pass() == 0
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     returned = {replica.computer: replica.result.read_bytes() for replica in ended.disagreeing}
     assert returned == {"12": b"one", "8": b"two"}
 
@@ -118,7 +118,7 @@ def test_a_client_s_wrapping_is_taken_off_what_the_task_said(
     stock_project.failed(f"{BATCH}_1", ErrorMask.TOO_MANY_ERRORS, [failed])
     assert one_pass() == 0
     words = "<message>\nprocess exited</message>\n<stderr_txt>\n1 < 2 ]]> 3\n</stderr_txt>"
-    assert batch.news()[0].stderr.partition("\n")[2] == words
+    assert batch.poll()[0].stderr.partition("\n")[2] == words
 
 
 def test_a_failure_that_no_computer_had_is_told(
@@ -127,7 +127,7 @@ def test_a_failure_that_no_computer_had_is_told(
     stock_project.failed(f"{BATCH}_1", ErrorMask.COULDNT_SEND)
     assert one_pass() == 0
     reason = f"the job {BATCH}_1 has no result: no computer took it in time"
-    assert batch.news() == [FinishedJob(f"{BATCH}_1", reason=reason)]
+    assert batch.poll() == [FinishedJob(f"{BATCH}_1", reason=reason)]
 
 
 def test_of_equal_results_the_canonical_one_is_taken(
@@ -138,7 +138,7 @@ def test_of_equal_results_the_canonical_one_is_taken(
     (canonical,) = stock_project.insert_all("result", [stock_project.result(workunit, f"{BATCH}_1_1", other)])
     stock_project.database.change("UPDATE workunit SET canonical_resultid = %s", (canonical,))
     assert one_pass() == 0
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     assert ended.by["host"] == "8"
     assert ended.log is not None
     assert ended.log.read_bytes() == b"another log"
@@ -150,7 +150,7 @@ def test_a_workunit_whose_canonical_result_is_gone_has_failed(
     stock_project.finished({f"{BATCH}_1": VALUE})
     stock_project.database.change("DELETE FROM result")
     assert one_pass() == 0
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     assert ended.reason.endswith("none of its results is valid")
 
 
@@ -197,7 +197,7 @@ def test_a_result_that_is_lost_is_told_and_holds_nobody_up(
     stock_project.finished({f"{BATCH}_1": stderr, f"{BATCH}_2": VALUE})
     damage(stock_project.upload(f"{BATCH}_1"))
     assert one_pass() == 0
-    lost, good = batch.news()
+    lost, good = batch.poll()
     assert lost.reason == f"the job {BATCH}_1 has no result: {words}"
     assert (lost.result, lost.log) == (None, None)
     assert "said before" in lost.stderr
@@ -212,7 +212,7 @@ def test_a_log_that_is_missing_or_damaged_is_done_without(
     stock_project.finished({f"{BATCH}_1": Attempt(files={"pymw_result": b"value"}), f"{BATCH}_2": VALUE})
     stock_project.upload(f"{BATCH}_2", 1).write_bytes(b"something else")
     assert one_pass() == 0
-    assert [(each.result is not None, each.log) for each in batch.news()] == [(True, None), (True, None)]
+    assert [(each.result is not None, each.log) for each in batch.poll()] == [(True, None), (True, None)]
 
 
 def test_a_large_result_and_an_empty_one_come_whole(
@@ -222,7 +222,7 @@ def test_a_large_result_and_an_empty_one_come_whole(
     jobs = {f"{BATCH}_1": large, f"{BATCH}_2": b""}
     stock_project.finished({name: Attempt(files={"pymw_result": data}) for name, data in jobs.items()})
     assert one_pass() == 0
-    found = {each.name: each.result.read_bytes() for each in batch.news() if each.result}
+    found = {each.name: each.result.read_bytes() for each in batch.poll() if each.result}
     assert found == jobs
 
 
@@ -237,7 +237,7 @@ def test_a_file_name_that_leads_elsewhere_is_not_followed(
     statement = "UPDATE result SET xml_doc_in = REPLACE(xml_doc_in, %s, %s)"
     stock_project.database.change(statement, (stock_project.upload(f"{BATCH}_1").name, name))
     assert one_pass() == 0
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     assert ended.reason.endswith("its output template has no pymw_result")
 
 
@@ -250,7 +250,7 @@ def test_anything_may_stand_in_what_a_client_reports(
     failed = Attempt(outcome=Outcome.CLIENT_ERROR, exit_status=1, stderr=raw)
     stock_project.failed(f"{BATCH}_2", ErrorMask.TOO_MANY_ERRORS, [failed])
     assert one_pass() == 0
-    good, bad = batch.news()
+    good, bad = batch.poll()
     assert good.result is not None
     assert "é]]></stderr_txt>" in bad.stderr
     assert len((batch.folder / "ended.jsonl").read_bytes().splitlines()) == 2
@@ -266,7 +266,7 @@ def test_a_hostile_report_takes_no_time(
     began = os.times().user
     assert one_pass() == 0
     assert os.times().user - began < 2
-    assert len(batch.news()) == 5
+    assert len(batch.poll()) == 5
 
 
 def test_jobs_of_the_web_stay_until_their_batch_is_retired(
@@ -292,9 +292,9 @@ def test_only_workunits_of_the_application_that_are_ready_are_taken(
     stock_project.finished({f"{BATCH}_1": VALUE}, appid=other)
     stock_project.finished({f"{BATCH}_2": VALUE}, assimilate_state=0)
     assert one_pass() == 0
-    assert batch.news() == []
+    assert batch.poll() == []
     assert one_pass("-app", "other") == 0
-    assert [each.name for each in batch.news()] == [f"{BATCH}_1"]
+    assert [each.name for each in batch.poll()] == [f"{BATCH}_1"]
 
 
 def test_several_share_the_work_by_number(
@@ -302,7 +302,7 @@ def test_several_share_the_work_by_number(
 ) -> None:
     ids = stock_project.finished({f"{BATCH}_{at}": VALUE for at in range(7)})
     assert one_pass("--mod", "3", "1") == 0
-    assert [each.name for each in batch.news()] == [f"{BATCH}_{at}" for at in range(7) if ids[at] % 3 == 1]
+    assert [each.name for each in batch.poll()] == [f"{BATCH}_{at}" for at in range(7) if ids[at] % 3 == 1]
 
 
 def test_many_rounds_follow_each_other(
@@ -311,7 +311,7 @@ def test_many_rounds_follow_each_other(
     jobs = [f"{BATCH}_{at}" for at in range(2 * ROUND + 1)]
     stock_project.finished(dict.fromkeys(jobs, VALUE))
     assert one_pass() == 0
-    assert [each.name for each in batch.news()] == jobs
+    assert [each.name for each in batch.poll()] == jobs
     assert set(stock_project.states().values()) == {2}
 
 

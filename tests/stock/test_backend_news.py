@@ -41,17 +41,17 @@ def end(project: StockProject, name: str, batch: str = BATCH, done: bool = True)
 def test_news_come_once_and_are_waited_for(project: StockProject, backend: ServerBackend) -> None:
     backend.submit([job(backend, number) for number in range(2)], BATCH)
     start = time.monotonic()
-    assert backend.news(0.3) == []
+    assert backend.poll(0.3) == []
     assert time.monotonic() - start >= 0.3
     first = end(project, f"{BATCH}_0")
-    assert backend.news(5) == [first]
+    assert backend.poll(5) == [first]
     timer = threading.Timer(0.3, end, (project, f"{BATCH}_1"))
     timer.start()
     start = time.monotonic()
-    assert [each.name for each in backend.news(60)] == [f"{BATCH}_1"]
+    assert [each.name for each in backend.poll(60)] == [f"{BATCH}_1"]
     assert time.monotonic() - start < 30
     timer.join()
-    assert backend.news(0) == []
+    assert backend.poll(0) == []
 
 
 def test_the_jobs_of_a_killed_program_are_found_as_they_are(
@@ -69,7 +69,7 @@ def test_the_jobs_of_a_killed_program_are_found_as_they_are(
     assert later.existing_jobs(names) == {names[0], names[2]}
     assert later.finished_jobs(names) == [ok]
     end(project, names[0])
-    assert names[0] in [each.name for each in later.news(5)], "the batch is watched"
+    assert names[0] in [each.name for each in later.poll(5)], "the batch is watched"
     later.close()
 
 
@@ -77,7 +77,7 @@ def test_a_forgotten_batch_is_unknown(project: StockProject, backend: ServerBack
     backend.submit([job(backend)], BATCH)
     backend.forget(BATCH)
     assert backend.existing_jobs([f"{BATCH}_1"]) == set()
-    assert backend.news(0) == []
+    assert backend.poll(0) == []
 
 
 def test_results_that_went_elsewhere_are_told(
@@ -85,11 +85,11 @@ def test_results_that_went_elsewhere_are_told(
 ) -> None:
     monkeypatch.setattr("pymw.boinc.stock.backend._CHECK", 0.0)
     backend.submit([job(backend, number) for number in range(3)], BATCH)
-    backend.news(0)
+    backend.poll(0)
     project.database.change("UPDATE workunit SET assimilate_state = 2 WHERE name = %s", (f"{BATCH}_1",))
     heard = end(project, f"{BATCH}_0")
     backend._next_check = 0.0
-    found = {each.name: each for each in backend.news(0) + backend.news(0)}
+    found = {each.name: each for each in backend.poll(0) + backend.poll(0)}
     assert found.pop(f"{BATCH}_0") == heard
     assert list(found) == [f"{BATCH}_1"] and "put nothing into" in found[f"{BATCH}_1"].reason
 
@@ -99,10 +99,10 @@ def test_jobs_that_the_project_has_deleted_are_told(project: StockProject, backe
     backend.submit([job(backend, number) for number in range(2)], BATCH)
     project.database.change("DELETE FROM workunit WHERE name = %s", (f"{BATCH}_1",))
     backend._next_check = 0.0
-    (lost,) = backend.news(0)
+    (lost,) = backend.poll(0)
     assert lost.name == f"{BATCH}_1" and "put nothing into" in lost.reason
     backend._next_check = 0.0
-    assert backend.news(0) == []
+    assert backend.poll(0) == []
 
 
 def test_a_task_folder_that_is_away_is_waited_for(
@@ -149,7 +149,7 @@ def test_a_batch_whose_folder_is_gone_ends_the_program(project: StockProject, ba
     backend.submit([job(backend)], BATCH)
     (project.task_dir / BATCH).rename(project.task_dir / "moved")
     with pytest.raises(ProjectError, match=f"{BATCH} is gone"):
-        backend.news(5)
+        backend.poll(5)
 
 
 # Opening.
@@ -195,7 +195,7 @@ def test_daemons_that_do_not_run_are_why_jobs_wait(project: StockProject) -> Non
     assert isinstance(backend, ServerBackend)
     assert backend.status()["daemons"] == {"pymw_assimilator": False}
     (reason,) = backend.reasons(["job"]).values()
-    assert reason.can_be_mended and reason.text == (
+    assert reason.is_fixable and reason.text == (
         f"pymw_assimilator does not run: no results come until bin/start in {project.home.folder}"
     )
     validator = "<daemons><daemon><cmd>sample_trivial_validator --app pymw</cmd></daemon>"
@@ -287,7 +287,7 @@ def test_results_that_differ_end_the_job_if_no_other_computer_comes(
 
     def masks() -> list[int]:
         backend._next_check = 0.0
-        backend.news(0)
+        backend.poll(0)
         return [mask for (mask,) in project.database.rows("SELECT error_mask FROM workunit ORDER BY name")]
 
     assert masks() == [0, 0], "another computer may come"

@@ -56,7 +56,7 @@ def test_a_second_one_for_the_same_work_waits_until_the_first_has_ended(stock_pr
             daemon.kill()
             stock_project.finished({f"{BATCH}_2": VALUE})
             second.wait_for(lambda: stock_project.states()[f"{BATCH}_2"] == 2)
-    assert [each.name for each in batch.news()] == [f"{BATCH}_1", f"{BATCH}_2"]
+    assert [each.name for each in batch.poll()] == [f"{BATCH}_1", f"{BATCH}_2"]
 
 
 def test_it_follows_pymw_setup_to_another_folder(stock_project: StockProject) -> None:
@@ -71,7 +71,7 @@ def test_it_follows_pymw_setup_to_another_folder(stock_project: StockProject) ->
         batch = new.create(BATCH)
         stock_project.finished({f"{BATCH}_1": VALUE})
         daemon.wait_for(lambda: stock_project.states() == {f"{BATCH}_1": 2})
-    assert [each.result is not None for each in batch.news()] == [True]
+    assert [each.result is not None for each in batch.poll()] == [True]
 
 
 def test_a_database_that_is_away_is_waited_for(stock_project: StockProject, mariadb: MariaDB) -> None:
@@ -89,7 +89,7 @@ def test_a_database_that_is_away_is_waited_for(stock_project: StockProject, mari
         daemon.wait_for_log("The work: all right again")
         assert daemon.log().count("CRITICAL") == daemon.log().count("waiting until this changes") <= 2
         assert daemon.log().count("The work: all right again") == 1
-    assert [each.name for each in batch.news()] == [f"{BATCH}_1", f"{BATCH}_2"]
+    assert [each.name for each in batch.poll()] == [f"{BATCH}_1", f"{BATCH}_2"]
 
 
 def test_it_waits_for_a_database_that_starts_after_it(stock_project: StockProject, mariadb: MariaDB) -> None:
@@ -112,13 +112,13 @@ def test_a_batch_that_cannot_be_written_to_waits_and_the_others_go_on(stock_proj
     stock_project.finished(dict.fromkeys(jobs, VALUE))
     with Assimilator(stock_project) as daemon:
         daemon.wait_for(lambda: list(stock_project.states().values()).count(2) == 20)
-        assert {each.name for each in other.news()} == {name for name in jobs if name.startswith(OTHER)}
+        assert {each.name for each in other.poll()} == {name for name in jobs if name.startswith(OTHER)}
         assert daemon.log().count(f"{blocked.folder} cannot be written: Is a directory; trying again") == 1
         assert {state for name, state in stock_project.states().items() if name.startswith(BATCH)} == {1}
         (blocked.folder / "ended.jsonl").rmdir()
         daemon.wait_for(lambda: set(stock_project.states().values()) == {2})
         daemon.wait_for_log(f"{blocked.folder}: all right again")
-    assert [each.name for each in blocked.news()] == [name for name in jobs if name.startswith(BATCH)]
+    assert [each.name for each in blocked.poll()] == [name for name in jobs if name.startswith(BATCH)]
     assert [path for path in blocked.folder.iterdir() if path.name.startswith(".")] == []
 
 
@@ -132,7 +132,7 @@ def test_a_full_disk_is_waited_for(stock_project: StockProject, small_disk: Path
         daemon.wait_for_log(f"{batch.folder} cannot be written: No space left on device")
         seen = set[str]()
         while seen != set(jobs):  # as a program does, which reads them and removes them
-            for ended in batch.news():
+            for ended in batch.poll():
                 assert ended.result is not None
                 assert ended.result.read_bytes() == bytes(100_000)
                 ended.result.unlink()
@@ -158,7 +158,7 @@ def test_a_task_dir_whose_file_system_is_not_mounted_loses_nothing(
         finally:
             subprocess.run(["umount", small_disk], check=True)
         daemon.wait_for(lambda: stock_project.states() == {f"{BATCH}_1": 2})
-    assert [each.name for each in batch.news()] == [f"{BATCH}_1"]
+    assert [each.name for each in batch.poll()] == [f"{BATCH}_1"]
 
 
 def test_an_upload_folder_that_is_empty_is_waited_for(stock_project: StockProject) -> None:
@@ -176,7 +176,7 @@ def test_an_upload_folder_that_is_empty_is_waited_for(stock_project: StockProjec
         away.rename(upload)
         daemon.wait_for(lambda: stock_project.states() == {f"{BATCH}_1": 2})
         assert daemon.log().count(sentence) == 1
-    assert [each.result is not None for each in batch.news()] == [True]
+    assert [each.result is not None for each in batch.poll()] == [True]
 
 
 def test_results_that_disagree_wait_for_the_upload_folder_too(stock_project: StockProject) -> None:
@@ -192,7 +192,7 @@ def test_results_that_disagree_wait_for_the_upload_folder_too(stock_project: Sto
         upload.rmdir()
         away.rename(upload)
         daemon.wait_for(lambda: stock_project.states() == {f"{BATCH}_1": 2})
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     assert [replica.result.read_bytes() for replica in ended.disagreeing] == [b"1", b"2"]
 
 
@@ -207,7 +207,7 @@ def test_a_batch_that_its_program_removes_meanwhile_is_of_no_interest(stock_proj
         stock_project.tasks.remove(BATCH, print)
         daemon.wait_for(lambda: set(stock_project.states().values()) == {2})
         assert "CRITICAL" not in daemon.log()
-    assert len(stock_project.tasks.batch(OTHER).news()) == 300
+    assert len(stock_project.tasks.batch(OTHER).poll()) == 300
 
 
 def test_lines_look_as_those_of_boinc_s_daemons(stock_project: StockProject) -> None:

@@ -79,7 +79,7 @@ def test_a_database_that_is_away_for_a_while_ends_nothing(
 def test_a_database_that_stays_away_is_an_error(
     mariadb: MariaDB, backend: ServerBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(jobs_table, "PATIENCE", 4.0)
+    monkeypatch.setattr(jobs_table, "OUTAGE_SECONDS", 4.0)
     mariadb.stop()
     try:
         start = time.monotonic()

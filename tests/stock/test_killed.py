@@ -49,7 +49,7 @@ def check(batches: Sequence[BatchFolder], count: int) -> None:
         jobs = [json.loads(line)["name"] for line in recorded if line.endswith(b"}")]
         assert sorted(jobs) == sorted(f"{name}_{number}" for number in range(count))
         files = {"bundles", "ended.jsonl", "said"}
-        for ended in BatchFolder(batch.folder).news():
+        for ended in BatchFolder(batch.folder).poll():
             succeeded = int(ended.name.rpartition("_")[2]) % 5 != 0
             assert (ended.result is not None) == (ended.log is not None) == succeeded
             if ended.result and ended.log:
@@ -134,8 +134,8 @@ def test_a_line_without_its_end_is_written_again(stock_project: StockProject, cu
     add_jobs(stock_project, 0, 10)
     line = task_folder.line_of(FinishedJob(f"{BATCHES[0]}_5", reason="it failed", stderr="first"))
     (batch.folder / "ended.jsonl").write_bytes(line[:-cut])
-    assert batch.news() == []
+    assert batch.poll() == []
     with Assimilator(stock_project, "-one_pass") as daemon:
         assert daemon.wait() == 0
-    names = [ended.name for ended in batch.news()]
+    names = [ended.name for ended in batch.poll()]
     assert sorted(names) == [f"{BATCHES[0]}_{number}" for number in range(10)]

@@ -61,7 +61,7 @@ def test_a_round_that_takes_long_hands_over_what_it_has(
     everything, log = one_pass(stock_project, StopsAfter(1000))
     assert everything
     assert log.count("Assimilated 1 workunits.") == len(JOBS)
-    assert [each.name for each in batch.news()] == JOBS
+    assert [each.name for each in batch.poll()] == JOBS
     assert set(stock_project.states().values()) == {2}
 
 
@@ -70,7 +70,7 @@ def test_a_stop_ends_a_round_after_the_workunit_at_hand(stock_project: StockProj
     stock_project.finished(dict.fromkeys(JOBS, VALUE))
     _, log = one_pass(stock_project, StopsAfter(6))
     assert "Assimilated 5 workunits." in log  # one look is before the round
-    assert [each.name for each in batch.news()] == JOBS[:5]
+    assert [each.name for each in batch.poll()] == JOBS[:5]
     assert [stock_project.states()[name] for name in JOBS] == [2] * 5 + [1] * 15
     assert not (batch.folder / f"{JOBS[5]}.result").exists()
 
@@ -88,7 +88,7 @@ def test_a_stop_does_not_wait_for_a_large_file(stock_project: StockProject) -> N
     assert "CRITICAL" not in one_pass(stock_project, StopsWhileItCopies(Path("missing")))[1]
     assert stock_project.states() == {JOBS[0]: 1} and not list(batch.folder.glob("*.result"))
     assert one_pass(stock_project, StopsAfter(1000))[0]
-    (ended,) = batch.news()
+    (ended,) = batch.poll()
     assert ended.result is not None and ended.result.read_bytes() == bytes(3 << 20)
 
 
@@ -107,7 +107,7 @@ def test_a_task_dir_that_goes_in_the_middle_of_a_round_loses_nothing(stock_proje
     folder.rmdir()
     away.rename(folder)
     assert one_pass(stock_project, StopsAfter(1000))[0]
-    assert [each.name for each in batch.news()] == JOBS
+    assert [each.name for each in batch.poll()] == JOBS
     assert set(stock_project.states().values()) == {2}
 
 

@@ -48,11 +48,11 @@ def test_messages_are_joined_in_their_order(running: StockProject) -> None:
     say(running, 7, about(f"{JOB}_0", TaskMessages(0.5, records(3), b"new"), time=120))
     say(running, 7, about(f"{JOB}_0", TaskMessages(0.25, records(1, 2), b"old"), time=60))
     hand_over(running)
-    assert files.news() == [(JOB, TaskMessages(0.5, records(1, 2, 3), b"new"))]
-    assert files.news() == []
+    assert files.poll() == [(JOB, TaskMessages(0.5, records(1, 2, 3), b"new"))]
+    assert files.poll() == []
     say(running, 7, about(f"{JOB}_0", TaskMessages(0.75, records(4))))
     hand_over(running)
-    assert files.news() == [(JOB, TaskMessages(0.75, records(1, 2, 3, 4)))]
+    assert files.poll() == [(JOB, TaskMessages(0.75, records(1, 2, 3, 4)))]
     assert running.database.rows("SELECT COUNT(*) FROM msg_from_host") == [(0,)]
 
 
@@ -64,7 +64,7 @@ def test_strangers_messages_are_dropped_and_other_applications_stay(running: Sto
     say(running, 7, "<result_name>" * 50)
     say(running, 7, about(f"{JOB}_0", TaskMessages(0.5)), "theirs")
     hand_over(running)
-    assert MessageFiles(running.task_dir / BATCH).news() == []
+    assert MessageFiles(running.task_dir / BATCH).poll() == []
     assert running.database.rows("SELECT variety FROM msg_from_host") == [("theirs",)]
 
 

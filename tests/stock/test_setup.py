@@ -235,7 +235,7 @@ def test_a_restart_starts_the_project_although_a_daemon_takes_long_to_end(
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, "--restart", *QUICK)
     started = tmp_path / "started"
     fresh_project.replace_tool("start", f"echo >> {started}")
-    monkeypatch.setattr(daemons, "PATIENCE", 0.2)
+    monkeypatch.setattr(daemons, "STOP_SECONDS", 0.2)
     monkeypatch.setattr(daemons, "_FINISHING", 0.2)
     real_stop = (fresh_project.folder / "bin/stop").read_bytes()
     fresh_project.replace_tool("stop", "exit 0")  # it ends no daemon

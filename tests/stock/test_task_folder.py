@@ -49,7 +49,7 @@ def test_the_files_of_a_success_are_named_by_its_job(tasks: TaskFolder) -> None:
         [line_of(FinishedJob("b_1", Path("any"), Path("any"))), line_of(FinishedJob("b_2", Path("any")))]
     )
     folder = batch.folder
-    assert batch.news() == [
+    assert batch.poll() == [
         FinishedJob("b_1", folder / "b_1.result", folder / "b_1.log"),
         FinishedJob("b_2", folder / "b_2.result"),
     ]
@@ -57,11 +57,11 @@ def test_the_files_of_a_success_are_named_by_its_job(tasks: TaskFolder) -> None:
 
 def test_news_come_once_and_the_first_line_of_a_job_counts(tasks: TaskFolder) -> None:
     batch = tasks.create("b")
-    assert batch.news() == []
+    assert batch.poll() == []
     batch.record([line_of(FinishedJob("b_1", reason="first")), line_of(FinishedJob("b_2"))])
-    assert [(each.name, each.reason) for each in batch.news()] == [("b_1", "first"), ("b_2", "")]
+    assert [(each.name, each.reason) for each in batch.poll()] == [("b_1", "first"), ("b_2", "")]
     batch.record([line_of(FinishedJob("b_1", reason="second")), line_of(FinishedJob("b_3"))])
-    assert [each.name for each in batch.news()] == ["b_3"]
+    assert [each.name for each in batch.poll()] == ["b_3"]
     assert batch.recorded() == {"b_1", "b_2", "b_3"}
 
 
@@ -71,10 +71,10 @@ def test_however_a_line_is_cut_the_next_one_is_read(tasks: TaskFolder) -> None:
         tasks.remove("b", print)
         batch = tasks.create("b")
         (batch.folder / JOURNAL).write_bytes(cut[:length])
-        assert batch.news() == []
+        assert batch.poll() == []
         assert batch.recorded() == set()
         batch.record([whole, cut])
-        found = [each.name for each in batch.news()]
+        found = [each.name for each in batch.poll()]
         assert found in (["b_2", "b_1"], ["b_1", "b_2"])  # the latter if only the end of the line was cut
 
 
@@ -85,7 +85,7 @@ def test_a_line_that_is_none_is_passed_over(tasks: TaskFolder, line: bytes) -> N
     batch = tasks.create("b")
     (batch.folder / JOURNAL).write_bytes(line + b"\n")
     batch.record([line_of(FinishedJob("b_2"))])
-    assert [each.name for each in batch.news()] == ["b_2"]
+    assert [each.name for each in batch.poll()] == ["b_2"]
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,7 @@ def test_a_line_with_something_else_than_it_should_have_is_passed_over(
     batch = tasks.create("b")
     line = json.dumps({**json.loads(line_of(FinishedJob("b_1"))), **change})
     (batch.folder / JOURNAL).write_text(line + "\n")
-    assert batch.news() == []
+    assert batch.poll() == []
 
 
 def test_several_writers_and_a_reader_do_not_disturb_each_other(tasks: TaskFolder) -> None:
@@ -116,9 +116,9 @@ def test_several_writers_and_a_reader_do_not_disturb_each_other(tasks: TaskFolde
     found: list[str] = []
     reader = tasks.batch("b")
     while any(writer.is_alive() for writer in writers) or len(found) < 3000:
-        found += [each.name for each in reader.news()]
+        found += [each.name for each in reader.poll()]
         if not any(writer.is_alive() for writer in writers):
-            found += [each.name for each in reader.news()]
+            found += [each.name for each in reader.poll()]
             break
     for writer in writers:
         writer.join()

@@ -150,8 +150,8 @@ class Command(object):
         if status == 0:
             return getattr(types, "SimpleNamespace")(returncode=status, stdout=stdout, stderr=stderr)  # noqa: B009
         how = status < 0 and "was killed by signal %d" % -status or "has ended with exit status %d" % status
-        said = _decode(stderr).strip()[-_SHOWN:]
-        failed = _error_class()("%s %s%s" % (self.__name__, how, said and ": " + said))
+        last_output = _decode(stderr).strip()[-_SHOWN:]
+        failed = _error_class()("%s %s%s" % (self.__name__, how, last_output and ": " + last_output))
         failed.returncode, failed.stdout, failed.stderr = status, stdout, stderr
         raise failed
 
@@ -203,8 +203,8 @@ def _read(pipe, pieces, stream):
 
 def _error_class():
     """Return pymw.CommandFailed, or without PyMW a class that the program receives as pymw.CommandFailed."""
-    found = getattr(sys.modules.get("pymw.errors"), "CommandFailed", None)
-    return found or type("CommandFailed", (Exception,), {"__module__": "pymw.errors"})
+    error_class = getattr(sys.modules.get("pymw.errors"), "CommandFailed", None)
+    return error_class or type("CommandFailed", (Exception,), {"__module__": "pymw.errors"})
 
 
 def _here():
@@ -247,8 +247,8 @@ def _as_text(value):
 
 def _open_quote(line):
     """Return the quote that is open at the end of the text before a field, or ""."""
-    found = re.search("[\"']", _CLOSED.sub("", line))
-    return found and found.group() or ""
+    match = re.search("[\"']", _CLOSED.sub("", line))
+    return match and match.group() or ""
 
 
 def _quoted_for_windows(value, before):

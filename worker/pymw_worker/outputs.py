@@ -30,7 +30,7 @@ def left_in(folder):
 
     Links, devices and Python's own files are left out. Raises OSError.
     """
-    found = {}
+    files = {}
     folders = [("", folder)]
     while folders:
         prefix, path = folders.pop()
@@ -41,8 +41,8 @@ def left_in(folder):
             if stat.S_ISDIR(mode) and name != _CACHE:
                 folders.append((inside + "/", below))
             elif stat.S_ISREG(mode) and inside != names.MAIN:
-                found[inside] = below
-    return found
+                files[inside] = below
+    return files
 
 
 def missed(folder, bundle_path, data=()):

@@ -136,20 +136,20 @@ def unpack(data, after=0):
 
     after: return only those with a higher number. The bytes may come from a stranger.
     """
-    found = []
+    records = []
     start, last = 0, 0
     while True:
         end = data.find(_NEWLINE, start, start + _HEAD)
         try:
             number, size = [int(word) for word in data[start : max(start, end)].split()]
         except ValueError:
-            return found
+            return records
         start = end + 1 + size
         if number <= last or not 0 <= size <= LARGEST or start > len(data):
-            return found
+            return records
         last = number
         if number > after:
-            found.append((number, data[end + 1 : start]))
+            records.append((number, data[end + 1 : start]))
 
 
 def read(path):

@@ -1,6 +1,6 @@
-"""`pymw doctor`: says what is well and what is missing, and what to type.
+"""`pymw doctor`: checks a computer, a project or an app version, and prints commands that fix problems.
 
-Each check is one that another command or a program makes as well.
+It only repeats checks that other commands and programs make too, so that it cannot disagree with them.
 """
 
 from __future__ import annotations
@@ -32,23 +32,23 @@ a project's folder or URL, an app version, or a folder with several."""
 EXAMPLES = """\
 examples:
   pymw doctor
-      Whether tasks run on this computer, and which projects are here.
+      Check that tasks run on this computer, and list the projects in this folder.
   pymw doctor lab
-      Why the volunteers of the project lab get no tasks, and what to type.
+      Find out why the volunteers of the project lab get no tasks, and how to fix that.
   pymw doctor lab/apps
-      Whether what volunteers download is whole.
+      Check that the app versions are complete.
 
-exit status: 0 all is well, 1 something is missing, 2 it could not be checked"""
+exit status: 0 no problems, 1 something is missing, 2 the check could not run"""
 
 _MISSING = re.compile(r"No module named '(\w+)")
-_PATIENCE = 60.0  # seconds for a task that does nothing
+_TIMEOUT = 60.0  # seconds for a task that does nothing
 
 
 def add_to(commands: Any) -> None:
     """Add the command `doctor` to the subparsers of `pymw`."""
     doctor = commands.add_parser(
         "doctor",
-        help="say what is missing, and what to type",
+        help="find problems, and show how to fix them",
         description=DESCRIPTION,
         epilog=EXAMPLES,
     )
@@ -93,7 +93,7 @@ def _this_computer() -> Iterator[Finding]:
     yield ok(f"PyMW {__version__}, Python {platform.python_version()}, {platform.system()}")
     try:
         with pymw.Master("generic", max_workers=1) as master:
-            master.submit(pow, 2, 5).result(_PATIENCE)
+            master.submit(pow, 2, 5).result(_TIMEOUT)
         yield ok("tasks run here, in the worker that volunteers have")
     except (PyMWError, TimeoutError) as error:
         yield fault(f"a task that does nothing fails here: {error}", "")
@@ -148,7 +148,7 @@ def _embedded(folder: Path) -> Iterator[Finding]:
 
 
 def _with_package(module: str, layout: Layout) -> str:
-    """Return the options that put a module into the next app version, which takes the place of the last."""
+    """Return the options that put a module into the next app version, which replaces the last one."""
     versions = [folder.parent.name for folder in layout.apps.glob("pymw/[0-9]*/[!.]*")]
     from importlib import metadata  # noqa: PLC0415  slow to import
 

@@ -65,7 +65,7 @@ def _create(options: argparse.Namespace) -> int:
         passphrase = _ask("Passphrase: ")
         if not passphrase:
             raise KeyFileError("an empty passphrase does not protect the key: omit --passphrase")
-        if task_keys.PASSPHRASE not in os.environ and getpass.getpass("Once more: ") != passphrase:
+        if task_keys.PASSPHRASE not in os.environ and getpass.getpass("Repeat it: ") != passphrase:
             raise KeyFileError("the two passphrases differ")
     key = task_keys.create(options.file, passphrase)
     print(f"key     {key.id}")

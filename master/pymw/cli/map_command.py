@@ -109,11 +109,11 @@ def _inputs(names: Iterable[str], master: Master, setting: str) -> list[str]:
 
 
 def _master(options: argparse.Namespace) -> Master:
-    place = chosen(options)
-    place.setdefault("name", "multicore")
+    interface = chosen(options)
+    interface.setdefault("name", "multicore")
     try:
         return Master(
-            registry.named(**place),
+            registry.named(**interface),
             run=options.run,
             progress=sys.stderr.isatty() and not sys.stdout.isatty(),
             outputs=options.outputs,
@@ -190,7 +190,7 @@ def _facts(task: Future[Any], number: int, args: Sequence[Any], kwargs: dict[str
     is_run = error is None or isinstance(error, CommandFailed)
     return {
         "task": number,
-        "arguments": {str(place): str(value) for place, value in enumerate(args, 1)} | kwargs,
+        "arguments": {str(position): str(value) for position, value in enumerate(args, 1)} | kwargs,
         "returncode": ended.returncode if is_run else None,
         "stdout": ended.stdout if is_run else task.stdout,
         "stderr": ended.stderr if is_run else task.stderr,

@@ -10,20 +10,20 @@ from typing import Any
 from pymw_packager.user_path import user_path
 
 DESCRIPTION = """\
-A BOINC project of your own, in one folder and one process. BOINC clients attach to it and run the tasks of
+Your own BOINC project, in one folder and one process. BOINC clients attach to it and run the tasks of
 programs that use the interface "boinc" with this folder."""
 
 EXAMPLES = """\
 examples:
   pymw project create lab --url http://192.0.2.7:8080/pymw/
-      Make the project. The URL is where clients will reach this machine.
+      Create the project. The URL is where clients will reach this machine.
   pymw-package --key lab/keys/task.pub --platform windows_intelx86 --output lab/apps
       Build what clients download: every version in lab/apps is served.
   pymw project serve lab
       Serve it, until Ctrl-C. Then, on another computer, with the key that `create` printed:
       boinccmd --project_attach http://192.0.2.7:8080/pymw/ KEY
   pymw project status lab
-      Workunits, results and computers."""
+      Show its workunits, results and computers."""
 
 
 def add_to(commands: Any) -> None:
@@ -40,8 +40,8 @@ def add_to(commands: Any) -> None:
 
 def add_commands(actions: Any) -> None:
     """Add the commands of `pymw project` themselves."""
-    create = _command(actions, "create", "make a project", "create")
-    create.add_argument("--name", help="what clients call it (default: the folder's name)")
+    create = _command(actions, "create", "create a project", "create")
+    create.add_argument("--name", help="the name that clients show (default: the folder's name)")
     create.add_argument("--url", help="where clients reach it (default: this computer, port 8080)")
     signing = create.add_mutually_exclusive_group()
     signing.add_argument(
@@ -54,19 +54,26 @@ def add_commands(actions: Any) -> None:
     create.add_argument("--no-accounts", action="store_true", help="only the owner's key attaches")
     server = _command(actions, "serve", "serve it until Ctrl-C", "serve")
     _add_listening(server)
-    server.add_argument("--log", metavar="FILE", type=user_path, help="log there, a file a day, for 30 days")
+    server.add_argument(
+        "--log",
+        metavar="FILE",
+        type=user_path,
+        help="write the log to this file; one file per day is kept for 30 days",
+    )
     server.add_argument(
         "--no-browsers",
         dest="browsers",
         action="store_false",
-        help="let no browser compute for it by its page",
+        help="don't let web browsers run tasks",
     )
     _add_moves(actions)
-    server.add_argument("--files", action="store_true", help="serve only its files, beside another `serve`")
-    status = _command(actions, "status", "show what it does", "status")
+    server.add_argument(
+        "--files", action="store_true", help="serve only its files, in addition to another `serve`"
+    )
+    status = _command(actions, "status", "show its workunits, results and computers", "status")
     status.add_argument("--computers", action="store_true", help="list all computers, not only the last 20")
     status.add_argument("--json", action="store_true", help="print it as JSON")
-    key = _command(actions, "key", "print your own account key, or that for volunteers", "key")
+    key = _command(actions, "key", "print your account key, or the volunteers' key", "key")
     which = key.add_mutually_exclusive_group()
     which.add_argument("--volunteers", action="store_true", help="the key with which volunteers attach")
     which.add_argument("--new", action="store_true", help="replace your own key first")
@@ -75,12 +82,12 @@ def add_commands(actions: Any) -> None:
     add = _command(actions, "add-version", "add app versions that pymw-package built", "add_version")
     add.add_argument("versions", type=user_path, nargs="+", metavar="FOLDER", help="…/pymw/VERSION/PLATFORM")
     cancel = _command(actions, "cancel", "cancel workunits", "cancel")
-    cancel.add_argument("names", metavar="NAME", nargs="*", help="of a workunit")
+    cancel.add_argument("names", metavar="NAME", nargs="*", help="name of a workunit")
     cancel.add_argument("--batch", help="all workunits of this batch")
     accounts = _command(actions, "accounts", "list the accounts", "accounts")
     accounts.add_argument("--json", action="store_true", help="print them as JSON")
-    ban = _command(actions, "ban", "give an account or a computer no more work", "ban")
-    ban.add_argument("--lift", action="store_true", help="give it work again")
+    ban = _command(actions, "ban", "stop sending work to an account or a computer", "ban")
+    ban.add_argument("--lift", action="store_true", help="lift the ban")
     remove = _command(actions, "remove", "remove an account or a computer", "remove")
     for parser in (ban, remove):
         whom = parser.add_mutually_exclusive_group(required=True)
@@ -88,29 +95,31 @@ def add_commands(actions: Any) -> None:
             "--account", metavar="WHO", help="e-mail address or number, as `accounts` lists them"
         )
         whom.add_argument("--computer", metavar="N", type=int, help="number, as `status` lists them")
-    text = "print a unit that serves it from when the computer starts"
+    text = "print a systemd unit that starts its server at boot"
     _add_listening(_command(actions, "systemd", text, "systemd"))
 
 
 def _add_listening(server: argparse.ArgumentParser) -> None:
     server.add_argument("--host", help="listen at this address (default: that of the project's URL)")
-    server.add_argument("--port", type=int, help="listen here (default: the port of the project's URL)")
+    server.add_argument(
+        "--port", type=int, help="listen on this port (default: the port of the project's URL)"
+    )
     server.add_argument("--certificate", metavar="FILE", type=user_path, help="certificate chain, for https")
     server.add_argument("--key", metavar="FILE", type=user_path, help="its private key")
 
 
 def _add_moves(actions: Any) -> None:
-    backup = _command(actions, "backup", "copy it into a file, also while it is served", "backup")
+    backup = _command(actions, "backup", "write a backup; the server may keep running", "backup")
     backup.add_argument("file", metavar="FILE", type=user_path, help="tar archive to write; .tar.gz: smaller")
-    restore = actions.add_parser("restore", help="make a project of a backup")
-    restore.add_argument("file", metavar="FILE", type=user_path, help="what `backup` wrote")
+    restore = actions.add_parser("restore", help="restore a project from a backup")
+    restore.add_argument("file", metavar="FILE", type=user_path, help="a file from `backup`")
     restore.add_argument("folder", metavar="DIR", type=user_path, help="the project, a new folder")
     restore.add_argument("--url", help="where clients will reach it (default: as before)")
-    restore.add_argument("--copy", action="store_true", help="the first project continues, too")
+    restore.add_argument("--copy", action="store_true", help="the original project keeps running")
     restore.set_defaults(command=partial(_run, "restore"))
     redirect = actions.add_parser("redirect", help="send clients from an earlier URL to the project")
-    redirect.add_argument("old", metavar="OLD_URL", help="at which they attached")
-    redirect.add_argument("new", metavar="NEW_URL", help="of the project now")
+    redirect.add_argument("old", metavar="OLD_URL", help="the URL that clients attached to")
+    redirect.add_argument("new", metavar="NEW_URL", help="the project's current URL")
     _add_listening(redirect)
     redirect.set_defaults(command=partial(_run, "redirect"))
 

@@ -23,7 +23,7 @@ _COMPUTERS = 20  # that `status` shows
 
 
 def create(options: argparse.Namespace) -> int:
-    """Make a project."""
+    """Create a project."""
     url = options.url or f"http://{_address()}:8080/pymw/"
     name = options.name or options.folder.absolute().name
     settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
@@ -34,7 +34,7 @@ def create(options: argparse.Namespace) -> int:
         print(f"serve it with: pymw project serve {typed(project.folder)}")
         attach = f"boinccmd --project_attach {project.settings.url}"
         if not sys.stdout.isatty():
-            # Programs for earlier versions take the key with which they submit out of the first such line.
+            # Scripts written for earlier versions read their key from the first line of this form.
             print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")
         print(f"start the server first; then volunteers attach with: {attach} {project.volunteer_key()}")
         print(f"your programs on other computers need your own key: pymw project key {typed(project.folder)}")
@@ -48,22 +48,22 @@ def key(options: argparse.Namespace) -> int:
             print(project.volunteer_key())
         elif options.new:
             print(project.new_owner_key())
-            print("Restart the server: until then it takes the old key.", file=sys.stderr)
+            print("Restart the server: until then it accepts the old key.", file=sys.stderr)
         else:
             print(project.owner_key())
     return OK
 
 
 def backup(options: argparse.Namespace) -> int:
-    """Copy it into a file."""
+    """Write a backup."""
     with Project.open(options.folder) as project:
         backups.write(Layout(project.folder), options.file)
-    print(f"{options.file}: a backup of {options.folder}. It has the project's keys: keep it private")
+    print(f"{options.file}: a backup of {options.folder}. It contains the project's keys: keep it private")
     return OK
 
 
 def restore(options: argparse.Namespace) -> int:
-    """Make a project of a backup."""
+    """Restore a project from a backup."""
     if options.copy and not options.url:
         raise ProjectError("a copy beside the first project needs its own URL: give --url")
     backups.restore(options.file, options.folder.absolute(), options.url or "", is_copy=options.copy)
@@ -73,7 +73,7 @@ def restore(options: argparse.Namespace) -> int:
 
 
 def status(options: argparse.Namespace) -> int:
-    """Show what it does."""
+    """Show workunits, results and computers."""
     with Project.open(options.folder) as project:
         hosts = project.hosts(-1 if options.computers or options.json else _COMPUTERS)
         counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
@@ -104,9 +104,7 @@ def task_key(options: argparse.Namespace) -> int:
         earlier = project.change_task_key(options.key)
         layout, counts = Layout(project.folder), project.counts()
         public = layout.task_key.with_suffix(".pub")
-        print(
-            f"Programs sign tasks with the key {task_keys.read_public(public).id} from their next start on."
-        )
+        print(f"From their next start, programs sign tasks with the key {task_keys.read_public(public).id}.")
         keys = " ".join(f"--key {typed(path)}" for path in (public, earlier) if path)
         for version in project.distrusting():
             major, minor = divmod(version.version_num + 1, 100)
@@ -157,7 +155,7 @@ def accounts(options: argparse.Namespace) -> int:
 
 
 def ban(options: argparse.Namespace) -> int:
-    """Give an account or a computer no more work, or again."""
+    """Ban an account or a computer, or lift the ban."""
     with Administration.open(options.folder) as project:
         project.ban(account=options.account or "", computer=options.computer or 0, lift=options.lift)
     return OK
@@ -171,7 +169,7 @@ def remove(options: argparse.Namespace) -> int:
 
 
 def _address() -> str:
-    """The address of this computer in its network; no packet is sent to find it."""
+    """Return this computer's address in its network. Connecting a UDP socket sends no packet."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(("192.0.2.1", 9))

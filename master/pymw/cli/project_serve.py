@@ -23,7 +23,7 @@ from pymw.terminal import in_a_line, visible
 
 _LOG_DAYS = 30
 _REPETITION_SECONDS = 60.0
-_WARNINGS = 1000  # that are remembered
+_WARNINGS = 1000  # distinct ones that the filter remembers
 
 
 class OneLineFormatter(logging.Formatter):
@@ -56,7 +56,7 @@ class RepetitionFilter(logging.Filter):
 
 
 def serve(options: argparse.Namespace) -> int:
-    """Serve it until a signal."""
+    """Serve a project until a signal arrives."""
     _start_log(options.log)
     _check_tls(options)
     Layout(options.folder.absolute()).require_access()
@@ -84,7 +84,7 @@ def _serve_files(options: argparse.Namespace) -> int:
 
 
 def redirect(options: argparse.Namespace) -> int:
-    """Send clients to where the project is now, until a signal."""
+    """Redirect clients to the project's new URL until a signal arrives."""
     _start_log(None)
     _check_tls(options)
     old, new = normal_url(options.old), normal_url(options.new)
@@ -109,7 +109,7 @@ def systemd(options: argparse.Namespace) -> int:
 
 
 def _start_log(path: Path | None) -> None:
-    """Log to the terminal, or to a file, of which those of the last _LOG_DAYS days are kept."""
+    """Log to the terminal, or to one file per day."""
     handler: logging.Handler = logging.StreamHandler(sys.stderr)
     if path is not None:
         with files.error_context(path, "written"):

@@ -21,7 +21,7 @@ _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", 
 
 
 def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str = "") -> None:
-    """Print what a project does. delay: why no task is given out."""
+    """Print a project's status. delay: why no tasks are being sent."""
     console = command.console()
     console.print(f"{settings.name}  {settings.url}", markup=False, highlight=False)
     unfinished = counts.workunits - counts.succeeded - counts.failed
@@ -43,7 +43,7 @@ def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary
         return
     if len(hosts) < counts.hosts:
         console.print(
-            f"computers: {counts.hosts}; those heard of last (--computers lists all):", highlight=False
+            f"computers: {counts.hosts}; the most recently seen (--computers lists all):", highlight=False
         )
     rows = [
         [
@@ -66,7 +66,7 @@ def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary
 
 
 def failures(host: HostSummary) -> str:
-    """Return how often a computer has failed lately, and why; "" if it has not."""
+    """Return how often a computer has failed recently, and why; "" if it has not."""
     if not host.errors or not host.problem:
         return ""
     times = "once" if host.errors == 1 else f"{host.errors} times in a row"
@@ -74,7 +74,7 @@ def failures(host: HostSummary) -> str:
 
 
 def print_accounts(accounts: Sequence[AccountSummary]) -> None:
-    """Print who has an account."""
+    """Print the accounts."""
     rows = [
         [
             str(account.id),
@@ -96,7 +96,7 @@ def _day(moment: float) -> str:
 
 
 def _print_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print a table. Strangers chose many of these words: they are text, not markup."""
+    """Print a table. Volunteers choose many of these words, so they must not be read as markup."""
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="bold")
     for name in columns:
         table.add_column(name)

@@ -28,13 +28,13 @@ _PROGRAM = "pymw"
 
 EXPORT = """\
 Each line is one task, by number: task (its number), function, args and kwargs, state (finished,
-failed, running, waiting), value or error (type, message, traceback), stdout_length, log (what the worker
-says), submitted, started, finished (UTC), elapsed (seconds), attempts, worker.
+failed, running, waiting), value or error (type, message, traceback), stdout_length, log (the worker's
+facts), submitted, started, finished (UTC), elapsed (seconds), attempts, worker.
 
 A value is written as JSON: tuples, sets and numpy arrays are lists, bytes {"base64": ...}, complex numbers
 {"real": ..., "imag": ...}, dates ISO 8601, Decimals and infinities text. An object of a class of your
-program, which is not run here, is {"class": NAME, its attributes}. An argument that JSON does not know is
-text, as Python shows it."""
+program, which is not run here, is {"class": NAME, its attributes}. An argument without a JSON form is
+text, as Python prints it."""
 
 
 def add_to(commands: Any) -> None:
@@ -138,9 +138,9 @@ def _log(options: argparse.Namespace) -> int:
 
 
 def _described(task: KeptTask) -> str:
-    given = [repr(value) for value in task.args]
-    given += [f"{name}={value!r}" for name, value in task.kwargs.items()]
-    call = f"{task.function}({', '.join(given)})"
+    arguments = [repr(value) for value in task.args]
+    arguments += [f"{name}={value!r}" for name, value in task.kwargs.items()]
+    call = f"{task.function}({', '.join(arguments)})"
     facts = [f"task {task.number}: {call[:500]}: {task.state}"]
     if task.worker:
         facts.append(f"by {task.worker}")

@@ -32,7 +32,7 @@ def print_status(facts: dict[str, Any], console: Console) -> None:
     counts = ", ".join(f"{facts[name]:,} {name}" for name in ("finished", "failed", "running", "waiting"))
     _line(console, f"{facts['folder']}: {facts['tasks']:,} tasks: {counts}")
     if facts["earlier"]:
-        _line(console, f"{facts['earlier']:,} more tasks are of earlier versions of the functions.")
+        _line(console, f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
     _line(console, _program(facts))
     _line(console, _speed(facts))
     for title, what in (("function", "functions"), ("worker", "workers")):

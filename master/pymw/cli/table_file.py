@@ -119,17 +119,17 @@ def _key(name: str) -> str:
 def _lines(text: str, delimiter: str) -> list[_Line]:
     """Return the non-empty lines, without empty cells at their ends."""
     reader = csv.reader(text.splitlines(keepends=True), delimiter=delimiter, skipinitialspace=True)
-    found = []
+    lines = []
     try:
         for row in reader:
             cells = [cell.strip() for cell in row]
             while cells and not cells[-1]:
                 cells.pop()
             if cells:
-                found.append(_Line(reader.line_num, cells))
+                lines.append(_Line(reader.line_num, cells))
     except csv.Error:  # an unclosed quotation mark, or a cell above the size limit: not this delimiter
         return []
-    return found
+    return lines
 
 
 def _reading(text: str, delimiter: str, keys: set[str]) -> tuple[str, _Line, list[_Line]] | None:

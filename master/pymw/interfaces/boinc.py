@@ -39,7 +39,7 @@ from pymw.tasks.options import Options
 __all__ = ["BOINCInterface", "Manager"]
 
 _MOST_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
-_NEWS = 1.0  # seconds to wait for news in one call
+_NEWS = 1.0  # seconds to wait for finished jobs in one call
 _LOOK = 2.0  # seconds between checks of who works on what
 _JOBS_IN_LOOK = 500
 _DEADLINES = 3  # after this many, and a task's time limit, the master itself stops the task
@@ -93,10 +93,10 @@ class BOINCInterface(Interface):
         self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args))
         self.origin = {
             "name": "boinc",
-            "project_home": _from_anywhere(project_home),
+            "project_home": _absolute(project_home),
             "custom_args": list(custom_args),
-            "key": key and _from_anywhere(key),
-            "account": account and _from_anywhere(account),
+            "key": key and _absolute(key),
+            "account": account and _absolute(account),
         }
         self._delays = Delays(self._backend.reasons)
         # By job, including ended ones: users' functions that compare results, and maximum sizes of these.
@@ -105,7 +105,7 @@ class BOINCInterface(Interface):
         self._tasks: dict[str, Task] = {}
         self._names: dict[Task, str] = {}
         # Messages of jobs, including those of an earlier program that are adopted later.
-        self._heard: dict[str, TaskMessages] = {}
+        self._messages: dict[str, TaskMessages] = {}
         self._cancelled: list[str] = []  # the project has not been told about these yet
         self._batches = {self._batch}
         self._last_number = 0
@@ -274,27 +274,27 @@ class BOINCInterface(Interface):
         with self._lock:
             name = self._names.pop(task, None)
             if name is not None:
-                self._heard.pop(name, None)
+                self._messages.pop(name, None)
                 self._tasks.pop(name, None)
                 self._cancelled.append(name)
 
     def progress(self, task: Task) -> float:
         """Return the progress on the computer that has done the most."""
-        return self._said(task).progress
+        return self._messages_of(task).progress
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         names = {task: name for task in tasks if (name := self._names.get(task))}
-        found = self._delays.of(list(names.values()))
-        return {task: found[name] for task, name in names.items() if name in found}
+        reasons = self._delays.of(list(names.values()))
+        return {task: reasons[name] for task, name in names.items() if name in reasons}
 
     def delay(self) -> str:
         return self._delays.summary
 
     def records(self, task: Task) -> bytes:
-        return self._said(task).records
+        return self._messages_of(task).records
 
     def output(self, task: Task) -> tuple[str, str]:
-        return self._said(task).output
+        return self._messages_of(task).output
 
     def close(self) -> None:
         """Cancel unfinished jobs, and remove this program's batches from the project."""
@@ -358,11 +358,11 @@ class BOINCInterface(Interface):
                 if not self._backend.is_full():
                     self._cancel_jobs()
                     self._compare()
-                self._report(self._backend.news(_NEWS))
+                self._report(self._backend.poll(_NEWS))
                 if time.monotonic() >= next_look:
                     self._submit_lost()
-                    self._look()
-                    self._hear()
+                    self._report_started()
+                    self._read_messages()
                     with self._lock:
                         names = list(self._tasks)
                     self._delays.look(names)
@@ -414,13 +414,13 @@ class BOINCInterface(Interface):
                 most = task.options.disk or self._jobs.demand.disk
                 files = Outputs(job.files, task.owner.place(task), most)
             end = ending_of(job, self._jobs.limit(task.options), self.read, files)
-            heard = self._heard.pop(job.name, _NOTHING)
-            end.records = end.records or heard.records
+            messages = self._messages.pop(job.name, _NOTHING)
+            end.records = end.records or messages.records
             reports.append((task, end))
         if reports:
             self.listener.ended(reports)
 
-    def _look(self) -> None:
+    def _report_started(self) -> None:
         """Report which tasks volunteers are working on."""
         with self._lock:
             waiting = [(name, task) for name, task in self._tasks.items() if not task.running()]
@@ -430,16 +430,16 @@ class BOINCInterface(Interface):
                 self.listener.started(part[name], worker)
         self.listener.room_again()  # a pause for more short calls may be over
 
-    def _said(self, task: Task) -> TaskMessages:
-        return self._heard.get(self._names.get(task, ""), _NOTHING)
+    def _messages_of(self, task: Task) -> TaskMessages:
+        return self._messages.get(self._names.get(task, ""), _NOTHING)
 
-    def _hear(self) -> None:
+    def _read_messages(self) -> None:
         """Read the messages of running tasks."""
         for batch in list(self._batches):
-            for name, said in self._backend.messages(batch):
+            for name, message in self._backend.messages(batch):
                 # Another computer may still be running a job that has ended.
                 if name in self._tasks or batch != self._batch:
-                    self._heard[name] = joined(self._heard.get(name, _NOTHING), said)
+                    self._messages[name] = joined(self._messages.get(name, _NOTHING), message)
 
     def _fail(self, error: PyMWError) -> None:
         """End all tasks with an error, because the project has become unusable."""
@@ -451,6 +451,6 @@ class BOINCInterface(Interface):
         self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in tasks])
 
 
-def _from_anywhere(path: str | Path) -> str:
+def _absolute(path: str | Path) -> str:
     """Return a path that is valid in every folder, or the URL."""
     return str(path) if "://" in str(path) else str(user_path(path).absolute())

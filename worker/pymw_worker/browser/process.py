@@ -1,6 +1,6 @@
-"""In a web page: the page runs the task, in the wasi runtime as this worker, and both in turns.
+"""In a web page: the page runs the task and this worker in the wasi runtime, taking turns.
 
-They speak by files in a folder. When this worker sleeps, the page lets the task run for a while.
+They communicate through files in a folder. When this worker sleeps, the page lets the task run for a while.
 """
 
 import binascii
@@ -89,7 +89,7 @@ class Capture(object):
         return self._tail.last(size)
 
     def read(self):
-        """Take what there is."""
+        """Move the file's new bytes into memory."""
         stream = open(self._path, "r+b")
         try:
             self._tail.add(stream.read())

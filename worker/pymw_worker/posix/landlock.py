@@ -51,10 +51,10 @@ def version():
     if not sys.platform.startswith("linux"):
         return 0
     try:
-        found = _call(_CREATE_RULESET, None, 0, _VERSION)
+        number = _call(_CREATE_RULESET, None, 0, _VERSION)
     except ImportError:  # a Python without ctypes
         return 0
-    return found >= _OLDEST and found or 0
+    return number >= _OLDEST and number or 0
 
 
 def enter(slot, readable, network):

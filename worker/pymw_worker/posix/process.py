@@ -164,12 +164,12 @@ class Tree(object):
 
     def _find_descendants(self):
         """Add new members. Where the system can list children, only these are examined, not all processes."""
-        found = census.descendants((self._guard.pid,))
-        if found is None:
+        descendants = census.descendants((self._guard.pid,))
+        if descendants is None:
             self._take_census()
         else:
             known = [member.pid for member in self._members]
-            self._members = self._members + census.living([pid for pid in found if pid not in known])
+            self._members = self._members + census.living([pid for pid in descendants if pid not in known])
 
     def _count_cpu(self):
         self._cpu = max(self._cpu, self._ended_cpu + sum([member.cpu for member in self._members]))

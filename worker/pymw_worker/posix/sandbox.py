@@ -45,8 +45,8 @@ def python_folders():
     names = ("prefix", "exec_prefix", "base_prefix", "base_exec_prefix")
     folders = [getattr(sys, name, "") for name in names]
     folders += [os.path.dirname(sys.executable or ""), os.path.dirname(program)] + sys.path
-    found = []
+    distinct = []
     for folder in folders:
-        if os.path.isabs(folder) and os.path.dirname(folder) != folder and folder not in found:
-            found.append(folder)
-    return found
+        if os.path.isabs(folder) and os.path.dirname(folder) != folder and folder not in distinct:
+            distinct.append(folder)
+    return distinct

@@ -165,6 +165,8 @@ def _read(path):
 def note_unfit_python(slot, workspace, status, run, mark):
     """Return whether the task failed for lack of something that another Python may have; if so, record it.
 
+    The launcher reads the record and starts another Python. If none is left, it prints the last line.
+
     status: exit status of the task's process. run: the RunFacts, for stderr. mark: identifies
     this Python to the launcher. Raises EnvironmentError.
     """

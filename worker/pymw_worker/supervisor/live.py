@@ -1,4 +1,4 @@
-"""Sends the program news of its running task: progress, reports, and the end of its output.
+"""Sends the program messages about its running task: progress, reports, and the end of its output.
 
 Under a client, these go to the project in BOINC's trickle-up messages. Without one, the master reads progress
 and reports from the slot itself, and the output from the file names.PRINTED there.
@@ -38,7 +38,7 @@ class Messages(object):
         self._has_sent_suspension = False
 
     def tell(self, fraction, captures):
-        """Send news if it is time to. captures: those of stdout and stderr."""
+        """Send a message if one is due. captures: those of stdout and stderr."""
         if self._live is None:
             return
         printed = self._live.output and [capture.last(MOST_PRINTED) for capture in captures] or None
@@ -79,7 +79,7 @@ class Messages(object):
                 pass
 
     def _send(self, fraction, printed):
-        """Send the news; return False if the client cannot take it now."""
+        """Send what has changed; return False if the client cannot take it now."""
         last, records = self._new_records()
         is_new = records or printed != self._printed or fraction >= self._fraction + WORTHWHILE
         if not (is_new or self._has_sent_suspension):

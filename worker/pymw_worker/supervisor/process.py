@@ -22,7 +22,7 @@ ENDED_FROM_OUTSIDE = [
     -getattr(signal, name) for name in ("SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM") if hasattr(signal, name)
 ] + [0x40010004, 0xC000013A, 0xC0000142, 0xC000026B]
 
-# Statuses of a program that this Python, or a library of its, is not made for this computer.
+# Statuses that mean that this Python, or one of its libraries, was not built for this computer.
 UNFIT = [-getattr(signal, "SIGILL", 4), 0xC000001D, 0xC0000135, 0xC0000139]
 
 _CRASH = "probably a bug in compiled code, or recursion that is too deep"

@@ -115,8 +115,8 @@ def network_hint(error):
             return HINT
         # Not by getattr, which could run the exception's own code.
         for name in ("args", "__cause__", "__context__"):
-            place = BaseException.__dict__.get(name)
-            value = place is not None and place.__get__(one) or ()
+            descriptor = BaseException.__dict__.get(name)
+            value = descriptor is not None and descriptor.__get__(one) or ()
             waiting += isinstance(value, tuple) and value or [value]
     return ""
 
@@ -137,7 +137,7 @@ def _add_hint(error):
 
 
 def limit_processors(count):
-    """Make `os` report this number of processors."""
+    """Make `os` report the processors that the client gives the task: pools start a worker for each one."""
 
     def cpu_count():
         """Return the number of processors that this task may use."""

@@ -57,15 +57,15 @@ def is_of_program(error):
     """Return whether the program's own code has raised the exception, as it would on any computer."""
     if isinstance(error, EnvironmentError) and error.errno in _BROKEN:
         return False
-    frames, found = getattr(error, "__traceback__", None), False
+    frames, is_own = getattr(error, "__traceback__", None), False
     while frames is not None:
         code, names = frames.tb_frame.f_code, frames.tb_frame.f_globals
         # The program may have called the standard library, which is the same everywhere.
         if not code.co_filename.startswith(("<frozen ", _LIBRARY)) or "-packages" in code.co_filename:
             # Functions that were sent by value are not in an imported module.
-            found = names.get("__spec__") is None or _is_own(names.get("__file__"), os.getcwd())
+            is_own = names.get("__spec__") is None or _is_own(names.get("__file__"), os.getcwd())
         frames = frames.tb_next
-    return found
+    return is_own
 
 
 def _names_foreign_module(kind, error, folder):

@@ -13,12 +13,12 @@ def compiled(text, path):
     """Return all code objects of a program's text, in a fixed order. Raises SyntaxError."""
     if text not in _found:
         try:
-            found = [compile(text, path, "exec", 0, True)]
+            codes = [compile(text, path, "exec", 0, True)]
         except SyntaxError:
-            found = [compile(text, path, "exec", _AWAIT_OUTSIDE, True)]
-        for code in found:  # the list grows during the loop
-            found.extend([one for one in code.co_consts if isinstance(one, types.CodeType)])
-        _found[text] = found
+            codes = [compile(text, path, "exec", _AWAIT_OUTSIDE, True)]
+        for code in codes:  # the list grows during the loop
+            codes.extend([one for one in code.co_consts if isinstance(one, types.CodeType)])
+        _found[text] = codes
     return _found[text]
 
 

@@ -1,4 +1,4 @@
-"""The tasks of a project's owner on the server: decide who takes part, and whose tasks run."""
+"""The owner's operations on a project: who may take part, and which key signs the tasks."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from pymw.programs import task_keys
 
 
 class Administration(Project):
-    """A project's folder, for its owner."""
+    """A project with the operations that only `pymw project` needs."""
 
     def change_task_key(self, public: Path | None = None) -> Path | None:
-        """Let programs sign tasks with another key from their next start on.
+        """Change the key that programs sign tasks with, from their next start.
 
         public: file of its public half; None makes a key in the folder. The files of the earlier key stay, as
         task-ID.pub and task-ID.pem; returns the first, None if there was none. Raises ProjectError,
@@ -42,9 +42,9 @@ class Administration(Project):
             return bans.every_account(db)
 
     def ban(self, *, account: str = "", computer: int = 0, lift: bool = False) -> None:
-        """Give an account, by e-mail address or number, or a computer no more work. lift: undo that.
+        """Stop sending work to a computer, or to an account (e-mail address or number). lift: undo that.
 
-        What they have to do goes to others. Raises ProjectError.
+        Their unfinished tasks go to other computers. Raises ProjectError.
         """
         with self._writing() as db:
             kind, identity = bans.find(db, account, computer)

@@ -1,4 +1,8 @@
-"""The embedded project as a backend: another process serves it, we share its folder."""
+"""The embedded project as a backend: another process serves it, and this one shares its folder.
+
+Project cannot be the backend itself: its public `stage`, `submit`, `cancel` and `forget` take other
+arguments.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from pymw.errors import ProjectError
 from pymw.programs import task_keys
 
 log = logging.getLogger(__name__)
-_LOOK_SECONDS = 60.0  # between two looks for jobs that are gone
+_LOOK_SECONDS = 60.0  # between checks for lost jobs
 
 
 class EmbeddedBackend(Backend):
@@ -35,24 +39,21 @@ class EmbeddedBackend(Backend):
     def __init__(self, folder: Path) -> None:
         """Open it. Raises ProjectError."""
         self._project = Project.open(folder)
-        self._sequence = self._project.newest()  # `finished_jobs` tells of what ended before
+        self._sequence = self._project.newest()  # `finished_jobs` reports the earlier ones
         self._was_full = False
         self._next_look, self._restored = time.monotonic() + _LOOK_SECONDS, 0
         self._last_messages: dict[str, int] = {}  # by batch
 
     def task_keys(self) -> tuple[tuple[bytes, ...], Path | None]:
-        """Return the public task keys, and the file of the secret one if it is in the project's folder."""
         secret = Layout(self._project.folder).task_key
         if self._project.settings.unsigned or not secret.with_suffix(".pub").exists():
             return (), None
         return (task_keys.read_public(secret).public,), secret if secret.exists() else None
 
     def sends_files(self) -> bool:
-        """Return whether an app version's worker knows of output files."""
         return self._project.sends_files()
 
     def pythons(self) -> Sequence[Pythons]:
-        """Return what the launchers say."""
         return self._project.pythons()
 
     def stage(self, bundle: bytes, batch: str) -> str:
@@ -60,11 +61,9 @@ class EmbeddedBackend(Backend):
         return self._project.stage(bundle, "bundle")
 
     def stage_file(self, path: Path, batch: str) -> str:
-        """Copy a data file to where volunteers get it."""
         return self._project.stage(path, "data")
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
-        """Stage the arguments, and submit."""
         staged = self._project.stage_all([job.arguments for job in jobs], "arguments")
         self._project.submit(
             job.workunit(arguments, batch) for job, arguments in zip(jobs, staged, strict=True)
@@ -82,7 +81,7 @@ class EmbeddedBackend(Backend):
             self._was_full = False
         return self._was_full
 
-    def news(self, seconds: float) -> list[FinishedJob]:
+    def poll(self, seconds: float) -> list[FinishedJob]:
         """Return all jobs that have ended since the last call, also those of other programs."""
         if not self._project.is_there():  # its files are elsewhere, or on a disk that is not mounted
             time.sleep(seconds)
@@ -92,7 +91,7 @@ class EmbeddedBackend(Backend):
         finished = self._project.finished_since(self._sequence)
         try:
             _require_readable(finished)
-        except OSError as error:  # too many open files, for example: no verdict on the results
+        except OSError as error:  # too many open files, for example: that is not the results' fault
             log.warning("results are read later: %s", error)
             time.sleep(seconds)
             return []
@@ -101,16 +100,14 @@ class EmbeddedBackend(Backend):
         return [_ended(workunit) for workunit in finished]
 
     def messages(self, batch: str) -> Iterator[tuple[str, TaskMessages]]:
-        """Return what the running tasks of a batch have said since the last call."""
-        found = True
-        while found:
+        has_more = True
+        while has_more:
             last = self._last_messages.get(batch, 0)
-            self._last_messages[batch], said = self._project.messages(last, f"{batch}_")
-            yield from said
-            found = bool(said)
+            self._last_messages[batch], messages = self._project.messages(last, f"{batch}_")
+            yield from messages
+            has_more = bool(messages)
 
     def comparisons(self, batch: str) -> list[Comparison]:
-        """Return the results of a batch that the program must compare."""
         file = self._project.returned
         return [
             Comparison(
@@ -123,20 +120,17 @@ class EmbeddedBackend(Backend):
         ]
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
-        """Say with which earlier result one agrees."""
         self._project.end_comparison(result, agrees_with)
 
     def working(self, names: Sequence[str]) -> dict[str, str]:
-        """Return the jobs in progress, and the numbers of the computers that have them."""
         states = self._project.state_of(names)
         return {name: _hosts(state.hosts) for name, state in states.items() if state.hosts}
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
-        """Return why jobs have not ended."""
         return self._project.reasons(names)
 
     def lost(self, names: Sequence[str]) -> set[str]:
-        """Return the jobs that are gone. Checks after a restore of the project, and now and then."""
+        """Return the lost jobs. It checks after the project was restored, and otherwise once a minute."""
         now, restored = time.monotonic(), self._project.restored
         if not names or (now < self._next_look and restored == self._restored):
             return set()
@@ -144,34 +138,28 @@ class EmbeddedBackend(Backend):
         return self._project.unknown(names)
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
-        """Return those of these jobs that the project has and that are not cancelled."""
         cancelled = {workunit.name for workunit in self.finished_jobs(names) if workunit.cancelled}
         return set(self._project.state_of(names)) - cancelled
 
     def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
-        """Return those of these jobs that have ended."""
         return [_ended(workunit) for workunit in self._project.finished(names)]
 
     def cancel(self, names: Sequence[str]) -> None:
-        """Cancel workunits."""
         self._project.cancel(names)
 
     def forget(self, batch: str) -> None:
-        """Cancel workunits of a batch, and remove all of them and their files."""
         self._project.cancel(batch=batch)
         self._project.forget(batch)
 
     def status(self) -> dict[str, Any]:
-        """Return the project's counts."""
         return asdict(self._project.counts())
 
     def close(self) -> None:
-        """Close the database."""
         self._project.close()
 
 
 def _require_readable(finished: Iterable[Finished]) -> None:
-    """Raise OSError if a result that is there cannot be opened now."""
+    """Raise OSError if an existing result cannot be opened now."""
     for workunit in finished:
         if isinstance(workunit.outcome, Success):
             for path in workunit.outcome.files.values():

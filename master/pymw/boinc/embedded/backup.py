@@ -1,4 +1,4 @@
-"""Copies a project into one file while it is served, and makes a project of such a file.
+"""Writes a backup of a project while its server runs, and restores a project from one.
 
 The file is a tar archive. It begins with the database as it was at one moment; every file that this database
 names existed then, and is copied afterwards. The settings come last: they make a folder a project.
@@ -30,9 +30,9 @@ _MEMBER = re.compile(
     r"project\.sqlite|pymw_project\.toml|(keys|download/[0-9a-f]{2}|upload/[0-9a-f]{2})/[^/\\:]+|apps/[^\\:]+"
 )
 _UNFINISHED = (".part", ".tmp")
-# Numbers that were given after the backup are never given again: a client may still know a computer's, and a
-# program how far it has read. Nor are those that were given after the same backup was restored before: so
-# they depend on the time. Clients have 31 bits for a computer's number.
+# Ids that were assigned after the backup must not be reused: a client may still know its host id, and a
+# program the last sequence number that it read. The same backup may be restored twice, so the new ids depend
+# on the time. Clients store a host id in 31 bits.
 _SKIPPED = 1_000_000
 _SINCE = 1_700_000_000  # unix time
 _NUMBERED = "SELECT name FROM sqlite_master WHERE sql LIKE '%AUTOINCREMENT%' UNION SELECT 'account'"
@@ -40,7 +40,7 @@ _FOR_CLIENTS = ("host", "account")
 
 
 def write(layout: Layout, archive: Path) -> None:
-    """Write a backup of a project that only its owner can read: it has all keys. Raises ProjectError."""
+    """Write a backup that only its owner can read, because it contains all keys. Raises ProjectError."""
     with files.error_context(archive, "written"):
         if archive.is_dir():
             raise ProjectError(f"{archive} is a folder: name a file")
@@ -64,7 +64,7 @@ def write(layout: Layout, archive: Path) -> None:
 
 
 def restore(archive: Path, folder: Path, url: str = "", *, is_copy: bool = False) -> None:
-    """Make a project of a backup, in a new or empty folder. Raises ProjectError.
+    """Restore a project from a backup, in a new or empty folder. Raises ProjectError.
 
     url: where clients will reach it; "" for the URL that it had. is_copy: the original project keeps running,
     so its computers are left out, and their tasks go to others.
@@ -79,7 +79,7 @@ def restore(archive: Path, folder: Path, url: str = "", *, is_copy: bool = False
             layout.make()
         _unpack(archive, folder)
         if not layout.settings.is_file() or not layout.database.is_file():
-            raise ProjectError(f"{archive} is not a whole backup of a project")
+            raise ProjectError(f"{archive} is not a complete backup of a project")
         with closing(database.connect(layout.database)) as connection, database.transaction(connection) as db:
             _skip_numbers(db)
             for host in db.execute("SELECT id FROM host").fetchall() if is_copy else ():
@@ -102,9 +102,9 @@ def _skip_numbers(db: sqlite3.Connection) -> None:
 
 
 def change_url(layout: Layout, url: str) -> None:
-    """Write another URL into the settings, whose other lines stay as they are. Raises ProjectError.
+    """Change the URL in the settings, and keep their other lines. Raises ProjectError.
 
-    Only `files_url` goes: it leads to the project that the backup was made of.
+    `files_url` is cleared, because it points to the original project.
     """
     text = files.read_text(layout.settings)
     lines = text.split("\n")

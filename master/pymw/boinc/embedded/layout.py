@@ -54,11 +54,11 @@ class Layout:
 
     @property
     def database(self) -> Path:
-        """Everything that changes."""
+        """The SQLite database."""
         return self.folder / "project.sqlite"
 
     def database_identity(self) -> tuple[int, int] | None:
-        """Return what tells its file from another one of the same name; None if there is none."""
+        """Return the device and inode of the database, which a restore changes; None if it is missing."""
         try:
             status = self.database.stat()
         except OSError:
@@ -121,16 +121,16 @@ class Layout:
         return _is_held(self.lock)
 
     def is_copied(self) -> bool:
-        """Return whether a backup is being written: until it is whole, no file of the project may go."""
+        """Return whether a backup is being written: until it is complete, no file may be removed."""
         return _is_held(self.backup_lock)
 
     def require_writable(self) -> None:
-        """Raise ProjectError if nothing can be written, as after an error of the disk."""
+        """Raise ProjectError if nothing can be written, for example after a disk error."""
         if os.name == "posix" and os.statvfs(self.folder).f_flag & os.ST_RDONLY:
-            raise ProjectError(f"{self.folder} is on a read-only file system: look why, and remount it")
+            raise ProjectError(f"{self.folder} is on a read-only file system: find the cause, and remount it")
 
     def require_access(self) -> None:
-        """Raise ProjectError if this user cannot serve it, as after another one has restored it."""
+        """Raise ProjectError if this user cannot serve it, for example because another user restored it."""
         self.require_writable()
         self._require(os.R_OK | os.W_OK, [self.folder])
         for name in ("project.sqlite*", self.lock.name, "download", "upload", "download/??", "upload/??"):
@@ -150,8 +150,7 @@ class Layout:
     def require_room(self, nbytes: int, reserve: float) -> float:
         """Raise ProjectError if a file of this size would leave less than `reserve` megabytes of free disk.
 
-        Without them for the database, the server cannot answer any client. Returns for how many more bytes
-        there is room.
+        Without room for the database, the server cannot answer any client. Returns the bytes that remain.
         """
         with files.error_context(self.folder, "written"):
             free = shutil.disk_usage(self.folder).free
@@ -163,7 +162,7 @@ class Layout:
         return free - nbytes - reserve * 1e6
 
     def close_to_others(self) -> None:
-        """Deny other users the folder and the files in it, which earlier versions let them read."""
+        """Make the folder and its files private. Earlier versions let other users read them."""
         if os.name != "posix":
             return
         try:
@@ -180,7 +179,7 @@ class Layout:
             )
 
     def file(self, kind: str, name: str) -> str:
-        """Return the path of a file in `download` or `upload` as text, for those who need many."""
+        """Return the path of a file in `download` or `upload` as a string, which is cheaper than a Path."""
         if not is_name(name):
             raise ProjectError(f"{name!r} is not a file name")
         return f"{self.folder}/{kind}/{_bucket(name)}/{name}"
@@ -190,11 +189,11 @@ class Layout:
 def held(lock: Path, problem: str) -> Iterator[None]:
     """Hold a lock while this block runs. Raises ProjectError(problem) if another process holds it.
 
-    The lock is SQLite's, which the system ends with the process.
+    It is an SQLite lock: that works on every system, and is released when the process dies.
     """
     with files.error_context(lock, "made"):
         lock.touch(mode=files.PRIVATE)
-    # Programs that look whether it is held have it for an instant.
+    # A timeout, because programs that test the lock hold it for an instant.
     connection = sqlite3.connect(lock, timeout=_LOCK_SECONDS, isolation_level=None)
     try:
         try:

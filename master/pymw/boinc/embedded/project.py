@@ -84,11 +84,11 @@ __all__ = [
 _COMMON_PLATFORMS = ("x86_64-pc-linux-gnu", "windows_intelx86")  # 32-bit programs run on every Windows
 _POLL_SECONDS = 0.05
 _STORED_AT_ONCE = 16  # files, each of which waits for the disk
-_PER_TRANSACTION = 500  # workunits in a transaction, for which the server waits
+_PER_TRANSACTION = 500  # workunits; the server has to wait for each transaction
 _LONGEST_PAUSE = 0.02  # seconds between two transactions
 _KEYS_IN_CLEAR = (
-    "An earlier PyMW made the database, which has the keys of all accounts in clear. Restart the server "
-    "(`pymw project serve`): it replaces them by hashes."
+    "The database is from an earlier PyMW, and stores account keys as plain text. Restart the server "
+    "(`pymw project serve`): it replaces them with hashes."
 )
 _KEY_ON_COMPUTERS = (
     "The owner's key, which also submits and cancels tasks, is on attached computers ({count}). "
@@ -112,13 +112,13 @@ class Project:
         self.settings: Settings = settings.read(self._layout.settings)
         self._db = database.connect(self._layout.database)
         self._identity = self._layout.database_identity()
-        self.restored = 0  # how often the folder has got another database since
+        self.restored = 0  # how often the database was replaced since it was opened
         self._lock = threading.Lock()
         self._writes = 0
 
     @classmethod
     def create(cls, folder: Path | str, task_key: Path | None = None, **options: object) -> Self:
-        """Make a project in a new or empty folder, and open it.
+        """Create a project in a new or empty folder, and open it.
 
         task_key: public key file, if tasks are signed elsewhere; None makes a key in the folder, unless
         `unsigned` is set. options: see Settings; name and url are needed. Raises ProjectError if it can't be.
@@ -146,7 +146,7 @@ class Project:
 
     @classmethod
     def open(cls, folder: Path | str) -> Self:
-        """Open a project. Raises ProjectError for what is none."""
+        """Open a project. Raises ProjectError if the folder is not one."""
         return cls(user_path(folder))
 
     def __enter__(self) -> Self:
@@ -158,7 +158,7 @@ class Project:
         self.close()
 
     def close(self) -> None:
-        """Let go of the project. May be called twice."""
+        """Close the database. May be called twice."""
         with self._lock:
             self._db.close()
 
@@ -173,7 +173,7 @@ class Project:
         return self._layout.read_key("owner_key")
 
     def new_owner_key(self) -> str:
-        """Replace the owner's key, and return the new one; the server takes it when it starts again.
+        """Replace the owner's key, and return the new one; the server accepts it after a restart.
 
         Computers that are attached with the old key stay attached. Raises ProjectError.
         """
@@ -194,15 +194,15 @@ class Project:
     def problems(self) -> list[str]:
         """Return the problems that stop the project until the owner fixes them, a sentence or two each."""
         with self._reading() as db:
-            found = problems.notices(db, time.time())
+            sentences = problems.notices(db, time.time())
         try:
             self.require_room()
         except ProjectError as error:
-            found.insert(0, f"Volunteers have to keep their results: {error}.")
-        return found
+            sentences.insert(0, f"Volunteers have to keep their results: {error}.")
+        return sentences
 
     def weaknesses(self) -> list[str]:
-        """Return what protects this project less than a new one, a sentence each, with what to do."""
+        """Return the ways in which this project is less secure than a new one, each with its remedy."""
         with self._reading() as db:
             sentences = [_KEYS_IN_CLEAR] if database.schema_of(db) == 1 else []
             if attached := accounts.computers_of_owner(db):
@@ -212,7 +212,7 @@ class Project:
     def add_version(self, folder: Path | str) -> bool:
         """Add the app version in `…/pymw/VERSION/PLATFORM`, as pymw-package builds it, and sign its files.
 
-        Returns False if the project has it already. A running server hands it out at once. Raises
+        Returns False if the project has it already. A running server offers it immediately. Raises
         ProjectError, also for an app version that trusts no key, unless the project is `unsigned`.
         """
         folder = user_path(folder).absolute()
@@ -238,7 +238,7 @@ class Project:
         return app_versions.pythons(self._layout, versions)
 
     def sends_files(self) -> bool:
-        """Return whether volunteers get a worker that knows of tasks' output files."""
+        """Return whether volunteers get a worker that supports output files."""
         with self._reading() as db:
             versions = app_versions.all_versions(db)
         return app_versions.send_files(self._layout, versions)
@@ -253,7 +253,7 @@ class Project:
 
     def stage_all(self, files: Iterable[bytes | Path], kind: str) -> list[str]:
         """Stage many files, which costs less than one by one."""
-        # Programs have looked at the whole reserve before, and now submit what they had begun.
+        # Half of the reserve: programs have checked the full one, and may finish the submission they began.
         self._layout.require_room(0, self.settings.disk_reserve / 2)
         contents = list(files)
         staged = self._store(contents, kind)
@@ -280,7 +280,7 @@ class Project:
     def submit(self, workunits: Iterable[Workunit]) -> int:
         """Submit workunits; return how many are new. Those that the project has already are ignored.
 
-        Each 500 are taken together or not at all. After an error, submit all again. Raises ProjectError,
+        They are added in transactions of 500. After an error, submit all again. Raises ProjectError,
         ProjectConflict.
         """
         count, submitted = 0, list(workunits)
@@ -321,7 +321,7 @@ class Project:
             time.sleep(min(_POLL_SECONDS, max(0.0, until - time.monotonic())))
 
     def is_there(self) -> bool:
-        """Return whether its folder is where it was."""
+        """Return whether its folder still exists."""
         return self._layout.settings.exists()
 
     def unknown(self, names: Iterable[str]) -> set[str]:
@@ -330,7 +330,7 @@ class Project:
             return job_queries.unknown(db, names)
 
     def state_of(self, names: Iterable[str]) -> dict[str, Progress]:
-        """Return how far these workunits are, by name; unknown ones are left out."""
+        """Return the progress of these workunits, by name; unknown ones are left out."""
         with self._reading() as db:
             return job_queries.progress(db, names)
 
@@ -340,16 +340,16 @@ class Project:
             return waiting.of_workunits(db, self.settings, names, time.time(), self._stopped())
 
     def delay(self) -> str:
-        """Return why no task at all is given out; "" if computers ask and get tasks."""
+        """Return why no tasks are being sent at all; "" if computers ask and get tasks."""
         return next((reason.text for reason in self.obstacles()), "")
 
     def obstacles(self) -> list[Reason]:
-        """Return all reasons why no task is given out, the first one to fix first."""
+        """Return all reasons why no tasks are being sent, in the order to fix them."""
         with self._reading() as db:
             return waiting.obstacles(db, self.settings, time.time(), self._stopped())
 
     def _stopped(self) -> str:
-        """Return why nothing happens here, in a sentence; "" if a server runs."""
+        """Return why the project is stopped, in a sentence; "" if a server runs."""
         if not self._layout.settings.exists():
             return waiting_reasons.no_folder(self.folder)
         if not self._layout.is_served():
@@ -357,7 +357,7 @@ class Project:
         return ""
 
     def messages(self, last: int, prefix: str) -> tuple[int, list[tuple[str, TaskMessages]]]:
-        """Return what running tasks have said after a message; see messages.since."""
+        """Return the messages of running tasks after a given one; see messages.since."""
         with self._reading() as db:
             return messages.since(db, last, prefix)
 
@@ -371,7 +371,7 @@ class Project:
         return self._layout.upload(result.file)
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
-        """Say with which earlier result one agrees; "" for none. Both are names."""
+        """Record which earlier result this one agrees with; "" for none. Both are names."""
         with self._writing() as db:
             comparisons.end(db, result, agrees_with, time.time())
 
@@ -390,7 +390,7 @@ class Project:
     def forget(self, batch: str) -> int:
         """Remove all workunits of a batch and their files, return how many.
 
-        Raises ProjectError if some are neither.
+        Raises ProjectError if some have not ended.
         """
         with self._reading() as db:
             removal.require_end(db, batch)
@@ -406,7 +406,7 @@ class Project:
         return forgotten
 
     def _portion(self, work: Callable[..., T], *arguments: object) -> T:
-        """Do a part of something long in a transaction, and leave the database to the server for as long."""
+        """Do one step of a long operation in a transaction, then pause so that the server can write."""
         began = time.monotonic()
         with self._writing() as db:
             result = work(db, *arguments)
@@ -414,12 +414,12 @@ class Project:
         return result
 
     def counts(self) -> Counts:
-        """Return how many workunits and results are in which state."""
+        """Count workunits and results by state."""
         with self._reading() as db:
             return job_queries.counts(db)
 
     def hosts(self, limit: int = -1) -> list[HostSummary]:
-        """Return at most `limit` computers, or all, the one that was last heard of first."""
+        """Return at most `limit` computers, or all, most recently seen first."""
         with self._reading() as db:
             return job_queries.hosts(db, limit)
 
@@ -443,7 +443,7 @@ class Project:
             self._writes += 1
 
     def _follow(self) -> None:
-        """Open the database anew if the project was restored while a program waits for it."""
+        """Reopen the database if the project was restored while a program waits for it."""
         identity = self._layout.database_identity()
         # The settings come last. Until then, and while the folder is away, the earlier database answers.
         if identity in (None, self._identity) or not self._layout.settings.exists():

@@ -1,6 +1,6 @@
 """The settings of a project: `pymw_project.toml`, which its owner may edit.
 
-They are read as people type them: `Create_Accounts = True`, and quotes that a word processor has bent.
+They are read as people type them: `Create_Accounts = True`, and a word processor's curly quotes.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ else:
     import tomli as tomllib
 
 _SETTING = re.compile(r"\s*[\"']?([\w-]+)[\"']?\s*=\s*(.*?)\s*")
-# A text in quotes of which a word processor has bent at least one.
+# A quoted text with at least one curly quote.
 _QUOTED = re.compile("(?=.*[“”„‟«»‘’‚‛])[\"'“”„‟«»‘’‚‛](.*)[\"'“”„‟«»‘’‚‛]")
 _AT_LINE = re.compile(r"\(at line (\d+)")
 
-# What values of a type may be, and what a message calls them.
+# For each type: the accepted Python types, and its name in messages.
 _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
     "str": ((str,), 'a text in "quotes"'),
     "bool": ((bool,), "true or false"),
@@ -40,8 +40,8 @@ _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
 def parse(text: str) -> dict[str, Any]:
     """Return the settings in a text, their names in lower case.
 
-    Lines that TOML refuses are read as what they mean where that is clear. Raises ValueError, which names
-    the line and what may be there.
+    Lines that are not valid TOML are corrected where the intention is clear. Raises ValueError with the line
+    and the allowed values.
     """
     lines = text.split("\n")
     for _ in range(len(lines) + 1):
@@ -67,7 +67,7 @@ def line_of(text: str, name: str) -> int:
 
 
 def _meant(line: str) -> str:
-    """Return a line as TOML wants it, if it is clear what is meant."""
+    """Return a line as valid TOML, if its intention is clear."""
     match = _SETTING.fullmatch(line)
     if match is None:
         return line
@@ -76,7 +76,7 @@ def _meant(line: str) -> str:
         return f"{name} = {value.lower()}"
     if bent := _QUOTED.fullmatch(value):
         return f"{name} = {json.dumps(bent[1], ensure_ascii=False)}"
-    return f"{name} = {value}"  # some blanks are none to TOML
+    return f"{name} = {value}"  # TOML rejects some kinds of white space
 
 
 def _refusal(number: int, line: str, error: Exception) -> str:
@@ -89,7 +89,7 @@ def _refusal(number: int, line: str, error: Exception) -> str:
 
 
 class WrongSetting(ProjectError):
-    """A setting has a value that is not allowed. name: of the setting."""
+    """A setting has an invalid value. name: of the setting."""
 
     def __init__(self, name: str, message: str) -> None:
         super().__init__(message)
@@ -114,7 +114,8 @@ class Settings:
             attach.
         one_result_per_account: whether an account, and not only a computer, gets at most one result of a
             workunit. For projects in which strangers check each other's results.
-        next_rpc_delay: seconds until an idle client asks again. Less is quicker and makes more requests.
+        next_rpc_delay: seconds until an idle client asks again. A lower value starts tasks sooner, but causes
+            more requests.
         deadline_grace: seconds for which late results are accepted after their deadline, and after the
             server's start.
         retry_patience: seconds for which a failed task waits for another computer, if all computers of the
@@ -131,8 +132,8 @@ class Settings:
             their results, and programs their tasks, until there is room.
         keep_batches: days for which a batch is kept after its last task has ended, with results and logs; 0
             for as long as its program wants it.
-        keep_computers: days for which a computer is kept that is not heard of any more, and an account
-            without computers and credit; 0 for ever.
+        keep_computers: days for which a computer is kept after its last request, and likewise an account
+            without computers and credit; 0: forever.
     """
 
     name: str

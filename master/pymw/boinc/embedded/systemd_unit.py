@@ -9,8 +9,8 @@ from pathlib import Path
 
 from pymw.boinc.embedded.settings import Settings
 
-_FIRST_FREE_PORT = 1024  # below, a service needs the capability to listen
-# What the server never does. `systemd-analyze security` judges it.
+_FIRST_FREE_PORT = 1024  # lower ports need a capability
+# Forbids what the server never needs. `systemd-analyze security` rates these settings.
 _HARDENING = """\
 NoNewPrivileges=true
 UMask=0077
@@ -39,7 +39,7 @@ SystemCallErrorNumber=EPERM"""
 
 
 def text(folder: Path, settings: Settings, port: int, options: Sequence[str] = ()) -> str:
-    """Return a unit that serves the project from when the computer starts, as the current user.
+    """Return a unit that starts the project's server at boot, as the current user.
 
     The server may write to the project's folder only. port: at which it listens. options: of `pymw project
     serve`. Its log goes to the journal, which removes what is old.

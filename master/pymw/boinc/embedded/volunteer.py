@@ -15,13 +15,13 @@ from pymw_packager import client_folder
 from pymw_packager.client_process import ClientProcess
 
 # How long a client waits after an error: seconds here, up to hours otherwise.
-_PATIENCE = (
+_RETRY_DELAYS = (
     *("--sched_retry_delay_min", "1", "--sched_retry_delay_max", "3"),
     *("--pers_retry_delay_min", "1", "--pers_retry_delay_max", "3"),
 )
 # A client looks at its transfers once a second, and by default has two at a time.
 _TRANSFERS = "<max_file_xfers>32</max_file_xfers><max_file_xfers_per_project>32</max_file_xfers_per_project>"
-# A user waits for its tasks; at a client's own priority they stand still while the computer is busy.
+# A user waits for its tasks; at a client's default priority they stall while the computer is busy.
 _PRIORITY = "<no_priority_change>1</no_priority_change>"
 _FLAGS = "<sched_op_debug>1</sched_op_debug><file_xfer_debug>1</file_xfer_debug>"
 
@@ -35,7 +35,7 @@ class Volunteer(ClientProcess):
         url: of the project. key: of an account there; "" to attach to nothing. ncpus: tasks at once. prefix:
         as in ClientProcess.
         """
-        super().__init__(folder, _PATIENCE, prefix)
+        super().__init__(folder, _RETRY_DELAYS, prefix)
         self.url = url
         folder.mkdir(parents=True)
         password = folder / client_folder.PASSWORD_FILE

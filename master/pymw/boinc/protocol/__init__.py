@@ -1,1 +1,1 @@
-"""Connects the BOINC interface to a project: one small class for each kind of project."""
+"""Shared by all kinds of project: jobs, BOINC's formats and numbers, and the backend that each one offers."""

@@ -219,7 +219,7 @@ class Backend(ABC):
         return False
 
     @abstractmethod
-    def news(self, seconds: float) -> list[FinishedJob]:
+    def poll(self, seconds: float) -> list[FinishedJob]:
         """Wait for jobs to end, and return those that ended since the last call.
 
         These may include jobs of other programs. seconds: the longest wait.

@@ -256,5 +256,5 @@ def _unloadable_kind(stderr: str, messages: list[str]) -> str:
     """Return the kind of Unloadable in the last computer's report, or guess it for an old app version."""
     if stated := _KIND.findall(stderr):
         return Unloadable.OTHER if stated[-1] == "other" else str(stated[-1])
-    kinds = [kind for said in messages for kind, begin in _OLD_MESSAGES.items() if begin.match(said)]
+    kinds = [kind for message in messages for kind, begin in _OLD_MESSAGES.items() if begin.match(message)]
     return str(kinds[-1]) if kinds else Unloadable.OTHER

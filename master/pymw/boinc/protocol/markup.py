@@ -60,8 +60,8 @@ class Fields(dict[str, str]):
 def elements(text: str) -> Iterator[tuple[str, str]]:
     """Yield the name and the content of each element, in order. <a/> is the same as <a></a>."""
     unclosed = set[str]()
-    found = _ELEMENT.finditer(text)
-    while match := next(found, None):
+    matches = _ELEMENT.finditer(text)
+    while match := next(matches, None):
         tag, slash, content = match.groups()
         if content is not None:
             yield tag, content
@@ -72,7 +72,7 @@ def elements(text: str) -> Iterator[tuple[str, str]]:
             end = text.find(f"</{tag}>", start)
             if end >= 0:
                 yield tag, text[start:end]
-                found = _ELEMENT.finditer(text, end + len(tag) + 3)
+                matches = _ELEMENT.finditer(text, end + len(tag) + 3)
                 continue
             unclosed.add(tag)
             if len(unclosed) == _UNCLOSED:

@@ -45,8 +45,8 @@ def joined(earlier: TaskMessages, later: TaskMessages) -> TaskMessages:
     The progress is the highest one. Each report comes from the first computer that sent it.
     """
     known = reports.unpack(earlier.records)
-    news = reports.unpack(later.records, known[-1][0] if known else 0)
-    records = earlier.records + b"".join(reports.pack(number, data) for number, data in news)
+    new = reports.unpack(later.records, known[-1][0] if known else 0)
+    records = earlier.records + b"".join(reports.pack(number, data) for number, data in new)
     return TaskMessages(
         max(earlier.progress, later.progress),
         records if len(records) <= reports.MOST else earlier.records,
@@ -67,12 +67,12 @@ def read(message: str, most_reported: int = live.MOST_REPORTED) -> TaskMessages:
     )
 
 
-def text(said: TaskMessages) -> str:
+def text(message: TaskMessages) -> str:
     """Write a message in the format that `read` reads."""
-    parts = {"reports": said.records, "stdout": said.stdout, "stderr": said.stderr}
+    parts = {"reports": message.records, "stdout": message.stdout, "stderr": message.stderr}
     written = [element(tag, binascii.b2a_base64(data, newline=False).decode()) for tag, data in parts.items()]
-    suspended = [element("suspended", said.suspended)] if said.suspended else []
-    return "".join([element("progress", said.progress), *written, *suspended])
+    suspended = [element("suspended", message.suspended)] if message.suspended else []
+    return "".join([element("progress", message.progress), *written, *suspended])
 
 
 def _bytes(fields: Fields, tag: str, most: int) -> bytes:

@@ -34,13 +34,13 @@ class Reason:
 
     Attributes:
         kind: one word, the same for all reasons of this kind.
-        text: for people, to be read after "the task waits: ".
-        can_be_mended: whether the user or the project's owner should fix it.
+        text: for people; it continues the words "the task waits: ".
+        is_fixable: whether the user or the project's owner should fix it.
     """
 
     kind: str
     text: str
-    can_be_mended: bool = False
+    is_fixable: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class Situation:
         versions: platforms that have an app version.
         computers: the platforms for which each known computer asks, its own first.
         last_request: unix time at which a computer has asked for the last time; None if none has.
-        silence: seconds after which a computer that does not ask is missed.
+        silence: seconds without a request after which a computer counts as silent.
         next_try: unix time from which on a computer gets tasks again, if all have made many errors.
         runtime: which these app versions have, if only they count; NATIVE for a normal Python.
         url: of the project, as clients know it; "" if that is not known.
@@ -70,11 +70,11 @@ class Situation:
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """A computer that has a task. deadline, heard: unix times. suspended: since when the volunteer has."""
+    """A computer that has a task. deadline, last_request, suspended (since): unix times."""
 
     computer: int
     deadline: float
-    heard: float
+    last_request: float
     suspended: float | None = None
 
 
@@ -92,7 +92,7 @@ class JobFacts:
         wrong_clocks: computers that gave it back unstarted, as if its deadline had passed.
         is_unchecked: whether enough results have come, and the project has not compared all of them yet.
         unmet: what it needs and no known computer has, in words; "" if one has it.
-        problem: why the last attempt that failed has, as its computer says; "" if that is not known.
+        problem: the cause of the last failure, as its computer reports it; "" if that is not known.
     """
 
     holders: Sequence[Holder] = ()
@@ -113,7 +113,7 @@ def no_computer(url: str) -> str:
 
 
 def _waits(url: str) -> str:
-    """Return how a client asks at once that waits: for a day, if it found no server three times."""
+    """Return how to wake up a client, which waits for a day after it has found no server three times."""
     return (
         f"waits for up to a day, or until `boinccmd --project {url or 'URL'} update` there (in the BOINC "
         "Manager: Projects, Update)"
@@ -136,12 +136,12 @@ def no_daemons(names: Iterable[str], folder: object) -> str:
 
 
 def of_project(project: Situation, now: float) -> Reason | None:
-    """Return why no task at all is given out; None if computers ask and get tasks."""
+    """Return why no tasks are being sent at all; None if computers ask and get tasks."""
     return next(obstacles(project, now), None)
 
 
 def obstacles(project: Situation, now: float) -> Iterator[Reason]:
-    """Return all reasons why no task is given out, the first one to fix first."""
+    """Return all reasons why no tasks are being sent, in the order to fix them."""
     kind = f"{project.runtime} " if project.runtime else ""
     option = f" --runtime {project.runtime}" if project.runtime not in ("", NATIVE) else ""
     if project.stopped:
@@ -181,19 +181,19 @@ def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     rest = _of_holders(project, job.holders, now) if job.holders else general or _of_unsent(job, now)
     if job.errors and job.problem and rest.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
-        rest = Reason(rest.kind, f"{rest.text}; the last attempt failed: {problem}", rest.can_be_mended)
+        rest = Reason(rest.kind, f"{rest.text}; the last attempt failed: {problem}", rest.is_fixable)
     if job.quorum > 1 and job.successes:
         ordinal = _ORDINALS.get(job.successes + 1, "further")
         text = f"waiting for a {ordinal} computer to agree: {rest.text}"
-        return Reason(f"agreement-{rest.kind}", text, rest.can_be_mended)
+        return Reason(f"agreement-{rest.kind}", text, rest.is_fixable)
     return rest
 
 
 def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Reason:
-    """Return who has it: the computer that was heard of last."""
-    holder = max(holders, key=lambda each: each.heard)
+    """Return the reason that names the most recently seen of these computers."""
+    holder = max(holders, key=lambda each: each.last_request)
     name, deadline = f"computer {holder.computer}", moment(holder.deadline, now)
-    if now - holder.heard > project.silence:
+    if now - holder.last_request > project.silence:
         text = (
             f"{name} has it and was not heard of for {span(now - holder.heard)}; its deadline is {deadline}"
         )
@@ -231,7 +231,7 @@ def summary(reasons: Iterable[Reason], total: int = 0) -> str:
     for reason in reasons:
         kinds.setdefault(reason.kind, []).append(reason)
     lines = []
-    for same in sorted(kinds.values(), key=lambda same: (not same[0].can_be_mended, -len(same))):
+    for same in sorted(kinds.values(), key=lambda same: (not same[0].is_fixable, -len(same))):
         count = max(total, len(same)) if len(kinds) == 1 else len(same)
         example = "" if len({reason.text for reason in same}) == 1 else "for example, "
         lines.append(f"{count} task{'s' if count != 1 else ''}: {example}{same[0].text}")
@@ -247,7 +247,7 @@ def span(seconds: float) -> str:
 
 
 def moment(then: float, now: float) -> str:
-    """Return a time, with its day if that is not near. In UTC: who reads it may be anywhere."""
+    """Return a time, with its day if that is not near. In UTC, because the reader may be anywhere."""
     form = "%H:%M UTC" if abs(then - now) < DAY / 2 else "%Y-%m-%d %H:%M UTC"
     return time.strftime(form, time.gmtime(min(max(then, 0.0), 4e9)))
 
@@ -275,9 +275,9 @@ class Delays:
         elif now >= self._next:
             self._next = now + _CHECK_PERIOD
             reasons = self.of(names[:_CHECKED_JOBS])
-            mendable = [reason for reason in reasons.values() if reason.can_be_mended]
-            self.summary = summary(mendable, len(names) if len(mendable) == len(reasons) else 0)
-            for reason in mendable:
+            fixable = [reason for reason in reasons.values() if reason.is_fixable]
+            self.summary = summary(fixable, len(names) if len(fixable) == len(reasons) else 0)
+            for reason in fixable:
                 if reason.kind not in self._warned:
                     self._warned.add(reason.kind)
                     log.warning("tasks are waiting: %s", reason.text)

@@ -44,8 +44,8 @@ from pymw.tasks import agreement as agreements
 
 log = logging.getLogger(__name__)
 
-_PATIENCE = 180.0  # seconds for which failed calls are repeated
-_LAST_PATIENCE = 20.0  # the same at the program's end
+_RETRY_SECONDS = 180.0  # seconds for which failed calls are repeated
+_LAST_RETRY_SECONDS = 20.0  # the same at the program's end
 _GIVE_UP = 86_400.0  # seconds without an answer after which a project is given up: laptops sleep
 _SOONEST, _LATEST = 0.5, 10.0  # seconds between polls: longer ones if nothing has happened for some time
 _OVERLAP = 30.0  # seconds of the server's time that are queried twice: its computers' clocks may differ
@@ -76,19 +76,19 @@ class RemoteBackend(DescribedBackend):
             self._http.close()
             raise
         # Only an embedded project can ask functions.
-        self.learns = self._tells_reasons = agreements.FUNCTION in self._facts.agreements
+        self.learns = self._reports_reasons = agreements.FUNCTION in self._facts.agreements
         self._closing = threading.Event()
         self._http.follows = True
         find = partial(account_key.find_key, self._http.url, account_file)
-        self._rpc, self._last_rpc, self._impatient_rpc = (
-            Rpc(self._http, key, self._closing, patience, find)
-            for patience in (_PATIENCE, _LAST_PATIENCE, 0.0)
+        self._rpc, self._last_rpc, self._quick_rpc = (
+            Rpc(self._http, key, self._closing, retry_seconds, find)
+            for retry_seconds in (_RETRY_SECONDS, _LAST_RETRY_SECONDS, 0.0)
         )
         self._executor = ThreadPoolExecutor(_CONNECTIONS, "pymw remote")
         self._folder = TemporaryFolder()
         self._jobs = JobStates()
         self._submission = Submission(self._rpc, self._executor, self._closing)
-        self._collection = Collection(self._impatient_rpc, self._jobs, self._folder.path, self._executor)
+        self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
         self._bundles: dict[str, bytes] = {}
@@ -136,7 +136,7 @@ class RemoteBackend(DescribedBackend):
         self._jobs.add(RemoteBatch(name, batch_id, {job.name for job in jobs}), {})
         self._last_change, self._next_query = time.monotonic(), 0.0
 
-    def news(self, seconds: float) -> list[FinishedJob]:
+    def poll(self, seconds: float) -> list[FinishedJob]:
         """Return this program's jobs that have ended. Their files exist until the next call."""
         self._remove_files(self._reported)
         self._reported = []
@@ -161,8 +161,8 @@ class RemoteBackend(DescribedBackend):
         self._next_messages = time.monotonic() + _MESSAGES
         try:
             last = self._last_messages.get(batch, 0)
-            self._last_messages[batch], found = self._impatient_rpc.messages(batch, last)
-            return found
+            self._last_messages[batch], messages = self._quick_rpc.messages(batch, last)
+            return messages
         except (Unreachable, Rejected, ReplyTooLarge) as error:
             log.info("cannot get messages of running tasks now: %s", error)
             return []
@@ -177,7 +177,7 @@ class RemoteBackend(DescribedBackend):
     def end_comparison(self, result: str, agrees_with: str) -> None:
         """Report the earlier result that one agrees with. If the report is lost, the project asks again."""
         try:
-            self._impatient_rpc.end_comparison(result, agrees_with)
+            self._quick_rpc.end_comparison(result, agrees_with)
         except Unreachable as error:
             log.info("cannot report to the project which results agree: %s", error)
 
@@ -187,15 +187,15 @@ class RemoteBackend(DescribedBackend):
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Ask an embedded project; a stock one only reports which jobs volunteers have."""
-        if self._tells_reasons:
+        if self._reports_reasons:
             try:
-                found = [
-                    self._impatient_rpc.reasons(names[start : start + _REASONS])
+                parts = [
+                    self._quick_rpc.reasons(names[start : start + _REASONS])
                     for start in range(0, len(names), _REASONS)
                 ]
-                return {name: reason for part in found for name, reason in part.items()}
+                return {name: reason for part in parts for name, reason in part.items()}
             except Rejected:  # by a server of an earlier version
-                self._tells_reasons = False
+                self._reports_reasons = False
         known = {
             UNSENT: Reason("queue", "no computer has taken it yet"),
             WORKING: Reason("computing", "a volunteer has it"),
@@ -272,7 +272,7 @@ class RemoteBackend(DescribedBackend):
     def _query_batches(self, batches: Sequence[str], sweep: bool) -> float:
         since = 0.0 if sweep else self._changes_since
         try:
-            server_time, statuses = self._impatient_rpc.statuses(batches, since)
+            server_time, statuses = self._quick_rpc.statuses(batches, since)
         except Rejected as error:
             gone = error.reason.removeprefix(_NO_BATCH)
             if gone not in batches:

@@ -43,7 +43,7 @@ class ResultPage:
 def reply_content(reply: Reply, command: str, url: str) -> str:
     """Return the content of the reply to a command; if the reply is incomplete, its beginning.
 
-    Raises Refused, Unreachable, ProjectError.
+    Raises Rejected, Unreachable, ProjectError.
     """
     text = reply.body.decode("utf-8", "replace")
     _, start_tag, content = text.partition(f"<{command}>")

@@ -66,8 +66,9 @@ class JobResult:
 class Rpc:
     """The RPCs of one project for one account. Any thread may use it.
 
-    The methods raise Unreachable if the project does not answer, and Refused or ProjectError if it rejects
-    the call. Calls that can safely be repeated are repeated for `patience` seconds, until `closing` is set.
+    The methods raise Unreachable if the project does not answer, and Rejected or ProjectError if it rejects
+    the call. Calls that can safely be repeated are repeated for `retry_seconds` seconds, until `closing` is
+    set.
     """
 
     def __init__(
@@ -75,7 +76,7 @@ class Rpc:
         http: HttpClient,
         key: AccountKey,
         closing: threading.Event,
-        patience: float,
+        retry_seconds: float,
         renew: Callable[[], AccountKey] | None = None,
     ) -> None:
         """renew: returns the user's current key, if the project has accepted the previous one."""
@@ -83,7 +84,7 @@ class Rpc:
         self._http = http
         self._key = key
         self._closing = closing
-        self._patience = patience
+        self._patience = retry_seconds
 
     def create_batch(self, name: str, expires: float) -> int:
         """Create a batch and return its id. Never repeated. expires: unix time."""
@@ -162,12 +163,12 @@ class Rpc:
         Only embedded projects support this call and end_comparison.
         """
         content = self.again(lambda: self._call("query_comparisons", element("batch_name", batch)))
-        found = []
+        comparisons = []
         for tag, text in elements(content):
             if tag == "comparison":
                 earlier = [name.strip() for each, name in elements(text) if each == "earlier"]
-                found.append((Fields(text).name("job_name"), Fields(text).name("result_name"), earlier))
-        return found
+                comparisons.append((Fields(text).name("job_name"), Fields(text).name("result_name"), earlier))
+        return comparisons
 
     def messages(self, batch: str, last: int) -> tuple[int, list[tuple[str, TaskMessages]]]:
         """Return new messages of running tasks in a program's batch after a given one, with the jobs' names.
@@ -177,25 +178,25 @@ class Rpc:
         """
         arguments = element("batch_name", batch), element("last_message", last)
         content = self.again(lambda: self._call("query_messages", *arguments))
-        found = [
+        messages = [
             (Fields(text).name("job_name"), task_messages.read(text))
             for tag, text in elements(content)
             if tag == "message"
         ]
-        return Fields(content).integer("last_message", last, high=LARGEST_ID), found
+        return Fields(content).integer("last_message", last, high=LARGEST_ID), messages
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended. Only embedded projects support this call."""
         jobs = (element("job_name", name) for name in names)
         content = self.again(lambda: self._call("query_reasons", *jobs))
-        found = {}
+        reasons = {}
         for tag, text in elements(content):
             if tag == "reason":
                 fields = Fields(text)
                 sentence = in_a_line(html.unescape(fields.text("text", _LONGEST_REASON)))
-                is_mendable = fields.integer("can_be_mended") == 1
-                found[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_mendable)
-        return found
+                is_fixable = fields.integer("can_be_mended") == 1
+                reasons[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_fixable)
+        return reasons
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
         """Report the earlier result that one agrees with; "" for none. Both are names."""
@@ -287,16 +288,16 @@ class Rpc:
         self,
         call: Callable[[], T],
         passing: tuple[type[ProjectError], ...] = (Unreachable,),
-        patience: float | None = None,
+        retry_seconds: float | None = None,
     ) -> T:
         """Repeat a call until it succeeds, with pauses. Raises the last error.
 
         Args:
             call: must be safe to repeat.
             passing: errors after which to repeat it.
-            patience: seconds for which to repeat it; None: as for all calls.
+            retry_seconds: seconds for which to repeat it; None: as for all calls.
         """
-        deadline = time.monotonic() + (self._patience if patience is None else patience)
+        deadline = time.monotonic() + (self._patience if retry_seconds is None else retry_seconds)
         for pause in itertools.chain(_PAUSES, itertools.repeat(_PAUSES[-1])):
             try:
                 return call()

@@ -32,7 +32,7 @@ from pymw.system import files
 
 _POLL = 0.1  # seconds between checks of the journals
 _CHECK = 30.0  # seconds between checks for conditions that prevent results
-_WARNING, _PATIENCE = 60.0, 600.0  # seconds without another computer for disagreeing results
+_WARNING, _DISAGREEMENT_SECONDS = 60.0, 600.0  # seconds that disagreeing results wait for another computer
 _GIVE_UP = 86_400.0  # seconds for which the database or TASK_DIR may be unavailable: administrators sleep
 _NEEDED = ("feeder", "transitioner", ASSIMILATOR)
 
@@ -61,7 +61,7 @@ class ServerBackend(DescribedBackend):
         self._templates: dict[tuple[Demand, int], tuple[str, str]] = {}  # by demand and number of data files
         self._lock = threading.Lock()
         self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
-        self._said: dict[str, MessageFiles] = {}  # by batch
+        self._message_files: dict[str, MessageFiles] = {}  # by batch
         self._next_check = time.monotonic() + _CHECK
         self._has_warned = False  # about disagreeing results
         self._jobs: dict[str, set[str]] = {}  # this program's jobs in the project, by batch
@@ -86,7 +86,7 @@ class ServerBackend(DescribedBackend):
         self._wait_for_folder()
         self._folder.create(batch)
         self._watch(batch)
-        end = time.monotonic() + jobs_table.PATIENCE
+        end = time.monotonic() + jobs_table.OUTAGE_SECONDS
         while new := self._missing(jobs):
             lines = [self._line(job, batch) for job in new]
             self._staging.arguments(new, batch)
@@ -112,7 +112,7 @@ class ServerBackend(DescribedBackend):
             log.warning("%s; tasks wait until this changes", error)
         return time.monotonic() - self._away_since < _GIVE_UP
 
-    def news(self, seconds: float) -> list[FinishedJob]:
+    def poll(self, seconds: float) -> list[FinishedJob]:
         """Return finished jobs from this program's batches."""
         end = time.monotonic() + seconds
         while True:
@@ -140,9 +140,9 @@ class ServerBackend(DescribedBackend):
         """Return the messages of running tasks that pymw_assimilator has copied from the database."""
         folder = self._folder.path / batch
         with self._lock:
-            said = self._said.setdefault(batch, MessageFiles(folder))
+            message_files = self._message_files.setdefault(batch, MessageFiles(folder))
         with files.error_context(folder, "read"):
-            return said.news()
+            return message_files.poll()
 
     def working(self, names: Sequence[str]) -> dict[str, str]:
         """Return which jobs have results in progress, and the numbers of the computers."""
@@ -171,7 +171,7 @@ class ServerBackend(DescribedBackend):
     def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
         """Return those of these jobs that are in a journal."""
         wanted, batches = set(names), {batch_of(name) for name in names}
-        return [job for batch in batches for job in self._folder.batch(batch).news() if job.name in wanted]
+        return [job for batch in batches for job in self._folder.batch(batch).poll() if job.name in wanted]
 
     def cancel(self, names: Sequence[str]) -> None:
         self._table.cancel(names)
@@ -179,7 +179,7 @@ class ServerBackend(DescribedBackend):
     def forget(self, batch: str) -> None:
         """Cancel unfinished jobs; remove the batch's folder, and the bundles that no other batch needs."""
         with self._lock:
-            for of_batches in (self._batches, self._said, self._jobs):
+            for of_batches in (self._batches, self._message_files, self._jobs):
                 of_batches.pop(batch, None)
         self._table.cancel_batch(batch)
         self._wait_for_folder()
@@ -261,7 +261,7 @@ class ServerBackend(DescribedBackend):
 
     def _wait_for_folder(self) -> None:
         """Wait until TASK_DIR is available. Raises ProjectError if it stays unavailable."""
-        end = time.monotonic() + jobs_table.PATIENCE
+        end = time.monotonic() + jobs_table.OUTAGE_SECONDS
         while True:
             try:
                 return self._folder.check()
@@ -280,7 +280,7 @@ class ServerBackend(DescribedBackend):
             return list(self._batches.values())
 
     def _read_journal(self, batch: BatchFolder) -> list[FinishedJob]:
-        finished = batch.news()
+        finished = batch.poll()
         if not finished and not batch.exists():
             self._folder.check()
             if not batch.exists() and batch in self._watched():
@@ -299,14 +299,14 @@ class ServerBackend(DescribedBackend):
                 "they end as ResultsDisagree %g minutes after all computers of the last day have had them",
                 len(waiting),
                 min(waiting),
-                _PATIENCE / 60,
+                _DISAGREEMENT_SECONDS / 60,
             )
         if any(waiting.values()):
-            late = self._table.disagreeing(batch, _PATIENCE)
+            late = self._table.disagreeing(batch, _DISAGREEMENT_SECONDS)
             self._table.give_up([name for name, is_hopeless in late.items() if is_hopeless])
 
     def _lost_jobs(self, batch: BatchFolder) -> list[FinishedJob]:
-        """Return jobs that the project has finished or deleted, but not for this TASK_DIR, and late news."""
+        """Return jobs that ended without reaching this TASK_DIR, and any that have just reached it."""
         with self._lock:
             jobs = self._jobs.get(batch.folder.name, set()) - batch.seen
         gone = jobs - self._table.unfinished(sorted(jobs))

@@ -21,7 +21,7 @@ from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import DatabaseAccess
 from pymw.errors import ProjectError
 
-PATIENCE = 60.0  # seconds for which the database may be unavailable
+OUTAGE_SECONDS = 60.0  # seconds for which the database may be unavailable
 _PAUSE = 0.5
 _NAMES = 1000  # in one statement
 _ASSIMILATED = 2  # workunit.assimilate_state
@@ -125,13 +125,13 @@ class JobsTable:
         unsent = jobs - failed - done - in_progress
         return {"unsent": unsent, "in_progress": in_progress, "done": done, "failed": failed}
 
-    def disagreeing(self, batch: str, patience: float) -> dict[str, bool]:
+    def disagreeing(self, batch: str, seconds: float) -> dict[str, bool]:
         """Return the jobs of a batch whose results disagree, and for which no other computer was found.
 
-        patience: minimum seconds to wait for one. The values tell whether it is certain that none will come.
+        seconds: minimum seconds to wait for one. The values tell whether it is certain that none will come.
         """
         condition, arguments = _in_batch(batch)
-        rows = self._rows(_DISAGREEING.format(jobs=condition), [*arguments, patience])
+        rows = self._rows(_DISAGREEING.format(jobs=condition), [*arguments, seconds])
         return {name: bool(is_hopeless) for name, is_hopeless in rows}
 
     def give_up(self, names: Sequence[str]) -> None:
@@ -155,15 +155,15 @@ class JobsTable:
 
     def _end(self, jobs: Condition, mask: ErrorMask) -> None:
         for statement in ending(jobs[0], mask):
-            self._patiently(lambda statement=statement: self._database.change(statement, jobs[1]))  # type: ignore[misc]
+            self._with_retries(lambda statement=statement: self._database.change(statement, jobs[1]))  # type: ignore[misc]
 
     def _select(self, columns: str, jobs: Condition, more: str = "1") -> list[tuple[Any, ...]]:
         return self._rows(f"SELECT {columns} FROM workunit w WHERE {jobs[0]} AND {more}", jobs[1])
 
     def _rows(self, statement: str, arguments: Sequence[Any]) -> list[tuple[Any, ...]]:
-        return self._patiently(lambda: self._database.rows(statement, arguments))
+        return self._with_retries(lambda: self._database.rows(statement, arguments))
 
-    def _patiently(self, ask: Callable[[], _T]) -> _T:
+    def _with_retries(self, ask: Callable[[], _T]) -> _T:
         """Repeat a query while the database is unavailable."""
         with self._lock:
             while True:
@@ -182,7 +182,7 @@ class JobsTable:
         if self._away_since is None:
             self._away_since = now
             log.warning("%s; waiting for it", error)
-        return now - self._away_since < PATIENCE
+        return now - self._away_since < OUTAGE_SECONDS
 
 
 def ending(jobs: str, mask: ErrorMask) -> tuple[str, str]:
@@ -224,8 +224,8 @@ def waiting_reasons_of(rows: Rows, names: Sequence[str], versions: Sequence[str]
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
         results.setdefault(name, []).append(tuple(result))
     return {
-        name: waiting_reasons.of_job(situation, _job(found, active, now), now)
-        for name, found in results.items()
+        name: waiting_reasons.of_job(situation, _job(its_results, active, now), now)
+        for name, its_results in results.items()
     }
 
 
@@ -233,10 +233,10 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> Jo
     holders, clocks, tried = list[Holder](), list[int](), set[int]()
     successes = errors = unchecked = 0
     problem = ""
-    for _, state, outcome, validity, host, deadline, received, exit_status, heard, stderr in results:
+    for _, state, outcome, validity, host, deadline, received, exit_status, last_request, stderr in results:
         if state == State.IN_PROGRESS:
             # A client that computes does not ask for work meanwhile.
-            holders.append(Holder(host, deadline, now if heard > now - DAY else heard))
+            holders.append(Holder(host, deadline, now if last_request > now - DAY else last_request))
         tried.add(host)
         successes += outcome == Outcome.SUCCESS and validity != Validity.INVALID
         unchecked += outcome == Outcome.SUCCESS and validity == Validity.INIT

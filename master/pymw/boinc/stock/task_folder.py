@@ -50,7 +50,7 @@ _FIELDS: dict[str, Any] = {
     "by": dict,
 }
 
-FOLDER = "said"
+MESSAGES = "said"  # running daemons and programs of earlier releases use this name
 
 
 @dataclass
@@ -59,7 +59,7 @@ class BatchFolder:
 
     Attributes:
         folder: its path.
-        read_to: the number of bytes of its journal that `news` has read.
+        read_to: the number of bytes of its journal that `poll` has read.
         seen: the jobs in these bytes.
     """
 
@@ -86,7 +86,7 @@ class BatchFolder:
         names = [path.name for path in folder.iterdir()] if folder.is_dir() else []
         return tuple(Replica(name, folder / name) for name in sorted(filter(str.isdecimal, names), key=int))
 
-    def news(self) -> list[FinishedJob]:
+    def poll(self) -> list[FinishedJob]:
         """Return the jobs that have ended since the last call. Raises ProjectError."""
         with error_context(self.folder / JOURNAL, "read"):
             data = self._journal(self.read_to)
@@ -200,7 +200,7 @@ class TaskFolder:
         self.check()  # otherwise it could be created in the mount point of a missing file system
         batch = self.batch(name)
         with error_context(batch.folder, "made"):
-            folders = batch.folder, batch.folder / BUNDLES, batch.folder / FOLDER
+            folders = batch.folder, batch.folder / BUNDLES, batch.folder / MESSAGES
             for folder in folders:
                 folder.mkdir(parents=True, exist_ok=True)
             mode = self.path.stat().st_mode & 0o7777
@@ -240,17 +240,17 @@ class TaskFolder:
             os.close(handle)
 
 
-def add(batch: Path, job: str, message: TaskMessages) -> None:
+def add_message(batch: Path, job: str, message: TaskMessages) -> None:
     """Add a message, if the program of a batch wants it. Raises OSError."""
-    path = batch / FOLDER / job
+    path = batch / MESSAGES / job
     if path.parent.is_dir():
         whole = task_messages.joined(_read(path) or TaskMessages(), message)
         files.write(path, [task_messages.text(whole).encode("ascii")], files.PUBLIC, sync=False)
 
 
-def remove(batch: Path, job: str) -> None:
+def remove_message(batch: Path, job: str) -> None:
     """Remove the file of a job that has ended. Raises OSError."""
-    (batch / FOLDER / job).unlink(missing_ok=True)
+    (batch / MESSAGES / job).unlink(missing_ok=True)
 
 
 def _read(path: Path) -> TaskMessages | None:
@@ -264,12 +264,12 @@ class MessageFiles:
     """The files of a batch, from the program's view."""
 
     def __init__(self, batch: Path) -> None:
-        self._folder = batch / FOLDER
+        self._folder = batch / MESSAGES
         self._seen: dict[str, int] = {}  # times of the files that have been read
 
-    def news(self) -> list[tuple[str, TaskMessages]]:
+    def poll(self) -> list[tuple[str, TaskMessages]]:
         """Return the combined messages of all tasks with new ones, with the jobs' names. Raises OSError."""
-        found = []
+        messages = []
         try:
             with os.scandir(self._folder) as entries:
                 times = {entry.name: entry.stat().st_mtime_ns for entry in entries}
@@ -278,6 +278,6 @@ class MessageFiles:
         for job, time in times.items():
             if not job.endswith(".tmp") and self._seen.get(job) != time:
                 message = _read(self._folder / job)
-                found += [(job, message)] if message else []
+                messages += [(job, message)] if message else []
         self._seen = times
-        return found
+        return messages

@@ -89,8 +89,6 @@ def error_line(output: str) -> str:
     return (errors or lines[-1:] or ["it printed nothing"])[0][:300].rstrip(".")
 
 
-# Creates workunits with BOINC's `create_work --stdin`, which reads one line for each of them.
-#
 # create_work splits a line at white space, and treats text between double quotes as one word, without
 # escapes; it puts the word unchanged into an SQL statement, where ' and \ are special; and the client reads
 # it as XML. So special characters are written as XML character references, which all three accept. Only the

@@ -31,12 +31,12 @@ _UNTAKEN, _FOR_OTHERS = 3, 4
 _AT_FIRST, _FOR_EACH = 2, 1
 # The first jobs wait until no call has arrived for this time, but not much longer: a map is being submitted.
 FILLING, _FILLING_MOST = 0.1, 2.0  # seconds
-_PATIENCE = 30.0  # seconds without the end of a job, after which the calls are assumed to be long
+_LONG_CALLS = 30.0  # seconds without the end of a job, after which the calls are assumed to be long
 _ARGUMENTS = 16 << 20  # maximum bytes in a job
 _PIECES = 10  # jobs that replace a failed one
 
 
-class _Ended(NamedTuple):
+class _FinishedJob(NamedTuple):
     calls: int
     seconds: float
     size: int
@@ -52,7 +52,7 @@ class Sizes:
         """may_stop: whether a job may return before making all of its calls."""
         self.is_learning = True
         self._may_stop = may_stop
-        self._ended: deque[_Ended] = deque(maxlen=_REMEMBERED)
+        self._ended: deque[_FinishedJob] = deque(maxlen=_REMEMBERED)
         self._largest = 0  # in the largest finished job
         self._most = _MOST
 
@@ -64,7 +64,7 @@ class Sizes:
         """
         if not self._ended:
             return max(1, min(_TRIAL_MOST, waiting // _TRIAL_PART)) if self._may_stop else 1
-        ended, each = self._telling(), self.each()
+        ended, each = self._representative(), self.each()
         share = waiting * each / (_PARTS * max(1, processors))
         wanted = min(self._most, waiting, int(min(seconds, max(share, _LEAST)) / each))
         if size_limit:
@@ -76,17 +76,17 @@ class Sizes:
 
     def each(self) -> float:
         """Return the seconds of a call; 0 if unknown."""
-        ended = self._telling()
+        ended = self._representative()
         return sum(job.seconds for job in ended) / sum(job.calls for job in ended) if ended else 0.0
 
-    def _telling(self) -> list[_Ended]:
+    def _representative(self) -> list[_FinishedJob]:
         """Return the larger ones of the last jobs: small ones mostly show the cost of starting a job."""
         largest = max((job.calls for job in self._ended), default=0)
         return [job for job in self._ended if job.calls * 4 >= largest]
 
     def note(self, calls: int, seconds: float, size: int) -> None:
         """Record a job that returned a value of `size` bytes."""
-        self._ended.append(_Ended(calls, max(_SHORTEST, seconds or _UNMEASURED), size))
+        self._ended.append(_FinishedJob(calls, max(_SHORTEST, seconds or _UNMEASURED), size))
         self._largest = max(self._largest, calls)
         self._most = min(_MOST, max(self._most, 2 * calls))
 
@@ -145,7 +145,7 @@ class Group:
         """
         self._has_begun = True
         calls = self.sizes.next(seconds, size_limit, len(self.waiting), processors)
-        if self.sizes.is_learning and time.monotonic() < self._last_end + _PATIENCE:
+        if self.sizes.is_learning and time.monotonic() < self._last_end + _LONG_CALLS:
             is_enough = len(self.sent) >= (0 if self._has_ended else _AT_FIRST) + _FOR_EACH * (1 + computers)
         else:
             is_enough = len(self.untaken) >= _FOR_OTHERS + _UNTAKEN * processors

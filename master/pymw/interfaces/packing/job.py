@@ -59,7 +59,7 @@ class PackedJob(Future[Any]):
         if error is not None or not _is_result(value):
             return None
         returned, failures = value[:2]
-        found = traces(end.traceback)
+        tracebacks = traces(end.traceback)
         common = replace(
             end, data=None, traceback="", stdout="", stderr="", facts=_shared(end, len(returned))
         )
@@ -68,7 +68,7 @@ class PackedJob(Future[Any]):
             if number >= len(returned):
                 continue
             if number in failures:
-                each = ending_of(common, failures[number], found.get(number, ""))
+                each = ending_of(common, failures[number], tracebacks.get(number, ""))
             else:
                 each = replace(common, value=returned[number])
                 if to_keep:

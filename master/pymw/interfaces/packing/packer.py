@@ -49,7 +49,7 @@ class Packer(Interface):
         self._lock = threading.RLock()
         # By function, and the digest of its bundle.
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, Group]] = weakref.WeakKeyDictionary()
-        self._alone: deque[Task] = deque()  # waiting for a separate job
+        self._single: deque[Task] = deque()  # waiting for a separate job
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
         self._groups_of: dict[Task, Group] = {}  # by job
         # By the interface's handle, while the interface has the job.
@@ -78,7 +78,7 @@ class Packer(Interface):
                 if _may_share(task):
                     self._group(task).add(task)
                 else:
-                    self._alone.append(task)
+                    self._single.append(task)
         self._send()
 
     def no_task(self) -> bool:
@@ -91,19 +91,19 @@ class Packer(Interface):
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Find jobs of an earlier program again, including those with several calls."""
-        alone, members = [], dict[str, dict[int, Task]]()
+        single, members = [], dict[str, dict[int, Task]]()
         for task, handle in tasks:
             job_handle, colon, number = handle.rpartition(":")
             if colon:
                 members.setdefault(job_handle, {})[int(number)] = task
             else:
-                alone.append((task, handle))
+                single.append((task, handle))
         with self._lock:
             jobs = [(self._adopt(handle, calls), handle) for handle, calls in members.items()]
-        found = set(self._interface.adopt([(job, handle) for job, handle in jobs if job] + alone))
-        adopted = [task for task, _ in alone if task in found]
+        existing = set(self._interface.adopt([(job, handle) for job, handle in jobs if job] + single))
+        adopted = [task for task, _ in single if task in existing]
         for job, handle in jobs:
-            if job is None or job in found:
+            if job is None or job in existing:
                 adopted += members[handle].values()
             else:
                 with self._lock:
@@ -138,8 +138,8 @@ class Packer(Interface):
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         jobs = {task: self._jobs.get(task, (task, 0))[0] for task in tasks}
-        found = self._interface.reasons(list(dict.fromkeys(jobs.values())))
-        return {task: found[job] for task, job in jobs.items() if job in found}
+        reasons = self._interface.reasons(list(dict.fromkeys(jobs.values())))
+        return {task: reasons[job] for task, job in jobs.items() if job in reasons}
 
     def delay(self) -> str:
         return self._interface.delay()
@@ -194,7 +194,6 @@ class Packer(Interface):
         self.listener.ended(ends)
 
     def room_again(self) -> None:
-        """Pass it on to the master."""
         self.listener.room_again()
 
     def note(self, handles: list[tuple[Task, str]]) -> None:
@@ -263,10 +262,10 @@ class Packer(Interface):
         with self._lock:
             groups = [group for group in self._all_groups() if group.has_more()]
             filling = [group for group in groups if group.is_filling()]
-            alone = [self._alone.popleft() for _ in range(min(room, len(self._alone)))]
-        if alone := [task for task in alone if not task.done()]:
-            self._start(None, alone)
-        room -= len(alone)
+            single = [self._single.popleft() for _ in range(min(room, len(self._single)))]
+        if single := [task for task in single if not task.done()]:
+            self._start(None, single)
+        room -= len(single)
         for group in groups:
             if group in filling:
                 continue
@@ -292,8 +291,8 @@ class Packer(Interface):
         except InterfaceError as error:
             end = Ending(ending.REFUSED, error=error)
             with self._lock:
-                tasks = [*self._alone, *(task for group in self._all_groups() for task in group.take_all())]
-                self._alone.clear()
+                tasks = [*self._single, *(task for group in self._all_groups() for task in group.take_all())]
+                self._single.clear()
             self.listener.ended([(task, end) for task in tasks])
             raise
 

@@ -46,14 +46,14 @@ log = logging.getLogger(__name__)
 
 TIDY_SECONDS = 2.0
 PRUNE_SECONDS = 3600.0
-VERSIONS_SECONDS = 3.0  # between two looks for new app versions
+VERSIONS_SECONDS = 3.0  # between checks for new app versions
 _ACCOUNT = 10  # making or looking up an account counts as this many requests of an address
 _GUESS = 10  # a wrong password counts as this many of those
 UNREADABLE_SECONDS = 60.0  # until a client asks again whose request could not be read
 WRONG_PASSWORD_SECONDS = 5.0  # until the reply to a wrong password, as at a stock project
 _LARGE_REQUEST = 100_000  # bytes, from which on a request is parsed in a thread
-_FOLDERS = 8  # in which left files are looked for at a time
-_REPORTS = 20  # that are taken in one turn of the writer, for which others wait
+_FOLDERS = 8  # searched for orphaned files in one round
+_REPORTS = 20  # per transaction, because other clients have to wait for it
 
 
 class Application:
@@ -109,12 +109,12 @@ class Application:
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: Starlette) -> AsyncIterator[None]:
         loops = (
-            regularly("overdue tasks are not given up", lambda: TIDY_SECONDS, self._give_up_overdue),
-            regularly("new app versions are not added", lambda: VERSIONS_SECONDS, self._add_versions),
-            regularly("expired batches are not removed", lambda: TIDY_SECONDS, self._remove_expired),
-            regularly("old batches are not removed", lambda: PRUNE_SECONDS, self._remove_batches),
-            regularly("computers are not removed", lambda: PRUNE_SECONDS, self._remove_computers),
-            regularly("left files are not removed", lambda: PRUNE_SECONDS, self._remove_left_files),
+            regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
+            regularly("cannot add new app versions", lambda: VERSIONS_SECONDS, self._add_versions),
+            regularly("cannot remove expired batches", lambda: TIDY_SECONDS, self._remove_expired),
+            regularly("cannot remove old batches", lambda: PRUNE_SECONDS, self._remove_batches),
+            regularly("cannot remove inactive computers", lambda: PRUNE_SECONDS, self._remove_computers),
+            regularly("cannot remove orphaned files", lambda: PRUNE_SECONDS, self._remove_left_files),
             self._validator.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
@@ -133,7 +133,7 @@ class Application:
             else:
                 await self._writer.run(partial(problems.clear_notice, kind=kind))
         except (ProjectError, sqlite3.Error) as error:
-            log.error("%s (which `status` cannot say: %s)", text, error)
+            log.error("%s (`pymw project status` will not show this: %s)", text, error)
 
     def close(self) -> None:
         """End its threads, and close the database."""
@@ -169,14 +169,14 @@ class Application:
         old = partial(removal.old_batches, settings=self.settings, now=self._clock.now)
         for batch in await self._pages.read(old) if self._clock.is_trusted else ():
             await self._remote.forget(batch)
-            log.info("removed the batch %s, which ended longer ago than keep_batches says", batch)
+            log.info("removed the batch %s, which is older than keep_batches allows", batch)
 
     async def _remove_computers(self) -> None:
         if not self._clock.is_trusted:
             return
         gone = partial(removal.remove_gone, settings=self.settings, now=self._clock.now)
         while removed := await self._writer.run(gone):
-            log.info("removed %d computers and accounts that are gone", removed)
+            log.info("removed %d inactive computers and accounts", removed)
         await self._writer.run(partial(learning.forget, now=self._clock.now))
 
     async def _remove_left_files(self) -> None:
@@ -184,7 +184,7 @@ class Application:
         for number in random.sample(range(removal.FOLDERS), _FOLDERS) if self._clock.is_trusted else ():
             look = partial(removal.remove_left_files, layout=self._layout, number=number, now=self._clock.now)
             if removed := await self._pages.read(look):
-                log.info("removed %d files that belong to nothing", removed)
+                log.info("removed %d orphaned files", removed)
 
     async def _answer(self, http: Request) -> Response:
         """Answer a request to the scheduler."""
@@ -200,7 +200,7 @@ class Application:
             return _xml(self._refusal(error, _address(http)))
 
     def _answer_small(self, body: bytes, address: str) -> asyncio.Future[bytes] | None:
-        """Answer one that has come whole; None if that takes long."""
+        """Answer a scheduler request on the fast path; None if it is too large for that."""
         if len(body) > _LARGE_REQUEST:
             return None
         return asyncio.get_running_loop().create_task(self._encoded_reply_to(body, address))
@@ -226,7 +226,7 @@ class Application:
         return self._scheduler.refusal(f"Error in request message: {error}", UNREADABLE_SECONDS)
 
     async def _answer_large(self, body: bytes, address: str, is_complete: bool) -> str:
-        """Answer a request that takes long, of which there is one at a time, in portions."""
+        """Answer a large request in several transactions, so that other clients are not blocked."""
         parsed, digests = await asyncio.to_thread(self._prepare, body, is_complete)
         while parsed.taken + _REPORTS < len(parsed.reports):
             until = parsed.taken + _REPORTS

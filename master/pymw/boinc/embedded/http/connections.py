@@ -41,8 +41,8 @@ _BUSY = b"HTTP/1.1 503 Service Unavailable\r\n", b"retry-after: 60\r\ncontent-le
 class Admission:
     """The open connections, by address.
 
-    Clients keep their connections. So where many computers share an address, or where there are very many,
-    one that waits for its next request makes room for a new one.
+    Clients keep their connections. When a limit is reached, an idle one is closed to make room for the new
+    one.
     """
 
     def __init__(self, per_address: int, most: int, is_proxy: Callable[[str], bool]) -> None:
@@ -76,7 +76,7 @@ class Admission:
                 del self._open[address]
 
     def _make_room(self, connections: Iterable[Any]) -> bool:
-        """Close the one that has waited for its next request for longest; return False if none waits."""
+        """Close the connection that has been idle longest; return False if none is idle."""
         idle = [each for each in connections if each.is_idle()]
         if idle:
             longest = min(idle, key=attrgetter("quiet"))
@@ -88,8 +88,8 @@ class Admission:
 class Arriving:
     """The requests that are not answered yet, and the memory that they take, at most.
 
-    If all together take too much, the one that began first is dropped: an honest request is there within a
-    moment, or comes again.
+    If all together take too much, the one that began first is dropped: an honest request arrives within a
+    moment, or is sent again.
     """
 
     def __init__(self) -> None:
@@ -102,7 +102,7 @@ class Arriving:
         self._sizes[connection] = nbytes
         while self._total > ALL_BYTES:
             oldest = next(iter(self._sizes))
-            log.warning("%s: a request is dropped, as too many arrive at once", oldest.address)
+            log.warning("%s: dropped a request, because too many are arriving at once", oldest.address)
             oldest.transport.abort()
             self.release(oldest)
 
@@ -177,7 +177,7 @@ class _Limited(_Base):  # type: ignore[misc]
         self.limits.arriving.release(self)
 
     def timeout_keep_alive_handler(self) -> None:
-        """Uvicorn would end the connection, but does not know of all requests: `_look` does."""
+        """Do nothing: uvicorn does not see fast-path requests, so `_look` ends idle connections."""
 
     # httptools calls these two, and ends the connection if they raise an exception.
 
@@ -283,7 +283,7 @@ class _Direct(_Limited):
         try:
             self._send(_OK, answer.result())
         except Exception as error:
-            rounds.tell(self.address, error)
+            rounds.log_error(self.address, error)
             self._send(*_BUSY)
 
     def _send(self, status: bytes, answer: bytes) -> None:

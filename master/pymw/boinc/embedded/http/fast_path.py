@@ -77,12 +77,12 @@ class Direct:
         return Small(handler, name or b"", match.end(), match.end() + size)
 
     def answer(self, small: Small, data: bytes, address: str) -> Answer:
-        """Answer a request that is here whole: with what `reply` returns, or a future for that."""
+        """Answer a complete request with the bytes from `reply`, or with a future for them."""
         if not self._rate.allows(address):
             return None
         try:
             return small.handler(small.name or data[small.head :], address)
-        except (ProjectError, sqlite3.Error):  # the web application will say so
+        except (ProjectError, sqlite3.Error):  # the web application reports the error
             return None
 
 

@@ -31,7 +31,7 @@ class _Refusal(NamedTuple):
 
 
 class NewVersions:
-    """Finds and adds them. It tries one that it cannot add again after a while, or when its files change."""
+    """Finds and adds app versions. After a failure it retries later, or when the files change."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -39,23 +39,23 @@ class NewVersions:
 
     def find(self, db: sqlite3.Connection) -> list[Path]:
         """Return the folders of those that the project does not have."""
-        found = []
+        folders = []
         for folder in app_versions_in(self._layout):
             try:
                 number = names.version_num(names.normal_version(folder.parent.name))
             except PackagerError:  # a folder of something else
                 continue
             if db.execute(_KNOWN, (folder.name, number)).fetchone() is None:
-                found.append(folder)
-        return found
+                folders.append(folder)
+        return folders
 
     def add(self, folders: list[Path]) -> str:
-        """Add them; return why one cannot be added, "" if all are well."""
+        """Add these app versions; return why one cannot be added, or ""."""
         problem = ""
         for folder in folders:
             try:
                 files = _files(folder)
-            except OSError:  # it is being moved: the next look finds it, or not
+            except OSError:  # it is being moved: the next check tries again
                 continue
             earlier = self._refused.get(folder)
             if earlier and earlier.files == files and time.monotonic() < earlier.until:

@@ -1,4 +1,4 @@
-"""Limits for requests of one address, and for size and time of a body, so that no client stops the others.
+"""Limits the request rate of each address, and the size and duration of bodies, so no client blocks others.
 
 A connection that falls silent within a body ends by itself: see connections.py.
 """
@@ -23,9 +23,9 @@ from pymw.errors import ProjectError
 SCHEDULER_BODY = 4_000_000
 SCHEDULER_LONGEST = 1_000_000_000
 FORM_BODY = 10_000
-FIRST_SECONDS = 60.0  # for which a body may arrive as slowly as it likes
+FIRST_SECONDS = 60.0  # in which a body may arrive at any speed
 BYTES_PER_SECOND = 500  # the least average speed of a body after the first minute
-HELD_BYTES_PER_SECOND = 5000  # the same of a body that stays in memory until all of it is there
+HELD_BYTES_PER_SECOND = 5000  # the same for a body that is held in memory until it is complete
 _ADDRESSES = 100_000  # whose requests are counted
 
 
@@ -119,7 +119,7 @@ class Rate:
 
 
 class RateLimiter:
-    """Refuses addresses that ask too often, and answers errors in a word, without a traceback.
+    """Rejects addresses that send too many requests, and turns errors into short answers.
 
     A client tries again later after 5xx only: to it, any 4xx means that the file does not exist.
     """

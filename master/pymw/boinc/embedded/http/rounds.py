@@ -1,7 +1,7 @@
-"""Does a server's regular work, and checks whether the system's clock can be trusted for it.
+"""Runs a server's periodic work, and checks whether the system's clock can be trusted for it.
 
 A clock that is wrong for a moment must not delete what has been kept for years. So its time is compared with
-a clock that cannot be set, and at the start with the last sign of life in the database.
+a clock that cannot be set, and at the start with the last request in the database.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class SystemClock:
     """Watches the system's time while a server runs."""
 
     def __init__(self, last_sign: float) -> None:
-        """last_sign: unix time at which a computer was heard of last; 0 if none was."""
+        """last_sign: unix time of the last request from any computer; 0 if there was none."""
         now, running = time.time(), _running()
         self._offset = now - running
         self._steady_since = running
@@ -45,18 +45,18 @@ class SystemClock:
 
     @property
     def steady_seconds(self) -> float:
-        """For how long the server has run without a jump: so long, clients could ask and report."""
+        """The seconds since the server's start or the last jump: clients could report during that time."""
         return _running() - self._steady_since
 
     @property
     def now(self) -> float:
-        """The time as it would be without the latest jump, if `jump` has not told of that yet."""
+        """The time as it would be without the latest jump, if `jump` has not reported that yet."""
         now, expected = time.time(), _running() + self._offset
         return now if abs(now - expected) < JUMP_SECONDS else expected
 
     @property
     def is_trusted(self) -> bool:
-        """Whether what is too old at `now` may be removed."""
+        """Whether `now` is reliable enough to remove old data."""
         return _running() >= self._trusted_from
 
 
@@ -67,14 +67,14 @@ def _running() -> float:
     return time.monotonic()
 
 
-def tell(problem: str, error: Exception) -> None:
-    """Log what an error means, with its traceback if it can only be a bug in PyMW."""
+def log_error(problem: str, error: Exception) -> None:
+    """Log an error and its consequence, with its traceback if it can only be a bug in PyMW."""
     is_known = isinstance(error, (ProjectError, sqlite3.Error, OSError))
     log.error("%s: %s", problem, error, exc_info=None if is_known else error)
 
 
 async def regularly(problem: str, pause: Callable[[], float], work: Callable[[], Awaitable[None]]) -> None:
-    """Do something again and again. An error ends one round only, whatever it is.
+    """Run `work` periodically. An error of any kind ends only the current round.
 
     problem: what an error means. pause: returns the seconds between two rounds.
     """
@@ -83,4 +83,4 @@ async def regularly(problem: str, pause: Callable[[], float], work: Callable[[],
         try:
             await work()
         except Exception as error:
-            tell(problem, error)
+            log_error(problem, error)

@@ -45,11 +45,11 @@ log = logging.getLogger(__name__)
 
 STOP_SECONDS = 10  # for running requests to end
 CONNECTIONS = 5000  # of all clients together
-_KEPT = 4500  # from which on idle ones are closed
-RENEWAL_SECONDS = 60.0  # between two looks at the certificate's files
+_KEPT = 4500  # above this number, idle connections are closed
+RENEWAL_SECONDS = 60.0  # between checks of the certificate's files
 _WARNING_DAYS = 21  # certbot renews a month before the end
 _SWITCH_SECONDS = 0.0005
-_OBJECTS = 5_000  # more than at the last look for garbage, before the next one
+_OBJECTS = 5_000  # new objects between two garbage collections
 
 
 _LARGEST_BODY = 10_000_000_000  # bytes of a body, which clients send before they follow
@@ -68,7 +68,7 @@ class Listening:
 class Server(uvicorn.Server):
     """A server that ends with success after a signal. Uvicorn's own sends itself the signal once more.
 
-    SIGHUP does not end it: then, and once a minute, it looks whether its certificate was renewed.
+    SIGHUP does not end it: then, and once a minute, it checks whether its certificate was renewed.
     """
 
     certificate: Certificate | None = None
@@ -81,7 +81,7 @@ class Server(uvicorn.Server):
         if hasattr(signal, "SIGHUP") and threading.current_thread() is threading.main_thread():
             has_terminal = _has_terminal()
             loop.add_signal_handler(signal.SIGHUP, self._hang_up, has_terminal)
-        look = regularly("the certificate is not looked at", lambda: RENEWAL_SECONDS, self._renew)
+        look = regularly("cannot check the certificate", lambda: RENEWAL_SECONDS, self._renew)
         renewing = asyncio.create_task(look)
         try:
             await super().serve(sockets)
@@ -114,11 +114,11 @@ class Server(uvicorn.Server):
             self._read_certificate(always=True)
 
     async def _renew(self) -> None:
-        """Look at the certificate's files, and let `status` say it if their end is near."""
+        """Reload a renewed certificate, and warn the owner if it expires soon."""
         self._read_certificate()
         if self.certificate is not None and self.note is not None:
             days = self.certificate.days_left()
-            text = f"The server's certificate ends in {max(0.0, days):.0f} days, and no newer one has come."
+            text = f"The server's certificate expires in {max(0.0, days):.0f} days, and has not been renewed."
             await self.note("certificate", text if days < _WARNING_DAYS else "")
 
     def _read_certificate(self, *, always: bool = False) -> None:
@@ -145,7 +145,7 @@ def serve(layout: Layout, listening: Listening, browsers: bool = True) -> None:
     """Serve a project until SIGTERM or Ctrl-C. browsers: see Application. Raises ProjectError."""
     settings = settings_file.read(layout.settings)
     with only_server(layout), _all_bound(listening) as listeners:
-        # Threads that compute hand over sooner: a request changes between threads some ten times.
+        # A request switches threads about ten times, and each switch could wait the default 5 ms.
         sys.setswitchinterval(_SWITCH_SECONDS)
         server = make(layout, settings, listening, browsers)
         _collect_less_garbage()
@@ -185,7 +185,7 @@ def make(layout: Layout, settings: Settings, listening: Listening, browsers: boo
 def _server(
     application: ASGIApp, settings: Settings, listening: Listening, direct: Direct | None = None
 ) -> Server:
-    # Uvicorn has it for requests, and not for connections.
+    # Uvicorn applies this setting only to requests; the limit on connections needs it too.
     trusted = os.environ.get("FORWARDED_ALLOW_IPS", "127.0.0.1")
     proxies = ProxyHeadersMiddleware(application, trusted).trusted_hosts  # type: ignore[arg-type]
     admission = Admission(settings.connections_per_address, _KEPT, proxies.__contains__)
@@ -224,7 +224,7 @@ def _allow_connections() -> None:
 
 
 def _collect_less_garbage() -> None:
-    """Look for cycles less often, of which a server makes few, and never among the modules."""
+    """Collect garbage less often, and skip the modules: the server creates few reference cycles."""
     gc.freeze()
     gc.set_threshold(_OBJECTS, 20, 20)
 
@@ -263,7 +263,7 @@ def _is_of_this_computer(host: str) -> bool:
 
 @contextlib.contextmanager
 def only_server(layout: Layout) -> Iterator[None]:
-    """Keep other servers away from a project while this block runs. Raises ProjectError if one runs."""
+    """Prevent other servers from serving a project while this block runs. Raises ProjectError if one runs."""
     with held(layout.lock, f"another server serves {layout.folder}: stop it first"):
         yield
 
@@ -293,7 +293,7 @@ def bound(listening: Listening) -> Iterator[socket.socket]:
 def _all_bound(listening: Listening) -> Iterator[list[socket.socket]]:
     """Open the sockets of a server: without a host, one for IPv4 and one for IPv6. Raises ProjectError.
 
-    With one socket for both, a client's IPv4 address would look like an IPv6 one, to all limits too.
+    With one socket for both, a client's IPv4 address would look like an IPv6 one, even to the limits.
     """
     with contextlib.ExitStack() as stack:
         listeners = [stack.enter_context(bound(listening))]
@@ -329,5 +329,5 @@ class Redirect:
         if not f"{path}/".startswith(self._path):
             return PlainTextResponse("nothing is here\n", 404)
         query = f"?{http.url.query}" if http.url.query else ""
-        # 308 keeps POST as it is.
+        # Clients keep their old URL, and follow a redirect for every request. 308 preserves a POST.
         return PlainTextResponse("", 308, {"Location": self._new + quote(path[len(self._path) :]) + query})

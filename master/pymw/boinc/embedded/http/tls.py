@@ -43,9 +43,14 @@ class Certificate:
         if marks == self._seen and not always:
             return
         try:
-            self._load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))  # a failure would spoil the one in use
+            self._load(
+                ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            )  # a failed load would damage the context in use
             self._load(context)
-        except (ProjectError, OSError) as error:  # it may be half written, and is read again at the next look
+        except (
+            ProjectError,
+            OSError,
+        ) as error:  # it may be half written, and is read again at the next check
             log.warning("the earlier certificate stays in use: %s", error)
         else:
             self._seen = marks
@@ -62,7 +67,7 @@ class Certificate:
         return (certificate.not_valid_after_utc.timestamp() - time.time()) / 86_400
 
     def _marks(self) -> tuple[object, ...]:
-        """Return what changes with the files. certbot changes where symbolic links lead."""
+        """Return values that change with the files, also when certbot redirects their symbolic links."""
         marks = list[object]()
         for path in (self._chain, self._key):
             try:
@@ -99,7 +104,7 @@ class Certificate:
 class SecureListener:
     """Accepts connections with TLS; has the methods of an asyncio.Server that uvicorn calls.
 
-    asyncio's own tells a protocol of its connection after the handshake. Until then no limit would hold.
+    asyncio's server reports a connection only after the handshake, so no limit would apply until then.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""Answers clients that upload: takes bytes of a file, or says how many have arrived."""
+"""Answers upload requests: receives a file, or reports how many of its bytes have arrived."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class UploadHandler:
         self._until = 0.0  # when to look again
 
     async def answer(self, http: Request) -> Response:
-        """Take what is uploaded; refusals are answers too."""
+        """Receive an upload. A refusal also has the status 200: see _drain."""
         body = request_limits.pieces(http, 2**53)
         longest = int(http.headers.get("content-length", _UNANNOUNCED_BYTES))
         address = http.client.host if http.client else ""
@@ -80,7 +80,7 @@ class UploadHandler:
         return uploads.reply(OK)
 
     def answer_small(self, body: bytes, address: str) -> bytes | asyncio.Future[bytes] | None:
-        """Answer a request that has come whole; None if it is not as a client sends it."""
+        """Answer an upload on the fast path; None if it is not a plain upload."""
         head, data_tag, data = body.partition(_DATA)
         if len(head) > LONGEST_HEAD or b"<get_file_size>" in head:
             return None
@@ -94,7 +94,7 @@ class UploadHandler:
         return self._disk.order(partial(_finish, upload, data, address))
 
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
-        """Return what a client announces, if we want it. Raises Refused."""
+        """Return the head of an upload that the project expects. Raises UploadRefused."""
         announced = uploads.read_head(head, self._secret)
         if not has_data:
             raise UploadRefused(NEVER, "Missing <data> tag")
@@ -128,7 +128,7 @@ def _not_written(error: OSError) -> str:
 
 
 def _finish(upload: Upload, data: bytes, address: str) -> bytes:
-    """Take all bytes at once. Return the answer."""
+    """Write a complete upload, and return the answer."""
     try:
         if upload.is_wanted():
             upload.finish(data)
@@ -156,7 +156,7 @@ async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:
 
 
 async def _receive(upload: Upload, rest: bytes, body: AsyncIterator[bytes], disk: Disk) -> None:
-    """Take all bytes; if the connection breaks, keep those received. Raises Refused, Broken, OSError."""
+    """Write the body; if the connection breaks, keep what arrived. Raises UploadRefused, Broken, OSError."""
     buffer, size, total = [rest], len(rest), len(rest)
     try:
         async for piece in body:

@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 _CHUNK = 1 << 20
 _PART = ".part"
 _BLOCK = 4096  # bytes that a file takes more than it has, at most
-_ROOM_SECONDS = 0.1  # for which we do not look again how much of the disk is free
+_ROOM_SECONDS = 0.1  # for which the free disk space is cached
 _WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0)
 _REMEMBERED = 50_000  # digests of the latest files, which clients are about to report
 _RESULT = f"PYMW {manifest.VERSION} {outcome.KIND}\n".encode()
@@ -48,7 +48,7 @@ LONGEST_HEAD = 16_384
 
 
 class UploadRefused(Exception):
-    """An upload is not taken. status: LATER or NEVER; the message is for the client."""
+    """An upload is rejected. status: LATER or NEVER; the message is for the client."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -83,7 +83,7 @@ class UploadHead:
 
 
 def size_query(head: bytes) -> str | None:
-    """Return the name of the file whose size a client asks for; None for other requests. Raises Refused."""
+    """Return the file whose size a client asks for; None for other requests. Raises UploadRefused."""
     if b"<get_file_size>" not in head:
         return None
     fields = Fields(head.decode("latin-1").replace("<data_server_request>", ""))
@@ -96,7 +96,7 @@ def size_query(head: bytes) -> str | None:
 
 
 def read_head(head: bytes, secret: bytes) -> UploadHead:
-    """Read what comes before `<data>`, and check the certificate. Raises Refused."""
+    """Read what comes before `<data>`, and check the certificate. Raises UploadRefused."""
     text = head.decode("latin-1")
     start = text.find("<file_upload>")
     if start < 0:
@@ -158,7 +158,7 @@ class Uploads:
         return max(0, _size(path + _PART) - 1)
 
     def begin(self, head: UploadHead) -> Upload:
-        """Begin to take a file; call `end` of what this returns. Raises Refused."""
+        """Begin an upload. The caller must call its `end`. Raises UploadRefused."""
         path = self._layout.file("upload", head.name)
         if head.name in self._open:
             raise UploadRefused(LATER, "the file is being uploaded by another connection")
@@ -166,7 +166,7 @@ class Uploads:
         return Upload(self, path, head)
 
     def require_room(self, head: UploadHead) -> None:
-        """Raise Refused if the disk has no room for a file."""
+        """Raise UploadRefused if the disk has no room for a file."""
         needed = head.nbytes - head.offset + _BLOCK
         if needed < self._room and time.monotonic() < self._room_until:
             self._room -= needed
@@ -175,7 +175,7 @@ class Uploads:
             self._room = self._layout.require_room(needed, self._reserve)
             self._room_until = time.monotonic() + _ROOM_SECONDS
         except ProjectError as error:
-            if not self._is_full:  # said once, not for each file
+            if not self._is_full:  # warn once, not for each file
                 log.warning("volunteers have to keep their results: %s", error)
             self._is_full = True
             raise UploadRefused(LATER, "the server's disk is full") from error
@@ -242,7 +242,7 @@ class Upload:
         self._file = -1
 
     def is_wanted(self) -> bool:
-        """Return False if the file is here already, which is final. Raises Refused if it cannot be taken."""
+        """Return False if the file exists already: it never changes. Raises UploadRefused."""
         if os.path.isfile(self._path):
             _sync_name(self._path)
             return False
@@ -253,7 +253,7 @@ class Upload:
         return True
 
     def write(self, data: bytes) -> None:
-        """Take the next bytes, but none beyond the announced size. Raises OSError."""
+        """Write the next bytes, but none beyond the announced size. Raises OSError."""
         self._open()
         piece = data[: self.missing]
         if piece:
@@ -266,9 +266,9 @@ class Upload:
                 digest.update(piece)
 
     def finish(self, data: bytes) -> None:
-        """Take the last bytes, and keep the file under its name, once it is on the disk.
+        """Write the last bytes, sync the file, and give it its final name.
 
-        Raises Refused if it is not what was announced, OSError.
+        Raises UploadRefused if it is not what was announced, OSError.
         """
         self.write(data)
         if self.missing:
@@ -287,7 +287,7 @@ class Upload:
         self._digest = digest
 
     def end(self) -> None:
-        """Let go of the file; what came in stays."""
+        """Close the file. The bytes received so far stay, so that the client can resume."""
         self._close()
         self._uploads.ended(self.head.name, self._digest)
 

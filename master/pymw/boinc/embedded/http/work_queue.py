@@ -20,12 +20,12 @@ Outcome = tuple[Any, BaseException | None]  # what a piece of work returned, or 
 _Order = tuple[Callable[..., Any], "asyncio.Future[Any]"]
 
 T = TypeVar("T")
-_THREADS = 4  # more cost processor time, as all take turns, and the scheduler waits for its own
+_THREADS = 4  # more would cost processor time, and make the scheduler wait longer for the GIL
 _MOST = 8  # pieces of work that a thread takes at once
 
 
 class WorkQueue(ABC):
-    """Carries out functions in threads. A subclass says how."""
+    """Runs functions in threads. Subclasses define `perform`."""
 
     def __init__(self, name: str, threads: int, most: int) -> None:
         """Start the threads. most: pieces of work that one takes at once."""
@@ -41,10 +41,10 @@ class WorkQueue(ABC):
 
     @abstractmethod
     def perform(self, works: Sequence[Callable[..., Any]]) -> list[Outcome]:
-        """Carry out these functions, in a thread; return an outcome for each."""
+        """Run these functions, in a thread; return an outcome for each."""
 
     def order(self, work: Callable[..., Any]) -> asyncio.Future[Any]:
-        """Have this function carried out, and return a future for what it returns or raises."""
+        """Queue a function, and return a future for its result."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[Any] = loop.create_future()
         if not self._new:
@@ -53,7 +53,7 @@ class WorkQueue(ABC):
         return future
 
     def close(self) -> None:
-        """Carry out what was ordered, and end the threads."""
+        """Finish the queued work, and end the threads."""
         self._hand_over_new()
         for _ in self._threads:
             self._orders.put(None)
@@ -61,7 +61,7 @@ class WorkQueue(ABC):
             thread.join()
 
     def hand_over(self, orders: Sequence[_Order]) -> None:
-        """Let the threads carry out work, whose futures exist already."""
+        """Queue work whose futures exist already."""
         for order in orders:
             self._orders.put(order)
 
@@ -107,14 +107,11 @@ def settle(futures: Sequence[asyncio.Future[Any]], outcomes: Sequence[Outcome]) 
             future.set_exception(error)
 
 
-# Work with files, in separate threads.
-#
-# Nearly all of such work is waiting. Where several threads wait at the same time, a journalling file system
-# writes its journal once.
-
-
 class Disk(WorkQueue):
-    """Carries out what waits for the disk."""
+    """Runs file operations, which mostly wait for the disk.
+
+    When several threads sync at the same time, a journalling file system writes its journal only once.
+    """
 
     def __init__(self) -> None:
         super().__init__("pymw-project-disk", _THREADS, _MOST)
@@ -125,7 +122,7 @@ class Disk(WorkQueue):
         return result
 
     def perform(self, works: Sequence[Callable[..., Any]]) -> list[Outcome]:
-        """Carry out one after the other."""
+        """Run them one after the other."""
         return [_outcome(work) for work in works]
 
 

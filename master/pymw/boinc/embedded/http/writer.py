@@ -1,4 +1,4 @@
-"""The server's one writer: a thread that carries out what requests ask for, many in one transaction.
+"""The server's one writer: a thread that makes the changes of many requests in one transaction.
 
 A transaction costs more than what most requests write. So all waiting requests share one, each in a
 savepoint: one that fails undoes only itself. Clients are answered after the commit.
@@ -27,22 +27,22 @@ from pymw.errors import ProjectError
 
 log = logging.getLogger(__name__)
 
-_SECONDS = 1.0  # between two looks at the log
-# Pages of 4 KB after which a transaction does it all the same: the log begins anew only if all is copied.
+_SECONDS = 1.0  # between checks of the log
+# Pages of 4 KB after which a transaction copies the log anyway: it restarts only when fully copied.
 _MOST_PAGES = 100_000
 
 T = TypeVar("T")
 _MOST = 100  # requests in a transaction, for which other programs wait
 _MOST_BRIEF = 8  # the same in the event loop, for which all clients wait
-_SLOW = 0.1  # seconds that these take only if the disk is busy
-_PAUSE = 10.0  # seconds for which the thread has everything then
+_SLOW = 0.1  # seconds; a brief transaction takes this long only if the disk is busy
+_PAUSE = 10.0  # seconds after that in which the thread does all writing
 
 
 class Checkpoints:
     """Keeps the log of a database short."""
 
     def __init__(self, path: Path, *writers: sqlite3.Connection) -> None:
-        """Relieve these connections of it. Raises ProjectError."""
+        """Take over the checkpoints of these connections. Raises ProjectError."""
         for writer in writers:
             writer.execute(f"PRAGMA wal_autocheckpoint = {_MOST_PAGES}")
         self._log = path.with_name(path.name + "-wal")
@@ -62,7 +62,7 @@ class Checkpoints:
             try:
                 if self._log.stat().st_size > database.LOG_BYTES:
                     self._db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
-            except Exception as error:  # such as a full disk; the writer tells of it
+            except Exception as error:  # such as a full disk; the writer reports it
                 log.info("the database's log stays long: %s", error)
 
 
@@ -99,13 +99,13 @@ class Writer(WorkQueue):
         return await future
 
     def close(self) -> None:
-        """Carry out what was ordered, and close the database."""
+        """Finish the queued work, and close the database."""
         super().close()
         self._db.close()
         self._brief_db.close()
 
     def perform(self, works: Sequence[Callable[..., Any]]) -> list[Outcome]:
-        """Carry out all in one transaction."""
+        """Run all of them in one transaction."""
         return self._perform(self._db, works, has_begun=False)
 
     def _perform(
@@ -120,7 +120,7 @@ class Writer(WorkQueue):
             return [(None, error)] * len(works)
 
     def _write_brief(self) -> None:
-        """Carry out what has come since the event loop last waited."""
+        """Run the brief work that has arrived since the event loop last waited."""
         orders, self._brief = self._brief[:_MOST_BRIEF], self._brief[_MOST_BRIEF:]
         if self._brief:
             asyncio.get_running_loop().call_soon(self._write_brief)

@@ -1,4 +1,4 @@
-"""Accounts of volunteers, and the pages by which clients make them and look them up.
+"""Volunteers' accounts, and the replies to clients that create them or look them up.
 
 A client never sends a password: it sends MD5(password + e-mail) in hexadecimal. That is as good as the
 password here, so only a salted hash of it is kept. Replies are those of a stock project.
@@ -118,7 +118,7 @@ def owner_key_of_version_1(db: sqlite3.Connection) -> str:
 
 
 def hash_keys(db: sqlite3.Connection) -> str:
-    """Turn the accounts of a database of version 1 into today's; return the owner's key."""
+    """Convert the accounts of a version 1 database to hashed keys; return the owner's key."""
     owner = owner_key_of_version_1(db)
     keys = db.execute("SELECT id, authenticator, weak FROM account").fetchall()
     db.execute("ALTER TABLE account RENAME TO account_1")
@@ -161,7 +161,7 @@ def _insert(db: sqlite3.Connection, email: str, name: str, password: str, now: f
 
 
 def _accept(db: sqlite3.Connection, account: int, *keys: str) -> None:
-    """Let these keys be an account's, besides those that it has."""
+    """Add these keys to an account."""
     rows = [(_digest(key), account) for key in keys]
     db.executemany("INSERT OR IGNORE INTO authenticator VALUES (?, ?)", rows)
 
@@ -197,9 +197,9 @@ def _key(db: sqlite3.Connection, row: sqlite3.Row, passwd_hash: str, refusal: in
 
 
 def _derived(passwd_hash: str, salt: bytes) -> tuple[str, str]:
-    """Return a password as it is kept, and the account's key.
+    """Return a password in its stored form, and the account's key.
 
-    They are two parts of scrypt's output, of which one does not tell the other.
+    They are two parts of scrypt's output, and neither reveals the other.
     """
     output = hashlib.scrypt(passwd_hash.encode(), salt=salt, n=2**13, r=8, p=1, dklen=48)
     return f"{base64.b64encode(salt).decode()}${base64.b64encode(output[:32]).decode()}", output[32:].hex()

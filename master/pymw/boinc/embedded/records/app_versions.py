@@ -101,7 +101,7 @@ def require_trust(folder: Path) -> None:
 
 
 def record(db: sqlite3.Connection, version: Prepared, now: float) -> bool:
-    """Hand an app version out from now on; return False if it exists already. Call it in a transaction."""
+    """Start to offer an app version; return False if it exists already. Call it in a transaction."""
     existing = db.execute(
         "SELECT id FROM app_version WHERE platform = ? AND version_num = ?",
         (version.platform, version.version_num),
@@ -168,18 +168,18 @@ def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
 
     Empty if a configuration cannot be read, as it is then unknown what volunteers can run.
     """
-    found = set[Pythons]()
+    available = set[Pythons]()
     for version in newest([version for version in versions if not version.runtime]):
         launcher = version.files[0].name
         try:
-            found.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
+            available.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
         except PackagerError:
             return []
-    return sorted(found)
+    return sorted(available)
 
 
 def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
-    """Return whether one of the newest versions, or there is none, has a worker that knows of output files.
+    """Return whether one of the newest versions supports output files; True if there are no versions.
 
     Computers with other versions refuse tasks that have some. versions: the newest first.
     """
@@ -192,7 +192,7 @@ def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -
 
     versions: the newest first. Raises ProjectError.
     """
-    found = []
+    affected = []
     for version in newest(versions):
         launcher = version.files[0].name
         try:
@@ -203,8 +203,8 @@ def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -
             raise ProjectError(str(error).rstrip(".")) from error
         trusted = set(config.trust) - {key for key in config.trust if task_keys.id_of(key) in config.revoked}
         if config.trust and public.hex() not in trusted:
-            found.append(version)
-    return found
+            affected.append(version)
+    return affected
 
 
 def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
@@ -247,8 +247,8 @@ def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
         if target.exists():
             if hashlib.sha256(target.read_bytes()).digest() != sha256.digest():
                 raise ProjectConflict(
-                    f"the project has another file {source.name} already, and BOINC never takes a second one "
-                    "of the same name: build with a higher --app-version"
+                    f"the project has another file {source.name} already, and BOINC never accepts two files "
+                    "of one name: build with a higher --app-version"
                 )
         else:
             with source.open("rb") as file:

@@ -57,7 +57,7 @@ def every_account(db: sqlite3.Connection) -> list[AccountSummary]:
 
 
 def find(db: sqlite3.Connection, account: str, computer: int) -> tuple[str, int]:
-    """Return the kind and number of what is named: an account, or else a computer. Raises ProjectError."""
+    """Return the kind and id of the named account, or else of the computer. Raises ProjectError."""
     return (ACCOUNT, _find_account(db, account)) if account else (COMPUTER, computer)
 
 
@@ -77,13 +77,13 @@ def _find_account(db: sqlite3.Connection, who: str) -> int:
 
 
 def ban(db: sqlite3.Connection, kind: str, identity: int, now: float) -> None:
-    """Give an account or a computer no work any more; what it has goes to others. Raises ProjectError."""
+    """Ban an account or a computer; its unfinished tasks go to other computers. Raises ProjectError."""
     _give_up_tasks(db, _computers(db, kind, identity), now)
     db.execute("INSERT OR IGNORE INTO ban VALUES (?, ?)", (kind, identity))
 
 
 def remove(db: sqlite3.Connection, kind: str, identity: int, now: float) -> None:
-    """Remove a computer, or an account with its computers; what they have to do goes to others.
+    """Remove a computer, or an account with its computers; their unfinished tasks go to other computers.
 
     A computer whose account remains comes back as a new one when it asks again. Raises ProjectError.
     """

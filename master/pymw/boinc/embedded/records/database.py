@@ -28,7 +28,7 @@ LOG_BYTES = 4000 * _PAGE_BYTES
 
 
 def create(path: Path) -> None:
-    """Make the database. Raises ProjectError if there is one."""
+    """Create the database. Raises ProjectError if there is one."""
     try:
         path.touch(mode=PRIVATE, exist_ok=False)  # SQLite gives the files beside it the same mode
     except FileExistsError:
@@ -38,7 +38,7 @@ def create(path: Path) -> None:
 
 
 def connect(path: Path) -> sqlite3.Connection:
-    """Open the database. It may be used by one thread at a time, any. Raises ProjectError."""
+    """Open the database. Any thread may use it, one at a time. Raises ProjectError."""
     if not path.is_file():
         raise ProjectError(f"{path.parent} is not a PyMW project: it has no {path.name}")
     with error_context("opened", path):
@@ -109,7 +109,11 @@ def error_context(action: str, database: object = "the project's database") -> A
 
 
 def upgrade(layout: Layout) -> None:
-    """Upgrade the database, if it needs it. Raises ProjectError; then nothing has changed."""
+    """Replace the plain account keys of version 1 with hashes. Raises ProjectError; then nothing changes.
+
+    All other changes are additions, which `connect` makes (schema.py). This one waits for the start of a new
+    server, because a running server of version 1 still needs the plain keys.
+    """
     with closing(connect(layout.database)) as connection:
         if schema_of(connection) == schema.SCHEMA:
             return

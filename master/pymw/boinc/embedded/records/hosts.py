@@ -22,7 +22,7 @@ _COLUMNS = (
     "processors, lent_disk, lent_memory"
 )
 # A client that gets a new host id counts its requests from 0 again. If it had one before, it may also take a
-# new CPID (client: cs_scheduler.cpp); until its next request this stands before the one that it had.
+# new CPID (client: cs_scheduler.cpp); until its next request, the stored CPID has this prefix.
 _FIRST_SEQNO = 0
 _REPLACED = "replaced "
 # Tasks that a computer may still report: those in progress, and those that were given up.
@@ -63,7 +63,7 @@ def identify(
     now: float,
     most_new: int = 1_000_000,
 ) -> Host:
-    """Return the computer that sends this request, a new one if need be, and note what it says of itself.
+    """Return the computer that sends this request, a new one if need be, and record its description.
 
     Many volunteers may share a key, and host ids are easily guessed. Only a client and the server know its
     CPID, which depends on its network card and its folder: so it is the same after a reset, and in a copied
@@ -75,7 +75,7 @@ def identify(
     if row is not None and row["rpc_seqno"] <= request.rpc_seqno:
         return _update(db, request, row, address, now)
     cpid, known = request.computer.cpid, None
-    if request.hostid:  # unless it has got another one, and the reply was lost
+    if request.hostid:  # it may have been given a new id in a reply that was lost
         known = db.execute(
             "SELECT * FROM host WHERE account = ? AND cpid = ? AND id > ? ORDER BY id DESC LIMIT 1",
             (account, _REPLACED + cpid, request.hostid),
@@ -136,7 +136,7 @@ def keep_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) ->
 
 
 def _looks(request: SchedulerRequest, address: str) -> tuple[object, ...]:
-    """Return what others may know of a computer, too."""
+    """Return the properties of a computer that are not secret."""
     computer = request.computer
     return computer.domain_name, address, computer.os, computer.ncpus, computer.memory
 
@@ -186,7 +186,7 @@ def left_today(db: sqlite3.Connection, host: Host, settings: Settings, now: floa
 
 
 def count_sent(db: sqlite3.Connection, host: int, tasks: int, now: float) -> None:
-    """Note how many tasks a computer gets."""
+    """Count the tasks that were sent to a computer today."""
     today = int(now // _DAY)
     db.execute(_COUNT_SENT, (today, tasks, today, host))
 

@@ -64,7 +64,7 @@ def unused(db: sqlite3.Connection, now: float) -> list[str]:
 def drop(db: sqlite3.Connection, layout: Layout, names: Sequence[str], now: float) -> None:
     """Remove those of these inputs that are still unused, with their files. Raises OSError.
 
-    Call it in a transaction. So a file that is missing after `record` stays so only until it is stored again.
+    Call it in a transaction. Project.stage_all stores a file again if this has just removed it.
     """
     if layout.is_copied():  # a backup has the jobs that use them
         return

@@ -1,4 +1,4 @@
-"""Queries of a master: how workunits ended, how far others are, and which computers there are."""
+"""Queries of a master: how workunits ended, the progress of the others, and the computers."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Finished:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """How far a workunit is.
+    """The progress of a workunit.
 
     state: "unsent", "in progress", "success" or "failure". sent: unix time at which the first of its running
     results was sent; None if none runs. hosts: that have it now.
@@ -73,7 +73,7 @@ class Counts:
 class HostSummary:
     """A volunteer's computer.
 
-    last_rpc: unix time. errors: in a row. in_progress: results. problem: why its last failure was one.
+    last_rpc: unix time. errors: in a row. in_progress: results. problem: the cause of its last failure.
     """
 
     id: int
@@ -129,7 +129,7 @@ def unknown(db: sqlite3.Connection, names: Iterable[str]) -> set[str]:
 
 
 def progress(db: sqlite3.Connection, names: Iterable[str]) -> dict[str, Progress]:
-    """Return how far these workunits are, by name."""
+    """Return the progress of these workunits, by name."""
     states = dict[str, Progress]()
     for name in names:
         row = db.execute("SELECT id, error_mask, canonical FROM workunit WHERE name = ?", (name,)).fetchone()
@@ -172,7 +172,7 @@ def counts(db: sqlite3.Connection) -> Counts:
 
 
 def hosts(db: sqlite3.Connection, limit: int = -1) -> list[HostSummary]:
-    """Return at most `limit` computers, or all, the one that was last heard of first."""
+    """Return at most `limit` computers, or all, most recently seen first."""
     rows = db.execute(_HOSTS, (limit,))
     return [
         HostSummary(

@@ -13,13 +13,13 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 _FIND = """
 SELECT id, workunit FROM result WHERE name = ? AND host = ? AND state = ?"""
 _KNOWN = "SELECT count(*), total(length(records)), total(records = ?) FROM message WHERE result = ?"
-# A message replaces what the last ones said, except for their reports.
+# A message replaces the earlier ones, except for their reports.
 _REPLACE = (
     "DELETE FROM message WHERE result = ? AND length(records) = 0",
     "UPDATE message SET stdout = x'', stderr = x'' WHERE result = ? AND length(stdout) + length(stderr) > 0",
 )
 _ADD = "INSERT INTO message (workunit, result, progress, records, stdout, stderr) VALUES (?, ?, ?, ?, ?, ?)"
-_NEWS = """
+_SINCE = """
 SELECT message.*, workunit.name FROM message JOIN workunit ON workunit.id = message.workunit
 WHERE message.id > ? AND message.id <= ? AND substr(workunit.name, 1, length(?)) = ?
 ORDER BY message.id LIMIT ?"""
@@ -28,47 +28,50 @@ _AT_ONCE = 500
 
 
 def suspended_since(db: sqlite3.Connection, result: int) -> float | None:
-    """Return since when a volunteer has suspended a result, unix time; None if that is not said."""
+    """Return since when a volunteer has suspended a result, unix time; None if it is not suspended."""
     row = db.execute("SELECT since FROM suspension WHERE result = ?", (result,)).fetchone()
     return None if row is None else float(row["since"])
 
 
 def take(db: sqlite3.Connection, host: int, messages: Iterable[tuple[str, TaskMessages]], now: float) -> None:
-    """Take a computer's messages about its own results in progress; others are dropped.
+    """Store a computer's messages about its own results in progress; others are dropped.
 
     messages: each with the name of its result, in the order in which they were written.
     """
-    for name, said in messages:
+    for name, message in messages:
         row = db.execute(_FIND, (name, host, State.IN_PROGRESS)).fetchone()
         if row is None:
             continue
         db.execute("DELETE FROM suspension WHERE result = ?", (row["id"],))
-        if said.suspended:
-            db.execute("INSERT INTO suspension VALUES (?, ?)", (row["id"], now - said.suspended))
-        count, size, again = db.execute(_KNOWN, (said.records, row["id"])).fetchone()
-        is_too_much = count >= _MOST or size + len(said.records) > reports.MOST
-        records = b"" if again or is_too_much else said.records
+        if message.suspended:
+            db.execute("INSERT INTO suspension VALUES (?, ?)", (row["id"], now - message.suspended))
+        count, size, again = db.execute(_KNOWN, (message.records, row["id"])).fetchone()
+        is_too_much = count >= _MOST or size + len(message.records) > reports.MOST
+        records = b"" if again or is_too_much else message.records
         for statement in _REPLACE:
             db.execute(statement, (row["id"],))
-        db.execute(_ADD, (row["workunit"], row["id"], said.progress, records, said.stdout, said.stderr))
+        db.execute(
+            _ADD, (row["workunit"], row["id"], message.progress, records, message.stdout, message.stderr)
+        )
 
 
 def forget(db: sqlite3.Connection, result: int) -> None:
-    """Remove the messages of a result that has come: its log has all reports."""
+    """Remove the messages of a returned result: its log contains all reports."""
     db.execute("DELETE FROM message WHERE result = ?", (result,))
 
 
 def since(db: sqlite3.Connection, last: int, prefix: str) -> tuple[int, list[tuple[str, TaskMessages]]]:
-    """Return what tasks have said after a message, for a program whose workunits' names have a prefix.
+    """Return the messages after a given one, for a program whose workunits' names have a prefix.
 
-    last: number of that message. Returns the next such number, and what was said, with workunits' names.
+    last: number of that message. Returns the number for the next call, and the messages with their workunits'
+    names.
     """
     newest = db.execute("SELECT coalesce(max(id), 0) FROM message").fetchone()[0]
     if newest <= last:
         return last, []
-    rows = db.execute(_NEWS, (last, newest, prefix, prefix, _AT_ONCE)).fetchall()
-    said = [
+    rows = db.execute(_SINCE, (last, newest, prefix, prefix, _AT_ONCE)).fetchall()
+    messages = [
         (row["name"], TaskMessages(row["progress"], row["records"], row["stdout"], row["stderr"]))
         for row in rows
     ]
-    return rows[-1]["id"] if len(rows) == _AT_ONCE else newest, said
+    return rows[-1]["id"] if len(rows) == _AT_ONCE else newest, messages

@@ -22,7 +22,7 @@ CASE WHEN host.errors > 0
 THEN (SELECT problem FROM result WHERE host = host.id AND problem != '' ORDER BY id DESC LIMIT 1) END"""
 
 
-_SHOWN_SECONDS = 7 * 86_400.0  # after which it is past
+_SHOWN_SECONDS = 7 * 86_400.0  # after which a notice expires
 _AGAIN_SECONDS = 3600.0  # for which it is not written again: any client may cause some of them
 
 
@@ -47,14 +47,14 @@ def causes(db: sqlite3.Connection, batch: str | None = None) -> list[Cause]:
 
 
 def put_notice(db: sqlite3.Connection, kind: str, text: str, now: float) -> None:
-    """Note something. kind: a later notice of the same kind replaces it."""
+    """Record a notice for the owner. kind: a later notice of the same kind replaces it."""
     row = db.execute("SELECT text, at FROM notice WHERE kind = ?", (kind,)).fetchone()
     if row is None or not 0 <= now - row["at"] < _AGAIN_SECONDS:
         db.execute("INSERT OR REPLACE INTO notice VALUES (?, ?, ?)", (kind, text, now))
 
 
 def clear_notice(db: sqlite3.Connection, kind: str) -> None:
-    """Forget a notice, as its problem is fixed."""
+    """Remove a notice, because its problem is fixed."""
     db.execute("DELETE FROM notice WHERE kind = ?", (kind,))
 
 

@@ -1,4 +1,4 @@
-"""Removes batches, computers that are gone, and files that belong to nothing.
+"""Removes batches, inactive computers, and orphaned files.
 
 A large batch is removed in portions, each in its own transaction, so that clients are answered in between.
 After a crash, the rest is removed the next time.
@@ -72,9 +72,7 @@ def forget_some(db: sqlite3.Connection, batch: str) -> Leftovers:
     return Leftovers(len(workunits), outputs)
 
 
-# Removes what has been there for as long as the settings say: finished batches, and computers that are gone.
-#
-# It works in small portions, so that no client waits.
+# Expiry, by the settings keep_batches and keep_computers.
 
 
 def old_batches(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:
@@ -85,7 +83,7 @@ def old_batches(db: sqlite3.Connection, settings: Settings, now: float) -> list[
 
 
 def remove_gone(db: sqlite3.Connection, settings: Settings, now: float) -> int:
-    """Remove computers that are not heard of any more, and accounts that never had one; return how many.
+    """Remove computers that have stopped asking, and accounts that never had one; return how many.
 
     Call it in a transaction until it returns 0.
     """
@@ -100,7 +98,7 @@ def remove_gone(db: sqlite3.Connection, settings: Settings, now: float) -> int:
 
 
 def remove_left_files(db: sqlite3.Connection, layout: Layout, number: int, now: float) -> int:
-    """Remove such files from one folder of each kind; return how many. Raises OSError."""
+    """Remove orphaned files from one folder of downloads and of uploads; return how many. Raises OSError."""
     if layout.is_copied():
         return 0
     removed = 0

@@ -13,7 +13,7 @@ from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GU
 from pymw.boinc.protocol.statuses import Outcome, State
 
 SCHEMA = 2
-OLDEST = 1  # has the keys of accounts in clear: see upgrade.py
+OLDEST = 1  # stores account keys as plain text: see database.upgrade
 APPLICATION = 0x70796D70  # "pymp": PRAGMA application_id of a project
 HOUR = 3600
 # Tasks a day, per processor: of a new computer, and the least after errors. Until its first result, a
@@ -235,13 +235,13 @@ WHERE made.type = 'table'"""
 
 def complete(db: sqlite3.Connection) -> None:
     """Make the additions that a project's database lacks. Raises sqlite3.Error."""
-    found = _names(db)
+    existing = _names(db)
     for name, script in ADDED.items():
-        if name in found:
+        if name in existing:
             continue
         with db:  # all of it or nothing, as on a full disk
             db.execute("BEGIN IMMEDIATE")
-            if name not in _names(db):  # another program may have been quicker
+            if name not in _names(db):  # another program may have added it meanwhile
                 for statement in _statements(script):
                     db.execute(statement)
 

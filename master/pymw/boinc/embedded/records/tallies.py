@@ -14,7 +14,7 @@ from pymw.boinc.embedded.records.schema import HOUR
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """How many workunits, and how many results that are not over, there are now."""
+    """The current numbers of workunits and of unfinished results."""
 
     workunits: int
     succeeded: int
@@ -33,7 +33,7 @@ class Hour:
 
 
 def tally(db: sqlite3.Connection) -> Tally:
-    """Return the counts of now."""
+    """Return the current counts."""
     return Tally(*db.execute("SELECT * FROM tally").fetchone())
 
 

@@ -32,17 +32,17 @@ ORDER BY result.id"""
 
 
 def silence(settings: Settings) -> float:
-    """Return the seconds after which a computer that does not ask is missed."""
+    """Return the seconds without a request after which a computer counts as silent."""
     return max(_LEAST_SILENCE, _SILENT_PERIODS * settings.next_rpc_delay)
 
 
 def of_project(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Reason | None:
-    """Return why no task at all is given out. stopped: why the server does not run."""
+    """Return why no tasks are being sent at all. stopped: why the server does not run."""
     return waiting_reasons.of_project(_situation(db, settings, now, stopped), now)
 
 
 def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> list[Reason]:
-    """Return all reasons why no task is given out, the first one to fix first. stopped: as above."""
+    """Return all reasons why no tasks are being sent, in the order to fix them. stopped: as above."""
     return list(waiting_reasons.obstacles(_situation(db, settings, now, stopped), now))
 
 
@@ -50,15 +50,15 @@ def of_workunits(
     db: sqlite3.Connection, settings: Settings, names: Iterable[str], now: float, stopped: str = ""
 ) -> dict[str, Reason]:
     """Return why workunits have not ended, by name; those that have are left out."""
-    situation, found = _situation(db, settings, now, stopped), dict[str, Reason]()
+    situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
     for name in names:
         row = db.execute(f"{_WORKUNIT} AND canonical IS NULL AND error_mask = 0", (name,)).fetchone()
         if row is not None:
-            its = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
-            found[name] = waiting_reasons.of_job(its, _job(db, settings, row, now), now)
+            for_runtime = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
+            reasons[name] = waiting_reasons.of_job(for_runtime, _job(db, settings, row, now), now)
         elif stopped or db.execute(_WORKUNIT, (name,)).fetchone() is None:
-            found[name] = waiting_reasons.of_job(situation, None, now)
-    return found
+            reasons[name] = waiting_reasons.of_job(situation, None, now)
+    return reasons
 
 
 def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: str) -> Situation:
@@ -75,12 +75,12 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
 
 def _platforms(db: sqlite3.Connection, runtime: str | None = None) -> list[str]:
     """Return for which platforms there are app versions. runtime: which they must have; None for any."""
-    found = [row["platform"] for row in db.execute("SELECT DISTINCT platform FROM app_version")]
-    return [names.platform_of(each) for each in found if runtime in (None, names.runtime_of(each))]
+    platforms = [row["platform"] for row in db.execute("SELECT DISTINCT platform FROM app_version")]
+    return [names.platform_of(each) for each in platforms if runtime in (None, names.runtime_of(each))]
 
 
 def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> Situation:
-    """Return the situation of jobs that run in this; "" for a Python."""
+    """Return the situation of jobs with this runtime; "" for a Python."""
     versions = _platforms(db, runtime)
     if len(versions) == len(situation.versions):
         return situation
@@ -118,7 +118,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
 
 
 def _wrong_clocks(results: Sequence[sqlite3.Row]) -> list[int]:
-    """Return the computers for which a deadline was over before it was."""
+    """Return the computers that reported a missed deadline before that deadline."""
     return [
         row["host"]
         for row in results

@@ -82,7 +82,7 @@ def remove(db: sqlite3.Connection, name: str) -> None:
 
 
 def statuses(db: sqlite3.Connection, name: str, since: float) -> dict[str, str]:
-    """Return how far jobs of a batch are, by name: those that have changed since then, and perhaps others."""
+    """Return the states of a batch's jobs, by name: at least those that have changed since then."""
     statuses = {}
     for row in db.execute(_STATUSES, {"batch": name, "since": since}):
         status = "IN_PROGRESS" if row["was_sent"] else "UNSENT"

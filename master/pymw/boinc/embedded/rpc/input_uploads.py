@@ -120,7 +120,7 @@ class InputFiles:
         return block("absent_files", *(element("file", number) for number in absent))
 
     async def upload(self, request: str, parts: AsyncIterator[Part]) -> str:
-        """Take these files, all or as many as came in whole.
+        """Store these files; after an error, the complete ones stay.
 
         Raises Refusal, BadRequest, Broken, TooLarge, ProjectError if the disk is full.
         """

@@ -76,7 +76,7 @@ def query_batch(db: sqlite3.Connection, layout: Layout, request: str) -> str:
 
 
 def query_batch2(db: sqlite3.Connection, layout: Layout, request: str) -> str:
-    """Return how far the jobs of batches are."""
+    """Return the states of the jobs of batches."""
     since = Fields(request).number("min_mod_time")
     text = element("server_time", f"{time.time():.4f}")
     for tag, name in elements(request):
@@ -145,28 +145,28 @@ def query_comparisons(db: sqlite3.Connection, layout: Layout, request: str) -> s
 
 
 def query_messages(db: sqlite3.Connection, layout: Layout, request: str) -> str:
-    """Return what running tasks of a program's batch have said since the last call."""
+    """Return the new messages of a batch's running tasks."""
     fields = Fields(request)
     last = fields.integer("last_message", high=_LARGEST_ID)
-    last, found = messages.since(db, last, fields.name("batch_name") + "_")
+    last, new = messages.since(db, last, fields.name("batch_name") + "_")
     return element("last_message", last) + "".join(
-        block("message", element("job_name", job), task_messages.text(message)) for job, message in found
+        block("message", element("job_name", job), task_messages.text(message)) for job, message in new
     )
 
 
 def query_reasons(settings: Settings, db: sqlite3.Connection, layout: Layout, request: str) -> str:
     """Return why jobs have not ended."""
     names = [name.strip() for tag, name in elements(request) if tag == "job_name"][:_MOST_REASONS]
-    found = waiting.of_workunits(db, settings, names, time.time())
+    reasons = waiting.of_workunits(db, settings, names, time.time())
     return "".join(
         block(
             "reason",
             element("job_name", name),
             element("kind", reason.kind),
             element("text", html.escape(reason.text)),
-            element("can_be_mended", int(reason.can_be_mended)),
+            element("can_be_mended", int(reason.is_fixable)),
         )
-        for name, reason in found.items()
+        for name, reason in reasons.items()
     )
 
 

@@ -25,12 +25,12 @@ _MODEL = re.compile(r"Family \d+ Model \d+")
 
 
 def add(db: sqlite3.Connection, workunit: int, alike: bool | str) -> None:
-    """Let a new workunit be one of them. alike: as in Workunit."""
+    """Mark a new workunit as needing computers of one kind. alike: as in Workunit."""
     db.execute("INSERT INTO alike VALUES (?, ?)", (workunit, _VERSION if alike == VERSION else ""))
 
 
 def kind_of(request: SchedulerRequest, version: int) -> str:
-    """Return the kind of a computer. version: id of the app version for it, which tells the system, too."""
+    """Return the kind of a computer. version: id of its app version, which also identifies the system."""
     features = request.computer.processor_features.split()
     used = [feature for feature in _FEATURES if feature in features]
     if request.computer.os.startswith("Darwin"):

@@ -1,8 +1,8 @@
-"""Learns from finished tasks what a function needs, and uses it for later tasks that do not say it.
+"""Learns from finished tasks what a function needs, and uses it for later tasks that do not declare it.
 
-A function is known by its code bundle, which keeps its name from program to program. Each computer's figures
-are kept by themselves: it may be slower with a function than its benchmark says. A computer that has none
-goes by the others' median, so that one volunteer who invents figures changes little.
+A function is known by its code bundle, which keeps its name from program to program. Figures are kept for
+each computer: it may be slower with a function than its benchmark says. A computer without figures uses the
+others' median, so that one volunteer who invents figures changes little.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _DOUBT = 2  # the others' median counts as much as this many of the computer's o
 _MARGIN = 1.25  # of memory
 _DELAYS = 10  # a computer has this many times the run time, and at least a day
 
-# What a computer says about its memory limits what it can say about a task's.
+# A computer cannot claim that a task used more memory than the computer has.
 _NOTE = f"""
 INSERT INTO learned
 SELECT ?, id, 1, ? * fpops, min(?, CASE WHEN memory > 0 THEN CAST(memory AS INTEGER) ELSE 1e15 END), ?, ?
@@ -81,14 +81,14 @@ def forget(db: sqlite3.Connection, now: float) -> None:
 
 
 class Estimates:
-    """What is known of functions, for the tasks of one computer."""
+    """The learned figures of functions, for the tasks of one computer."""
 
     def __init__(self, db: sqlite3.Connection, host: Host) -> None:
         self._db, self._host = db, host
         self._functions = dict[str, _Figures | None]()
 
     def apply(self, workunit: Workunit, is_retry: bool = False) -> Workunit:
-        """Return a workunit with what is known and its program has not said.
+        """Return a workunit with learned values for those that its program did not set.
 
         is_retry: whether other computers have failed with it, or were late.
         """
@@ -122,7 +122,7 @@ def _with(workunit: Workunit, figures: _Figures, fpops: float, is_retry: bool) -
     operations, delay = workunit.rsc_fpops_est, workunit.delay_bound
     if operations == UNKNOWN_FPOPS:
         operations = figures.operations
-        if delay != DEFAULT_DEADLINE:  # what is said of the deadline holds: some computer has to try
+        if delay != DEFAULT_DEADLINE:  # keep the program's deadline: some computer has to try
             operations = min(operations, delay * fpops / 2)
         # Twice the time that a computer has: later its result is of no use.
         bound = 2 * max(delay * fpops, _DELAYS * operations)

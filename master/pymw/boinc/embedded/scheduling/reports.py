@@ -1,4 +1,4 @@
-"""Takes the reports of clients: checks outputs, records how results ended, and settles their workunits."""
+"""Processes reported results: checks their outputs, records how they ended, and settles their workunits."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def take(
     now: float,
     settings: Settings,
 ) -> None:
-    """Take the reports of a computer about its own tasks, except repetitions; successes raise its quota.
+    """Record the results that a computer reports, except repeated ones; successes raise its quota.
 
     A computer may have another identity now than when it got a task. Then the names of its outputs show that
     it has the task: only the computer that got it knows them. An error has none, and is not taken.
@@ -92,7 +92,7 @@ def _take(
     key: str,
     now: float,
 ) -> bool:
-    """Take a report; return whether it is a success."""
+    """Record a reported result; return whether it is a success."""
     outcome, fault, digest = Outcome.CLIENT_ERROR, fault_of(report.exit_status), None
     if report.exit_status in _LATE and now >= row["deadline"]:  # as after a night in which it was closed
         fault = Fault.VOLUNTEER

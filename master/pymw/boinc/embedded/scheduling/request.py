@@ -15,7 +15,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 
 _STDERR = 65_536  # characters that are kept
 _RESULTS = 10_000  # that are read of one request
-_LEAST_ON = 0.05  # of the time: what a client says at first may be far too little
+_LEAST_ON = 0.05  # of the time: a new client may report far too little
 _ELEMENTS = 30_000  # the same, with all else that is in it
 _MESSAGES = 1000
 _PREFERENCES = re.compile(
@@ -54,7 +54,7 @@ class Computer:
     `on_fraction` of the time. fpops: floating-point operations per second of a processor. memory:
     bytes. processor_vendor, processor_model, processor_features: in the system's words, "GenuineIntel",
     "Intel(R) Core(TM) i7 [Family 6 Model 158 Stepping 10]" and "fpu vme de sse2". lent_memory, lent_disk:
-    bytes that the volunteer gives to the project's tasks; 0 if the client does not say it.
+    bytes that the volunteer gives to the project's tasks; 0 if the client does not report them.
     """
 
     cpid: str
@@ -79,10 +79,10 @@ class SchedulerRequest:
     platforms: the client's own first, then others that it accepts. wants_work: whether it asks for tasks, of
     `seconds` run time in all, or enough for `instances` idle processors. others: names of the tasks that it
     has besides those it reports; None if it does not list them. files: the project's sticky files that it
-    has. trickles: how many trickle-up messages it sends. messages: what they say of running tasks, with the
-    names of these, in the order in which it was said. multiple_clients: whether several clients may run on
-    this computer; each counts as a computer. no_new_tasks: whether the volunteer wants no tasks, not even
-    lost ones again. taken: how many of the reports the database has already.
+    has. trickles: how many trickle-up messages it sends. messages: those about running tasks, with the tasks'
+    names, oldest first. multiple_clients: whether several clients may run on this computer; each counts as a
+    computer. no_new_tasks: whether the volunteer wants no tasks, not even lost ones again. taken: how many of
+    the reports the database has already.
     """
 
     authenticator: str

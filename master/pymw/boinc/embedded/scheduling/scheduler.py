@@ -37,8 +37,9 @@ REFUSED_SECONDS = 3600  # until a client with a wrong key asks again by itself
 BANNED_SECONDS = 86_400
 NO_APPLICATION_SECONDS = 600  # until a client asks again whose platform has no application
 _UNKNOWN_KEY = (
-    "Computers ask with the key of no account, the last one from {address}. If their accounts are newer than "
-    "a backup that was restored, or were removed, their volunteers must remove the project and add it again."
+    "Computers send requests with an unknown account key, most recently from {address}. If their "
+    "accounts were removed, or are newer than a restored backup, their volunteers must remove the project "
+    "and add it again."
 )
 _MOST_TASKS = 5000  # of a client, that are looked up in a request
 
@@ -85,7 +86,7 @@ class Scheduler:
         self._newest = 0
 
     def start_again(self) -> None:
-        """Forget what was remembered of the queue, as what was written in a transaction has been undone."""
+        """Forget the positions in the queue, because a transaction was rolled back."""
         self._queue = ResultQueue(self.settings.one_result_per_account)
 
     def answer(
@@ -99,7 +100,7 @@ class Scheduler:
         """Return the reply to a request. Call it in a transaction. digests: see reports.digests."""
         account = accounts.authenticate(db, request.authenticator)
         if account is None:
-            log.warning("%s has the key of no account", address)
+            log.warning("%s sent an unknown account key", address)
             problems.put_notice(db, "account", _UNKNOWN_KEY.format(address=address), now)
             return self.refusal("Invalid or missing account key: please remove this project and add it again")
         try:
@@ -108,7 +109,7 @@ class Scheduler:
             log.warning("account %d exceeds daily_new_computers of pymw_project.toml", account.id)
             return self.refusal("This account has attached too many computers today: try again tomorrow")
         if bans.is_banned(db, account.id, host.id):
-            return self.refusal("The project takes no more results of this computer", BANNED_SECONDS)
+            return self.refusal("The project no longer accepts results from this computer", BANNED_SECONDS)
         try:
             return self._answer(db, request, account, host, digests, now)
         except BaseException:
@@ -192,7 +193,7 @@ class Scheduler:
         if request.wants_work and limit > 0:
             limit = min(limit, hosts.left_today(db, host, self.settings, now))
             if not limit:
-                log_lines += message("This computer has had all tasks that it gets in a day")
+                log_lines += message("This computer has reached its daily limit of tasks")
         if request.wants_work and limit > 0:
             workload = _workload(request, rows, resent, host, estimates, now)
             processors = request.computer.processors
@@ -248,7 +249,7 @@ class Scheduler:
                 transitions.settle(db, row["workunit"], now)
                 continue
             workunit = estimates.apply(jobs.read(row["job"]))
-            if workunit.runtime not in versions:  # the client is of another platform now
+            if workunit.runtime not in versions:  # the client has another platform now
                 continue
             # A client that was reset may have uploaded outputs, and computes others now. Uploaded files never
             # change, so the new ones get other names.
@@ -278,7 +279,7 @@ def _workload(
     estimates: Estimates,
     now: float,
 ) -> Workload:
-    """Return what a computer has to do. rows: of _IN_PROGRESS. resent: those that got a new deadline."""
+    """Return a computer's workload. rows: of _IN_PROGRESS. resent: those that got a new deadline."""
     deadlines = {assignment.name: assignment.deadline for assignment in resent}
     needed = [row for row in rows if row["error_mask"] == ErrorMask.NONE and row["canonical"] is None]
     tasks, unknown = [], 0

@@ -33,7 +33,7 @@ _FIRST, _MOST = 8, 64  # results that are read together: at first, as most reque
 _MOST_EXAMINED = 2000  # results in one request
 # Tasks of unknown run time for each processor: a client never learns the run time afterwards.
 _UNKNOWN = 4
-# Results that are for later, as a computer has too much to do; after these it gets no more.
+# Results that a computer may skip because it is too busy, before the search ends.
 _MOST_LATER = 64
 # After this time a computer looks at the whole queue again: it may have more memory now.
 _REMEMBER_SECONDS = 600.0
@@ -53,10 +53,10 @@ _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
     deadline = ? WHERE id = ?"""
 
-PATIENCE, _PERIODS = 600.0, 20.0  # seconds without a request; multiples of next_rpc_delay
+_SILENT_SECONDS, _PERIODS = 600.0, 20.0  # seconds without a request; multiples of next_rpc_delay
 _CLOSED = 5  # a page in a browser is often closed, so that a fifth of this time without a request is enough
-_PAUSE = 5.0  # seconds between two looks
-_EXAMINED = 2000  # results in progress in a look: those with the nearest deadlines, as they were sent first
+_PAUSE = 5.0  # seconds between checks
+_EXAMINED = 2000  # results in progress per check: those with the nearest deadlines, as they were sent first
 _HEARD_OF = f"host.last_rpc >= CASE host.platform WHEN '{BROWSER}' THEN :page_since ELSE :since END"
 # Those that no other computer is about to complete, and that this computer has not had.
 _FIND = f"""
@@ -168,7 +168,7 @@ class ResultQueue:
         return taken
 
     def start_again(self, host: int) -> None:
-        """Look at the whole queue again for a computer, as what it was given has been undone."""
+        """Forget a computer's position in the queue, because its assignments were rolled back."""
         for retry in (0, 1):
             self._positions.pop((host, retry), None)
 
@@ -206,13 +206,13 @@ def _lacks(computer: Computer, workunit: Workunit, workload: Workload) -> bool:
 
 
 class SilentHosts:
-    """Makes one more result of workunits that silent computers have."""
+    """Creates extra results for workunits that are stuck on computers which have stopped asking."""
 
     def __init__(self, settings: Settings) -> None:
-        self._patience = max(PATIENCE, _PERIODS * settings.next_rpc_delay)
+        self._silent_seconds = max(_SILENT_SECONDS, _PERIODS * settings.next_rpc_delay)
         self._per_account = settings.one_result_per_account
         # Before that, computers are silent because the server was down.
-        self._next = time.monotonic() + self._patience
+        self._next = time.monotonic() + self._silent_seconds
 
     def replace(self, db: sqlite3.Connection, host: Host, limit: int, now: float) -> list[str]:
         """Make at most `limit` results for an idle computer; return their names. Call it in a transaction."""
@@ -221,8 +221,8 @@ class SilentHosts:
         self._next = time.monotonic() + _PAUSE
         account = host.account if self._per_account else None
         values = {
-            "since": now - self._patience,
-            "page_since": now - self._patience / _CLOSED,
+            "since": now - self._silent_seconds,
+            "page_since": now - self._silent_seconds / _CLOSED,
             "host": host.id,
             "account": account,
             "limit": limit,

@@ -23,8 +23,7 @@ _SHORT = 5  # times as long as a client takes to get more: such a task is short
 _POWER = "SELECT count(*), total(ncpus * fpops) FROM host WHERE last_rpc > ?"
 
 
-# The most that one computer lends which was heard of since then. A client that does not say it lends
-# anything.
+# The most that any recently seen computer lends. A client that reports no limit counts as unlimited.
 _MOST_LENT = """
 SELECT max(CASE lent_memory WHEN 0 THEN 1e30 ELSE lent_memory END) AS memory,
     max(CASE lent_disk WHEN 0 THEN 1e30 ELSE lent_disk END) AS disk,
@@ -102,7 +101,7 @@ class Workload:
         return start + seconds
 
 
-# Says how much of the waiting work a computer may have, so that others get some, too.
+# Shares: how much of the waiting work one computer may take, so that others get some, too.
 #
 # Clients ask for work for hours. Where there is less, the first that asks would get all of it. So a computer
 # gets half of its share of what waits, and the rest with its next requests: by then it is known how fast the
@@ -144,7 +143,7 @@ def share(waiting: int, held: int, part: float) -> float:
 
 
 class Shares:
-    """Knows how powerful the computers are that are running now."""
+    """Tracks the total speed of the active computers."""
 
     def __init__(self, next_rpc_delay: float) -> None:
         """next_rpc_delay: seconds after which idle clients ask again."""
@@ -176,7 +175,7 @@ def lacking(computer: Computer, workunit: Workunit) -> str:
 
 
 def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
-    """Return why no computer that was heard of since then can take a workunit; "" if one can."""
+    """Return why no computer seen since this time can take a workunit; "" if one can."""
     values = {"memory": workunit.memory_bound, "disk": workunit.disk_bound, "cores": workunit.cores}
     if db.execute(_FITTING, {**values, "since": since}).fetchone() is not None:
         return ""

@@ -1,7 +1,7 @@
-"""Results that differ from others of their workunit, and may agree all the same, wait to be compared.
+"""The queue of results that differ from others of their workunit, but may still agree with them.
 
 A result that agrees with an earlier one gets its digest. So to everything else, equal digests are results
-that agree. Until then the transitioner takes a result that waits for one that has not come yet.
+that agree. Until then, the transitioner treats a queued result as still in progress.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class PendingComparison:
 
 
 def wait(db: sqlite3.Connection, result: int, workunit: int, digest: bytes, by_program: bool) -> None:
-    """Let a result that has come in wait, if there is one from which it differs.
+    """Queue a returned result for comparison, if it differs from another one.
 
     by_program: whether the program that submitted the workunit compares it, and not the server.
     """
@@ -63,14 +63,16 @@ def waiting(db: sqlite3.Connection, by_program: bool = False, prefix: str = "") 
 
     There is one of each workunit, as it may decide what the others are compared with.
     """
-    found = dict[int, PendingComparison]()
+    by_workunit = dict[int, PendingComparison]()
     for row in db.execute(_WAITING, (by_program, prefix, prefix, _AT_ONCE)).fetchall():
-        if row["workunit"] not in found:
+        if row["workunit"] not in by_workunit:
             earlier = dict[bytes, Returned]()
             for other in db.execute(_EARLIER, (row["workunit"],)):
                 earlier.setdefault(other["digest"], _returned(other))
-            found[row["workunit"]] = PendingComparison(row["job"], _returned(row), list(earlier.values()))
-    return list(found.values())
+            by_workunit[row["workunit"]] = PendingComparison(
+                row["job"], _returned(row), list(earlier.values())
+            )
+    return list(by_workunit.values())
 
 
 def end(db: sqlite3.Connection, result: str, agrees_with: str, now: float) -> None:

@@ -1,6 +1,6 @@
 """Gives up results whose deadline has passed, and retries that no computer takes.
 
-It also says which results count as a computer's try at a workunit, as it gets only one. A task that it gave
+It also defines which results count as a computer's one attempt at a workunit. A task that it gave
 back unstarted does not count forever: an app version that refused the task may be replaced, and a wrong clock
 of the server or the computer may be corrected.
 """
@@ -96,7 +96,7 @@ def adjust(db: sqlite3.Connection, seconds: float) -> None:
 
 
 def _give_up(db: sqlite3.Connection, workunit: int, mask: ErrorMask, now: float) -> None:
-    """Fail a workunit that every computer which has been heard of lately has had."""
+    """Fail a workunit that every recently seen computer has already had."""
     undecided = (db.execute(query, (workunit,)).fetchone() for query in (_IN_PROGRESS, _IS_COMPARED))
     if is_tried_by_all(db, workunit, now) and not any(undecided):
         transitions.fail(db, [workunit], mask)

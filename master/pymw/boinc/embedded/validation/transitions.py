@@ -65,7 +65,7 @@ class WorkunitFacts:
     """The facts that count about a workunit.
 
     target_nresults: results that are made at first. min_quorum: how many must agree. max_error_results: task
-    errors that are borne. max_total_results: results that are ever made. canonical: id of the canonical
+    errors that are tolerated. max_total_results: results that are ever made. canonical: id of the canonical
     result. error_mask: why it failed.
     """
 
@@ -97,7 +97,7 @@ class Decision:
     not_needed: list[int] = field(default_factory=list)
 
     def judged(self, validity: Validity) -> list[int]:
-        """The results of which this is now known."""
+        """Return the results that have got this validity."""
         return [each for each, known in self.validity.items() if known == validity]
 
 
@@ -166,7 +166,7 @@ def _counts(result: ResultFacts) -> bool:
 
 
 def _largest_group(successes: Sequence[ResultFacts]) -> list[ResultFacts]:
-    """Those that agree, of the largest group; of groups alike, the one whose first came first."""
+    """Those that agree, of the largest group; of equally large groups, the earliest."""
     if not successes:
         return []
     sizes = Counter(each.digest for each in successes)
@@ -174,7 +174,7 @@ def _largest_group(successes: Sequence[ResultFacts]) -> list[ResultFacts]:
     return [each for each in successes if each.digest == most]
 
 
-# Grants credit: 200 for a day of a processor that does 1e9 floating-point operations a second.
+# Credit: 200 for a day of a processor that does 1e9 floating-point operations a second.
 #
 # A result claims its run time times the speed that its computer measured. The run time is at most the time
 # since the result was sent. Results that agree all get the lowest of their claims.
@@ -242,7 +242,7 @@ def make_results(
 
 
 def fail(db: sqlite3.Connection, workunits: Iterable[int], mask: ErrorMask) -> int:
-    """Let those workunits fail that are not over yet; return how many. Clients abort what they have."""
+    """Fail those of the workunits that have not ended; return how many. Clients abort what they have."""
     open_ = [row["id"] for row in db.execute(_OPEN, (json.dumps(list(workunits)),))]
     these = json.dumps(open_)
     if open_:

@@ -21,17 +21,17 @@ Verdicts = Sequence[tuple[str, str]]  # names of a result and of the earlier one
 
 
 class Validator:
-    """Compares what waits for it. The database never waits for a comparison."""
+    """Compares the queued results in a thread, so that no transaction waits for a comparison."""
 
     def __init__(self, layout: Layout, writer: Writer) -> None:
         self._layout = layout
         self._writer = writer
         self._comparer = Comparer()
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
 
     def wake(self) -> None:
         """Look for new results."""
-        self._news.set()
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Compare until this is cancelled, first what an earlier server has left."""
@@ -41,11 +41,11 @@ class Validator:
                 while waiting := await self._writer.run(partial(_record, verdicts=verdicts, now=time.time())):
                     verdicts = await asyncio.to_thread(self._compare, waiting)
             except Exception as error:
-                rounds.tell("results cannot be compared", error)
+                rounds.log_error("results cannot be compared", error)
                 await asyncio.sleep(_PAUSE)
                 continue
-            await self._news.wait()
-            self._news.clear()
+            await self._wakeup.wait()
+            self._wakeup.clear()
 
     def close(self) -> None:
         """Stop comparing."""

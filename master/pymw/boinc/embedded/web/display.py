@@ -65,7 +65,7 @@ def block(text: str, longest: int) -> str:
 
 
 def platform(name: str) -> str:
-    """Return a platform's name as people say it."""
+    """Return a platform's name in readable form."""
     return _platform_titles().get(name) or line(name, 40) or "unknown"
 
 
@@ -88,9 +88,9 @@ def mask(number: int, errors: int) -> str:
 
 
 def time_left(tasks: int, ended: int, began: float, last: float) -> str:
-    """Return how much longer a batch takes at the same speed; "" if that is not known yet.
+    """Return how much longer a batch will take at the same speed; "" if that is not known yet.
 
-    ended: how many of its tasks have. began, last: when it was submitted, and when one has ended last.
+    ended: its finished tasks. began, last: when it was submitted, and when the last task ended.
     """
     if not ended or ended >= tasks or last <= began:
         return ""
@@ -105,7 +105,7 @@ def exit_status(number: int | None) -> str:
 
 
 def result(state: int, outcome: int, validity: int) -> str:
-    """Return how far a result is."""
+    """Return the state of a result in words."""
     if state != State.OVER:
         return "waiting" if state == State.UNSENT else "in progress"
     text = _OUTCOMES.get(Outcome(outcome), "unknown")
@@ -121,7 +121,7 @@ def number(value: float) -> str:
 def sizes(least_and_most: tuple[int, int]) -> str:
     """Return a range of sizes of which each system has one."""
     least, most = (decimal(size, separator="\N{NO-BREAK SPACE}") for size in least_and_most)
-    return most if least == most else f"{least} to {most}, by your system"
+    return most if least == most else f"{least} to {most}, depending on your system"
 
 
 def span(seconds: float) -> str:

@@ -1,6 +1,6 @@
 """Public figures of a project: how much is done, on what kinds of computers, and what taking part costs.
 
-They say nothing about persons.
+They contain no personal data.
 """
 
 from __future__ import annotations
@@ -157,7 +157,7 @@ class TopComputer:
 class Figures:
     """A project at a moment.
 
-    at: that moment, unix time. active: computers heard of in the last day. day: results in it. total: all
+    at: that moment, unix time. active: computers seen in the last day. day: results in it. total: all
     results that ever came, also of tasks that their programs have taken and removed. platforms: names in
     words, and how many computers of the last 30 days, most first. top: computers by credit. latest: results,
     the newest first.
@@ -186,7 +186,7 @@ def active(db: sqlite3.Connection, now: float) -> int:
 
 
 def read(db: sqlite3.Connection, account_names: bool, now: float) -> Figures:
-    """Return the figures of now."""
+    """Return the current figures."""
     hours = tallies.hours(db, HOURS, now)
     return Figures(
         at=now,

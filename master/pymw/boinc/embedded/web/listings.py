@@ -24,7 +24,7 @@ from pymw.boinc.protocol.statuses import State
 
 ROWS = 50
 SHOWN = 10  # rows of a list beside another one
-_RECENT = 50  # computers, heard of last, of which some are shown
+_RECENT = 50  # most recently seen computers, of which the busiest are shown
 
 _RUNNING = f"""
 SELECT result.id, result.name, result.workunit, result.host, result.sent, result.deadline,
@@ -33,7 +33,7 @@ FROM result JOIN workunit ON workunit.id = result.workunit
     LEFT JOIN account ON account.id = result.account
 WHERE result.state = {State.IN_PROGRESS:d} AND (result.deadline, result.id) > (?, ?)
 ORDER BY result.deadline, result.id LIMIT ?"""
-# How far an open workunit is: its results say it.
+# The state of an open workunit follows from its results.
 _COLUMNS = f"""
 id, name, batch, created, error_mask, canonical, target_nresults, min_quorum,
 EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.IN_PROGRESS:d}) AS is_computed,
@@ -120,14 +120,14 @@ def newest(db: sqlite3.Connection, after: str, batch: str | None = None) -> Page
 
 
 def batches(db: sqlite3.Connection, after: str) -> Page:
-    """Return batches, the newest first, and how far each is."""
+    """Return batches, the newest first, with their progress."""
     created, _, name = after.partition(",")
     start = (_pair(created, (1e300, 0))[0], name[:200])
     return _page(db, _BATCHES, start, lambda row: f"{row['created']!r},{row['batch']}")
 
 
 def batch(db: sqlite3.Connection, name: str) -> sqlite3.Row | None:
-    """Return how far a batch is."""
+    """Return the progress of a batch."""
     row: sqlite3.Row | None = db.execute(_BATCH, (name,)).fetchone()
     return row
 
@@ -138,12 +138,12 @@ def retries(db: sqlite3.Connection) -> list[sqlite3.Row]:
 
 
 def who_computes(db: sqlite3.Connection) -> list[sqlite3.Row]:
-    """Return those of the computers heard of last that have most tasks now."""
+    """Return the recently seen computers with the most tasks."""
     return db.execute(_WHO).fetchall()
 
 
 def hosts(db: sqlite3.Connection, after: str, search: str = "", by_errors: bool = False) -> Page:
-    """Return computers, the one that was last heard of first, or the one with most errors in a row.
+    """Return computers, sorted by their last request or by their errors in a row.
 
     search: what their number, name or account contains.
     """
@@ -217,7 +217,7 @@ class TaskLog:
 
 
 def task_log(layout: Layout, job: str, result: sqlite3.Row) -> TaskLog | None:
-    """Return the log of a result; None if it sent none."""
+    """Read the untrusted log of a result; None if it sent none."""
     outputs = [output.logical_name for output in jobs.read(job).outputs]
     if names.LOG not in outputs:
         return None

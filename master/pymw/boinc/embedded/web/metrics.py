@@ -17,7 +17,7 @@ _COMPUTERS = "SELECT count(*), total(ncpus), max(last_rpc) FROM host WHERE last_
 
 
 def read(db: sqlite3.Connection, settings: Settings, folder: Path) -> str:
-    """Return the figures of now."""
+    """Return the current figures."""
     now = time.time()
     tally, (good, bad) = tallies.tally(db), tallies.totals(db)
     computers, processors, last = db.execute(_COMPUTERS, (now - _DAY,)).fetchone()
@@ -28,7 +28,7 @@ def read(db: sqlite3.Connection, settings: Settings, folder: Path) -> str:
             _family(
                 "pymw_tasks",
                 "gauge",
-                "Tasks that the project has, by how far they are.",
+                "Tasks that the project has, by state.",
                 {'state="open"': unfinished, 'state="done"': tally.succeeded, 'state="failed"': tally.failed},
             ),
             _family(
@@ -40,7 +40,7 @@ def read(db: sqlite3.Connection, settings: Settings, folder: Path) -> str:
             _family(
                 "pymw_results_received_total",
                 "counter",
-                "Results that have come from computers.",
+                "Results received from computers.",
                 {'outcome="success"': good, 'outcome="error"': bad},
             ),
             _family("pymw_computers", "gauge", "Computers that have asked in the last day.", {"": computers}),
@@ -48,7 +48,7 @@ def read(db: sqlite3.Connection, settings: Settings, folder: Path) -> str:
             _family(
                 "pymw_last_request_timestamp_seconds",
                 "gauge",
-                "When a computer has asked for the last time; 0 if none has in the last day.",
+                "Time of the last request from a computer; 0 if there was none in the last day.",
                 {"": last or 0},
             ),
             _family(

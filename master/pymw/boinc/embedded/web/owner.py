@@ -56,13 +56,13 @@ class Session:
 
 
 class Sessions:
-    """Open sessions, by the hash of the token that the browser has."""
+    """The open sessions, by the hash of the browser's token. They end with the server."""
 
     def __init__(self) -> None:
         self._open: OrderedDict[bytes, Session] = OrderedDict()
 
     def begin(self, now: float) -> str:
-        """Begin one; returns the token that the browser must keep."""
+        """Begin a session; return the token that the browser must keep."""
         token = secrets.token_urlsafe(32)
         self._open[_digest(token)] = Session(secrets.token_urlsafe(32), now + SESSION_SECONDS)
         if len(self._open) > _MOST_SESSIONS:
@@ -78,7 +78,7 @@ class Sessions:
         return session
 
     def end(self, token: str) -> None:
-        """End one."""
+        """End a session."""
         self._open.pop(_digest(token), None)
 
 
@@ -98,7 +98,7 @@ class Reader(Protocol):
 
 
 class OwnerPages:
-    """The pages that need the owner's key. Without it, a browser is sent to where it can sign in."""
+    """The pages that need the owner's key. Without it, a browser is sent to the sign-in page."""
 
     def __init__(
         self, layout: Layout, settings: Settings, key: str, render: Renderer, read: Reader, writer: Writer
@@ -318,9 +318,7 @@ class OwnerPages:
 
         with suppress(ProjectError):  # it has been removed
             await self._writer.run(change)
-            log.info(
-                "the owner has %s the computer %d", "given work again to" if lift else "banned", computer
-            )
+            log.info("the owner %s the computer %d", "unbanned" if lift else "banned", computer)
         return self._render.redirect(f"owner/computer/{computer}")
 
     async def _cancel_batch(self, http: Request) -> Response:
@@ -348,7 +346,7 @@ class OwnerPages:
         return form if same_secret(form.get("form_token", ""), session.form_token) else None
 
     def _from_here(self, http: Request) -> bool:
-        """Return whether a form is from a page of this project, as far as the browser says so.
+        """Return whether a form is from a page of this project, as far as the browser reports it.
 
         Behind a proxy the server may see another host than the browser: both are right.
         """

@@ -64,7 +64,7 @@ class Pages:
         ]
 
     def close(self) -> None:
-        """Let go of the database."""
+        """Close the database."""
         with self._lock:
             self._db.close()
 
@@ -103,7 +103,7 @@ class Pages:
         return self._render.page(template, contact_is_email=is_email(self._settings.contact))
 
     async def _add_slash(self, http: Request) -> Response:
-        """Lead from the address without its last slash to the page, on whichever host the browser is."""
+        """Redirect to the URL with its final slash, on whichever host the browser used."""
         query = http.url.query
         return RedirectResponse(f"{self._settings.path}?{query}" if query else self._settings.path)
 

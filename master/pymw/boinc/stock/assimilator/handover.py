@@ -210,13 +210,13 @@ class Handover:
         """Copy the returned files of a workunit without a valid result, as far as they exist."""
         folder = batch.file(workunit.name, task_folder.REPLICAS)
         for result in self._finished.successes(workunit):
-            found = outputs.find(result.expected, result.reported).get(names.RESULT)
-            if found is not None:
+            output = outputs.find(result.expected, result.reported).get(names.RESULT)
+            if output is not None:
                 folder.mkdir(exist_ok=True)
                 # The program removes its contents, perhaps as another user.
                 folder.chmod(batch.folder.stat().st_mode & 0o7777)
                 with contextlib.suppress(LostOutput):
-                    self._copy(found, folder / str(result.attempt.host), sync)
+                    self._copy(output, folder / str(result.attempt.host), sync)
 
     def _copy(self, output: ReportedOutput, target: Path, sync: bool) -> Path:
         # A killed daemon may have left a file of this name: replace it.
@@ -246,7 +246,7 @@ class Handover:
             files.sync_folder(delivery.batch.folder)
         delivery.batch.record(delivery.lines.values())
         for job in delivery.jobs:
-            task_folder.remove(delivery.batch.folder, job)
+            task_folder.remove_message(delivery.batch.folder, job)
         delivery.done += delivery.lines
         if delivery.name not in self._blocked:
             self._log.recovered(str(delivery.batch.folder))

@@ -72,6 +72,6 @@ class RunningTasks:
             job = jobs.get((fields.name("result_name"), host), "")
             if batch_of(job):
                 try:
-                    task_folder.add(self._folder.path / batch_of(job), job, task_messages.read(text))
+                    task_folder.add_message(self._folder.path / batch_of(job), job, task_messages.read(text))
                 except OSError as error:
                     raise ProjectError(f"{self._folder.path} cannot be written: {error.strerror}") from error

@@ -172,7 +172,7 @@ def _assimilator(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
 def _keys(home: ServerHome) -> Iterator[Finding]:
     missing = [name for name in _KEYS if not (home.key_dir / name).exists()]
     for name in missing:
-        yield fault(f"{home.key_dir} has no {name}", "bring back the project's keys")
+        yield fault(f"{home.key_dir} has no {name}", "restore the project's keys")
     if not missing:
         yield ok("the project's keys exist")
 

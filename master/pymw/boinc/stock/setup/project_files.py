@@ -136,7 +136,10 @@ def _add(project: XmlText, tag: str, name: str, friendly_name: str) -> None:
 
 
 def share(home: ServerHome) -> str:
-    """Create the folders, open those that this user can open, and describe the result.
+    """Let the web server, the daemons and users' programs all add input files; describe the result.
+
+    Each of them would create folders with its own group and umask, where the others could not write. So all
+    folders are created in advance, and new files in them get the project's group.
 
     Raises ProjectError.
     """

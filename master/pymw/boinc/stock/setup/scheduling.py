@@ -1,4 +1,9 @@
-"""Adds and checks the settings in config.xml that control how BOINC's scheduler sends tasks."""
+"""Adds and checks the settings in config.xml that control how BOINC's scheduler sends tasks.
+
+One of them is homogeneous redundancy (sched/hr.cpp), which sends all results of a task to computers of one
+kind. BOINC's feeder reads it when it starts, and exits if applications differ in it, unless it was started
+with --allapps; or if one of them has it and config.xml sets it for all. Then no application gets any tasks.
+"""
 
 from __future__ import annotations
 

@@ -111,4 +111,4 @@ def test_who_has_an_address_of_no_account_is_told_to_the_owner(project: Project,
     client.key = "0" * 32
     client.ask()
     (problem,) = project.problems()
-    assert "the key of no account, the last one from 127.0.0.1" in problem
+    assert "an unknown account key, most recently from 127.0.0.1" in problem

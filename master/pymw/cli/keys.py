@@ -55,7 +55,7 @@ def _ask(prompt: str) -> str:
     if passphrase := os.environ.get(task_keys.PASSPHRASE):
         return passphrase
     if not sys.stdin.isatty():
-        raise KeyFileError(f"there is no terminal to ask for a passphrase: set {task_keys.PASSPHRASE}")
+        raise KeyFileError(f"cannot ask for a passphrase without a terminal: set {task_keys.PASSPHRASE}")
     return getpass.getpass(prompt)
 
 

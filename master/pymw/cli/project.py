@@ -90,11 +90,11 @@ def add_commands(actions: Any) -> None:
     ban.add_argument("--lift", action="store_true", help="lift the ban")
     remove = _command(actions, "remove", "remove an account or a computer", "remove")
     for parser in (ban, remove):
-        whom = parser.add_mutually_exclusive_group(required=True)
-        whom.add_argument(
+        target = parser.add_mutually_exclusive_group(required=True)
+        target.add_argument(
             "--account", metavar="WHO", help="e-mail address or number, as `accounts` lists them"
         )
-        whom.add_argument("--computer", metavar="N", type=int, help="number, as `status` lists them")
+        target.add_argument("--computer", metavar="N", type=int, help="number, as `status` lists them")
     text = "print a systemd unit that starts its server at boot"
     _add_listening(_command(actions, "systemd", text, "systemd"))
 

@@ -1,4 +1,4 @@
-"""What a job requires of volunteers' computers, with the defaults: deadline, memory, disk, quorum."""
+"""A job's requirements and their defaults: deadline, memory, disk, quorum."""
 
 from __future__ import annotations
 

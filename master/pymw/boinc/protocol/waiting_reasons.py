@@ -194,9 +194,8 @@ def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Re
     holder = max(holders, key=lambda each: each.last_request)
     name, deadline = f"computer {holder.computer}", moment(holder.deadline, now)
     if now - holder.last_request > project.silence:
-        text = (
-            f"{name} has it and was not heard of for {span(now - holder.heard)}; its deadline is {deadline}"
-        )
+        silence = span(now - holder.last_request)
+        text = f"{name} has it and was not heard of for {silence}; its deadline is {deadline}"
         return Reason("vanished", text, True)
     if holder.suspended is not None:
         text = (

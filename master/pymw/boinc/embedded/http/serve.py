@@ -109,7 +109,7 @@ class Server(uvicorn.Server):
         if had_terminal and not _has_terminal():  # its window was closed
             self.should_exit = True
         elif self.certificate is None:
-            log.info("SIGHUP: there is no certificate to read again")
+            log.info("SIGHUP: no certificate to reload")
         else:
             self._read_certificate(always=True)
 

@@ -181,7 +181,7 @@ def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
 def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
     """Return whether one of the newest versions supports output files; True if there are no versions.
 
-    Computers with other versions refuse tasks that have some. versions: the newest first.
+    Computers with other versions refuse tasks with output files. versions: newest first.
     """
     archives = [file.name for version in newest(versions) for file in version.files if _is_worker(file.name)]
     return not archives or any(_sends_files(layout.download(name)) for name in archives)

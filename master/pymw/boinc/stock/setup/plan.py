@@ -221,7 +221,7 @@ def _default_key() -> str:
     path = task_keys.path_of().with_suffix(".pub")
     if not path.exists():
         raise ProjectError(
-            f"there is no task key {path}: create one with `pymw keys create` where your programs run, and "
+            f"task key {path} not found: create one with `pymw keys create` where your programs run, and "
             "pass its public half with --key FILE.pub (with --unsigned, volunteers run anybody's tasks)"
         )
     return task_keys.read_public(path).public.hex()

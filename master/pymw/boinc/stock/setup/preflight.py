@@ -68,7 +68,7 @@ def check_folder(home: ServerHome) -> None:
         if not os.access(path, os.W_OK | os.X_OK):
             raise ProjectError(f"you cannot write into {path}: run this as the project's user")
     if not shutil.which("php"):
-        raise ProjectError("there is no `php` in PATH, which programs in bin/ need: install it")
+        raise ProjectError("`php` was not found in PATH, and programs in bin/ need it: install it")
 
 
 def _check_entries(folder: Path) -> None:

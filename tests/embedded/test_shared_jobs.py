@@ -30,9 +30,9 @@ Play = Callable[..., Played]
 PROGRAM = """
 import sys
 import pymw
-from pymw.interfaces.packing import group
+from pymw.interfaces.packing import calls_per_job
 
-group._AT_FIRST = group._FOR_EACH = 1
+calls_per_job._AT_FIRST = calls_per_job._FOR_EACH = 1
 
 def square(x):
     return x * x

@@ -29,7 +29,7 @@ def test_one_command_changes_it_and_says_what_jobs_do(tmp_path: Path, packages: 
             BOINCInterface(project.folder, key=tmp_path / "new.pem")
         told = run("task-key", project.folder, "--key", new.path)
         earlier = public.with_name(f"task-{old.id}.pub")
-        assert f"sign tasks with the key {new.id} from" in told
+        assert f"From their next start, programs sign tasks with the key {new.id}." in told
         assert f"--platform {LINUX} --key {public} --key {earlier} --app-version 1.05" in told
         assert "1 unfinished tasks are signed with the earlier key" in told
         assert task_keys.load(earlier.with_suffix(".pem")).public == old.public

@@ -16,11 +16,11 @@ from pymw import errors
 from pymw.boinc.embedded.rpc.input_uploads import InputFiles
 from pymw.boinc.embedded.rpc.queries import Refusal
 from pymw.boinc.protocol.backend import FinishedJob, Job
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.remote import submission
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.http import HttpClient, Unreachable
-from pymw.boinc.remote.replies import Refused
+from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.interfaces.boinc import BOINCInterface
 
@@ -155,7 +155,7 @@ def _news(backend: RemoteBackend, count: int) -> list[tuple[str, bool]]:
     found: list[FinishedJob] = []
     end = time.monotonic() + SOON
     while len(found) < count and time.monotonic() < end:
-        found += backend.news(0.2)
+        found += backend.poll(0.2)
     return [(each.name, each.cancelled) for each in found]
 
 
@@ -231,13 +231,13 @@ def test_jobs_that_the_project_has_deleted_are_told(
 
     def refused(self: Rpc, name: str) -> Any:
         if name == deleted:
-            raise Refused("refuses query_completed_job: no such job", "no such job")
+            raise Rejected("refuses query_completed_job: no such job", "no such job")
         return completed(self, name)
 
     monkeypatch.setattr(Rpc, "statuses", without_two)
     monkeypatch.setattr(Rpc, "completed_job", refused)
     backend._last_sweep = float("-inf")
-    (lost,) = backend.news(SOON)
+    (lost,) = backend.poll(SOON)
     assert lost.name == deleted and lost.result is None and "no such job" in lost.reason
 
 
@@ -282,5 +282,5 @@ def test_files_that_are_there_stay_although_the_stock_server_says_that_it_failed
     backend.submit(made, BATCH)
     assert backend.existing_jobs([made[0].name]) == {made[0].name}
     refusals += ["bad filename"]
-    with pytest.raises(Refused, match="bad filename"):
+    with pytest.raises(Rejected, match="bad filename"):
         backend.stage(b"other", BATCH)

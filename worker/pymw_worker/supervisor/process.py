@@ -1,4 +1,4 @@
-"""Starts the task's process, and explains how it ended.
+"""Starts the task's process, captures its output, and explains how it ended.
 
 The process and all that it starts are one tree, which is suspended, resumed and killed as a whole.
 """
@@ -8,11 +8,11 @@ import signal
 import sys
 
 if os.name == "nt":
-    from pymw_worker.windows.process import spawn
+    from pymw_worker.windows.process import Capture, spawn, wait
 elif sys.platform == "wasi":
-    from pymw_worker.browser.process import spawn
+    from pymw_worker.browser.process import Capture, spawn, wait
 else:
-    from pymw_worker.posix.process import spawn
+    from pymw_worker.posix.process import Capture, spawn, wait
 
 # Statuses after which the client, too, starts an application again (client/app_control.cpp): the process was
 # killed from outside, perhaps because the memory was full; or it was asked to end, perhaps because the system
@@ -22,7 +22,7 @@ ENDED_FROM_OUTSIDE = [
     -getattr(signal, name) for name in ("SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM") if hasattr(signal, name)
 ] + [0x40010004, 0xC000013A, 0xC0000142, 0xC000026B]
 
-# Statuses of a program that this Python, or a library of its, is not made for this computer.
+# Statuses that mean that this Python, or one of its libraries, was not built for this computer.
 UNFIT = [-getattr(signal, "SIGILL", 4), 0xC000001D, 0xC0000135, 0xC0000139]
 
 _CRASH = "probably a bug in compiled code, or recursion that is too deep"
@@ -87,4 +87,4 @@ def _signal_name(number):
     return "unknown"
 
 
-__all__ = ["ENDED_FROM_OUTSIDE", "KILLED", "UNFIT", "describe", "spawn"]
+__all__ = ["ENDED_FROM_OUTSIDE", "KILLED", "UNFIT", "Capture", "describe", "spawn", "wait"]

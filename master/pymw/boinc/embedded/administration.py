@@ -1,4 +1,4 @@
-"""The tasks of a project's owner on the server: decide who takes part, and whose tasks run."""
+"""The owner's operations on a project: who may take part, and which key signs the tasks."""
 
 from __future__ import annotations
 
@@ -7,18 +7,18 @@ from pathlib import Path
 
 from pymw.boinc.embedded import task_key_files
 from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import app_versions, bans, exclusion
+from pymw.boinc.embedded.records import app_versions, bans
 from pymw.boinc.embedded.records.app_versions import AppVersion
-from pymw.boinc.embedded.records.exclusion import AccountSummary
+from pymw.boinc.embedded.records.bans import AccountSummary
 from pymw.errors import ProjectError
 from pymw.programs import task_keys
 
 
 class Administration(Project):
-    """A project's folder, for its owner."""
+    """A project with the operations that only `pymw project` needs."""
 
     def change_task_key(self, public: Path | None = None) -> Path | None:
-        """Let programs sign tasks with another key from their next start on.
+        """Change the key that programs sign tasks with, from their next start.
 
         public: file of its public half; None makes a key in the folder. The files of the earlier key stay, as
         task-ID.pub and task-ID.pem; returns the first, None if there was none. Raises ProjectError,
@@ -39,17 +39,17 @@ class Administration(Project):
     def accounts(self) -> list[AccountSummary]:
         """Return all accounts, the oldest first."""
         with self._reading() as db:
-            return exclusion.every_account(db)
+            return bans.every_account(db)
 
     def ban(self, *, account: str = "", computer: int = 0, lift: bool = False) -> None:
-        """Give an account, by e-mail address or number, or a computer no more work. lift: undo that.
+        """Stop sending work to a computer, or to an account (e-mail address or number). lift: undo that.
 
-        What they have to do goes to others. Raises ProjectError.
+        Their unfinished tasks go to other computers. Raises ProjectError.
         """
         with self._writing() as db:
-            kind, identity = exclusion.find(db, account, computer)
+            kind, identity = bans.find(db, account, computer)
             if not lift:
-                exclusion.ban(db, kind, identity, time.time())
+                bans.ban(db, kind, identity, time.time())
             elif not bans.lift(db, kind, identity):
                 raise ProjectError(f"the {kind} {account or computer} is not banned")
 
@@ -60,4 +60,4 @@ class Administration(Project):
         """
         self._require_hashed_keys()
         with self._writing() as db:
-            exclusion.remove(db, *exclusion.find(db, account, computer), time.time())
+            bans.remove(db, *bans.find(db, account, computer), time.time())

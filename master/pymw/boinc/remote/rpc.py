@@ -23,7 +23,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient, Reply, Unreachable
-from pymw.boinc.remote.replies import LARGEST_ID, Refused, ResultPage
+from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.terminal import in_a_line
 
@@ -37,7 +37,7 @@ _PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)  # seconds before a call is repeated; 
 
 
 @dataclass(frozen=True)
-class Batch:
+class BatchStatus:
     """A batch at the project. state: INIT to RETIRED."""
 
     id: int
@@ -66,8 +66,9 @@ class JobResult:
 class Rpc:
     """The RPCs of one project for one account. Any thread may use it.
 
-    The methods raise Unreachable if the project does not answer, and Refused or ProjectError if it rejects
-    the call. Calls that can safely be repeated are repeated for `patience` seconds, until `closing` is set.
+    The methods raise Unreachable if the project does not answer, and Rejected or ProjectError if it rejects
+    the call. Calls that can safely be repeated are repeated for `retry_seconds` seconds, until `closing` is
+    set.
     """
 
     def __init__(
@@ -75,7 +76,7 @@ class Rpc:
         http: HttpClient,
         key: AccountKey,
         closing: threading.Event,
-        patience: float,
+        retry_seconds: float,
         renew: Callable[[], AccountKey] | None = None,
     ) -> None:
         """renew: returns the user's current key, if the project has accepted the previous one."""
@@ -83,7 +84,7 @@ class Rpc:
         self._http = http
         self._key = key
         self._closing = closing
-        self._patience = patience
+        self._patience = retry_seconds
 
     def create_batch(self, name: str, expires: float) -> int:
         """Create a batch and return its id. Never repeated. expires: unix time."""
@@ -99,11 +100,11 @@ class Rpc:
         """Submit the jobs of a batch in the state INIT. Never repeated."""
         self._call("submit_batch", rpc_format.batch(batch, workunits))
 
-    def batches(self, prefix: str) -> list[Batch]:
+    def batches(self, prefix: str) -> list[BatchStatus]:
         """Return the account's batches whose names begin with a prefix, except retired ones."""
         content = self.again(lambda: self._call("query_batches"))
         return [
-            Batch(fields.integer("id", high=LARGEST_ID), fields.name(), fields.integer("state"))
+            BatchStatus(fields.integer("id", high=LARGEST_ID), fields.name(), fields.integer("state"))
             for fields in replies.elements_named(content, "batch")
             if fields.name().startswith(prefix)
         ]
@@ -162,12 +163,12 @@ class Rpc:
         Only embedded projects support this call and end_comparison.
         """
         content = self.again(lambda: self._call("query_comparisons", element("batch_name", batch)))
-        found = []
+        comparisons = []
         for tag, text in elements(content):
             if tag == "comparison":
                 earlier = [name.strip() for each, name in elements(text) if each == "earlier"]
-                found.append((Fields(text).name("job_name"), Fields(text).name("result_name"), earlier))
-        return found
+                comparisons.append((Fields(text).name("job_name"), Fields(text).name("result_name"), earlier))
+        return comparisons
 
     def messages(self, batch: str, last: int) -> tuple[int, list[tuple[str, TaskMessages]]]:
         """Return new messages of running tasks in a program's batch after a given one, with the jobs' names.
@@ -177,25 +178,25 @@ class Rpc:
         """
         arguments = element("batch_name", batch), element("last_message", last)
         content = self.again(lambda: self._call("query_messages", *arguments))
-        found = [
+        messages = [
             (Fields(text).name("job_name"), task_messages.read(text))
             for tag, text in elements(content)
             if tag == "message"
         ]
-        return Fields(content).integer("last_message", last, high=LARGEST_ID), found
+        return Fields(content).integer("last_message", last, high=LARGEST_ID), messages
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended. Only embedded projects support this call."""
         jobs = (element("job_name", name) for name in names)
         content = self.again(lambda: self._call("query_reasons", *jobs))
-        found = {}
+        reasons = {}
         for tag, text in elements(content):
             if tag == "reason":
                 fields = Fields(text)
                 sentence = in_a_line(html.unescape(fields.text("text", _LONGEST_REASON)))
-                is_mendable = fields.integer("can_be_mended") == 1
-                found[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_mendable)
-        return found
+                is_fixable = fields.integer("can_be_mended") == 1
+                reasons[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_fixable)
+        return reasons
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
         """Report the earlier result that one agrees with; "" for none. Both are names."""
@@ -225,7 +226,7 @@ class Rpc:
         reply = self.again(download)
         if reply.status != 200 or reply.type != "application/octet-stream":
             reason = html.unescape(reply.body[:200].decode("utf-8", "replace"))
-            raise Refused(f"{self._http.url} does not send the output of {result}: {reason}", reason)
+            raise Rejected(f"{self._http.url} does not send the output of {result}: {reason}", reason)
 
     def result_page(self, result: int) -> ResultPage:
         """Return the content of a result's web page, if there is one. result: its id."""
@@ -251,7 +252,7 @@ class Rpc:
         try:
             self.again(lambda: self._call("abort_batch", batch_id))
             self.again(lambda: self._call("retire_batch", batch_id))
-        except Refused as error:
+        except Rejected as error:
             if error.reason != "no such batch":  # an earlier call succeeded, but its reply was lost
                 raise
 
@@ -262,7 +263,7 @@ class Rpc:
             try:
                 content = self.again(lambda: self._call("query_files", query, path=JOB_FILE))
                 break
-            except Refused as error:
+            except Rejected as error:
                 # The stock server reports this success as a failure, once for each extended file.
                 if _KEPT_LONGER not in error.reason or attempt == len(names):
                     raise
@@ -287,16 +288,16 @@ class Rpc:
         self,
         call: Callable[[], T],
         passing: tuple[type[ProjectError], ...] = (Unreachable,),
-        patience: float | None = None,
+        retry_seconds: float | None = None,
     ) -> T:
         """Repeat a call until it succeeds, with pauses. Raises the last error.
 
         Args:
             call: must be safe to repeat.
             passing: errors after which to repeat it.
-            patience: seconds for which to repeat it; None: as for all calls.
+            retry_seconds: seconds for which to repeat it; None: as for all calls.
         """
-        deadline = time.monotonic() + (self._patience if patience is None else patience)
+        deadline = time.monotonic() + (self._patience if retry_seconds is None else retry_seconds)
         for pause in itertools.chain(_PAUSES, itertools.repeat(_PAUSES[-1])):
             try:
                 return call()
@@ -319,7 +320,7 @@ class Rpc:
         """
         try:
             return replies.reply_content(reply, command, self._http.url)
-        except Refused as error:
+        except Rejected as error:
             if self._renew is None or error.reason != BAD_KEY:
                 raise
             with suppress(KeyFileError):

@@ -18,21 +18,21 @@ from pymw_packager.names import APP
 
 from pymw.boinc.protocol import project_facts, templates, waiting_reasons
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
-from pymw.boinc.protocol.jobs import Demand
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.boinc.stock import jobs_table, running, tools
+from pymw.boinc.stock import daemons, jobs_table, tools
 from pymw.boinc.stock.daemons import TRIVIAL
 from pymw.boinc.stock.home import ASSIMILATOR, ServerHome, split_command
 from pymw.boinc.stock.jobs_table import JobsTable
-from pymw.boinc.stock.staging import Bundle, Staging
-from pymw.boinc.stock.task_folder import Batch, MessageFiles, TaskFolder
+from pymw.boinc.stock.staging import StagedBundle, Staging
+from pymw.boinc.stock.task_folder import BatchFolder, MessageFiles, TaskFolder
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import files
 
 _POLL = 0.1  # seconds between checks of the journals
 _CHECK = 30.0  # seconds between checks for conditions that prevent results
-_WARNING, _PATIENCE = 60.0, 600.0  # seconds without another computer for disagreeing results
+_WARNING, _DISAGREEMENT_SECONDS = 60.0, 600.0  # seconds that disagreeing results wait for another computer
 _GIVE_UP = 86_400.0  # seconds for which the database or TASK_DIR may be unavailable: administrators sleep
 _NEEDED = ("feeder", "transitioner", ASSIMILATOR)
 
@@ -57,11 +57,11 @@ class ServerBackend(DescribedBackend):
             raise ProjectError(f"the project {home.folder} has no application {APP}: run pymw_setup there")
         self._app = app
         self._staging = Staging(home, self._folder)
-        self._bundles: dict[str, Bundle] = {}
+        self._bundles: dict[str, StagedBundle] = {}
         self._templates: dict[tuple[Demand, int], tuple[str, str]] = {}  # by demand and number of data files
         self._lock = threading.Lock()
-        self._batches: dict[str, Batch] = {}  # those whose journals are read
-        self._said: dict[str, MessageFiles] = {}  # by batch
+        self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
+        self._message_files: dict[str, MessageFiles] = {}  # by batch
         self._next_check = time.monotonic() + _CHECK
         self._has_warned = False  # about disagreeing results
         self._jobs: dict[str, set[str]] = {}  # this program's jobs in the project, by batch
@@ -86,7 +86,7 @@ class ServerBackend(DescribedBackend):
         self._wait_for_folder()
         self._folder.create(batch)
         self._watch(batch)
-        end = time.monotonic() + jobs_table.PATIENCE
+        end = time.monotonic() + jobs_table.OUTAGE_SECONDS
         while new := self._missing(jobs):
             lines = [self._line(job, batch) for job in new]
             self._staging.arguments(new, batch)
@@ -112,7 +112,7 @@ class ServerBackend(DescribedBackend):
             log.warning("%s; tasks wait until this changes", error)
         return time.monotonic() - self._away_since < _GIVE_UP
 
-    def news(self, seconds: float) -> list[FinishedJob]:
+    def poll(self, seconds: float) -> list[FinishedJob]:
         """Return finished jobs from this program's batches."""
         end = time.monotonic() + seconds
         while True:
@@ -140,9 +140,9 @@ class ServerBackend(DescribedBackend):
         """Return the messages of running tasks that pymw_assimilator has copied from the database."""
         folder = self._folder.path / batch
         with self._lock:
-            said = self._said.setdefault(batch, MessageFiles(folder))
+            message_files = self._message_files.setdefault(batch, MessageFiles(folder))
         with files.error_context(folder, "read"):
-            return said.news()
+            return message_files.poll()
 
     def working(self, names: Sequence[str]) -> dict[str, str]:
         """Return which jobs have results in progress, and the numbers of the computers."""
@@ -152,8 +152,8 @@ class ServerBackend(DescribedBackend):
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended, as far as the daemons and the database show it."""
         stopped = "" if self._home.folder.exists() else waiting_reasons.no_folder(self._home.folder)
-        if not stopped and (daemons := self._stopped_daemons()):
-            stopped = waiting_reasons.no_daemons(daemons, self._home.folder)
+        if not stopped and (programs := self._stopped_daemons()):
+            stopped = waiting_reasons.no_daemons(programs, self._home.folder)
         return self._table.reasons(names, self._app, stopped)
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
@@ -171,7 +171,7 @@ class ServerBackend(DescribedBackend):
     def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
         """Return those of these jobs that are in a journal."""
         wanted, batches = set(names), {batch_of(name) for name in names}
-        return [job for batch in batches for job in self._folder.batch(batch).news() if job.name in wanted]
+        return [job for batch in batches for job in self._folder.batch(batch).poll() if job.name in wanted]
 
     def cancel(self, names: Sequence[str]) -> None:
         self._table.cancel(names)
@@ -179,7 +179,7 @@ class ServerBackend(DescribedBackend):
     def forget(self, batch: str) -> None:
         """Cancel unfinished jobs; remove the batch's folder, and the bundles that no other batch needs."""
         with self._lock:
-            for of_batches in (self._batches, self._said, self._jobs):
+            for of_batches in (self._batches, self._message_files, self._jobs):
                 of_batches.pop(batch, None)
         self._table.cancel_batch(batch)
         self._wait_for_folder()
@@ -240,13 +240,13 @@ class ServerBackend(DescribedBackend):
 
     def _daemons_run(self) -> dict[str, bool]:
         """Return whether each daemon of this computer runs; for several with one name, whether all do."""
-        processes = sorted(running.local_daemons(self._home), key=lambda process: process.pid is None)
+        processes = sorted(daemons.local_daemons(self._home), key=lambda process: process.pid is None)
         return {process.daemon.program: process.pid is not None for process in processes}
 
     def _stopped_daemons(self) -> list[str]:
         """Return the stopped daemons without which no results arrive."""
         try:
-            processes = running.local_daemons(self._home)
+            processes = daemons.local_daemons(self._home)
         except (ProjectError, OSError):  # config.xml is being written
             return []
         return [
@@ -261,7 +261,7 @@ class ServerBackend(DescribedBackend):
 
     def _wait_for_folder(self) -> None:
         """Wait until TASK_DIR is available. Raises ProjectError if it stays unavailable."""
-        end = time.monotonic() + jobs_table.PATIENCE
+        end = time.monotonic() + jobs_table.OUTAGE_SECONDS
         while True:
             try:
                 return self._folder.check()
@@ -275,12 +275,12 @@ class ServerBackend(DescribedBackend):
             self._jobs.setdefault(batch, set()).update(jobs)
             self._batches.setdefault(batch, self._folder.batch(batch))
 
-    def _watched(self) -> list[Batch]:
+    def _watched(self) -> list[BatchFolder]:
         with self._lock:
             return list(self._batches.values())
 
-    def _read_journal(self, batch: Batch) -> list[FinishedJob]:
-        finished = batch.news()
+    def _read_journal(self, batch: BatchFolder) -> list[FinishedJob]:
+        finished = batch.poll()
         if not finished and not batch.exists():
             self._folder.check()
             if not batch.exists() and batch in self._watched():
@@ -299,14 +299,14 @@ class ServerBackend(DescribedBackend):
                 "they end as ResultsDisagree %g minutes after all computers of the last day have had them",
                 len(waiting),
                 min(waiting),
-                _PATIENCE / 60,
+                _DISAGREEMENT_SECONDS / 60,
             )
         if any(waiting.values()):
-            late = self._table.disagreeing(batch, _PATIENCE)
+            late = self._table.disagreeing(batch, _DISAGREEMENT_SECONDS)
             self._table.give_up([name for name, is_hopeless in late.items() if is_hopeless])
 
-    def _lost_jobs(self, batch: Batch) -> list[FinishedJob]:
-        """Return jobs that the project has finished or deleted, but not for this TASK_DIR, and late news."""
+    def _lost_jobs(self, batch: BatchFolder) -> list[FinishedJob]:
+        """Return jobs that ended without reaching this TASK_DIR, and any that have just reached it."""
         with self._lock:
             jobs = self._jobs.get(batch.folder.name, set()) - batch.seen
         gone = jobs - self._table.unfinished(sorted(jobs))

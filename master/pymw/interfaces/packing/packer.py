@@ -19,8 +19,8 @@ from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, ResultsDisagree
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.packing.group import FILLING, Group
-from pymw.interfaces.packing.job import Job
+from pymw.interfaces.packing.calls_per_job import FILLING, Group
+from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -49,11 +49,11 @@ class Packer(Interface):
         self._lock = threading.RLock()
         # By function, and the digest of its bundle.
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, Group]] = weakref.WeakKeyDictionary()
-        self._alone: deque[Task] = deque()  # waiting for a separate job
+        self._single: deque[Task] = deque()  # waiting for a separate job
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
         self._groups_of: dict[Task, Group] = {}  # by job
         # By the interface's handle, while the interface has the job.
-        self._adopted: weakref.WeakValueDictionary[str, Job] = weakref.WeakValueDictionary()
+        self._adopted: weakref.WeakValueDictionary[str, PackedJob] = weakref.WeakValueDictionary()
         self._computers: dict[str, int] = {}  # the number of processors of each
 
     # Called by the master.
@@ -78,7 +78,7 @@ class Packer(Interface):
                 if _may_share(task):
                     self._group(task).add(task)
                 else:
-                    self._alone.append(task)
+                    self._single.append(task)
         self._send()
 
     def no_task(self) -> bool:
@@ -91,19 +91,19 @@ class Packer(Interface):
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Find jobs of an earlier program again, including those with several calls."""
-        alone, members = [], dict[str, dict[int, Task]]()
+        single, members = [], dict[str, dict[int, Task]]()
         for task, handle in tasks:
             job_handle, colon, number = handle.rpartition(":")
             if colon:
                 members.setdefault(job_handle, {})[int(number)] = task
             else:
-                alone.append((task, handle))
+                single.append((task, handle))
         with self._lock:
             jobs = [(self._adopt(handle, calls), handle) for handle, calls in members.items()]
-        found = set(self._interface.adopt([(job, handle) for job, handle in jobs if job] + alone))
-        adopted = [task for task, _ in alone if task in found]
+        existing = set(self._interface.adopt([(job, handle) for job, handle in jobs if job] + single))
+        adopted = [task for task, _ in single if task in existing]
         for job, handle in jobs:
-            if job is None or job in found:
+            if job is None or job in existing:
                 adopted += members[handle].values()
             else:
                 with self._lock:
@@ -115,7 +115,7 @@ class Packer(Interface):
         """Stop a task; its job continues as long as one of its calls is needed."""
         with self._lock:
             job, number = self._jobs.pop(task, (task, 0))
-            if isinstance(job, Job):
+            if isinstance(job, PackedJob):
                 job.tasks.pop(number, None)
                 if job.tasks:
                     return
@@ -138,8 +138,8 @@ class Packer(Interface):
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         jobs = {task: self._jobs.get(task, (task, 0))[0] for task in tasks}
-        found = self._interface.reasons(list(dict.fromkeys(jobs.values())))
-        return {task: found[job] for task, job in jobs.items() if job in found}
+        reasons = self._interface.reasons(list(dict.fromkeys(jobs.values())))
+        return {task: reasons[job] for task, job in jobs.items() if job in reasons}
 
     def delay(self) -> str:
         return self._interface.delay()
@@ -170,8 +170,8 @@ class Packer(Interface):
             if group is not None:
                 group.untaken.discard(task)
                 self._note_computer(worker, 0)
-            tasks = list(task.tasks.values()) if isinstance(task, Job) else [task]
-        if isinstance(task, Job):
+            tasks = list(task.tasks.values()) if isinstance(task, PackedJob) else [task]
+        if isinstance(task, PackedJob):
             task.run(worker)
         wanted = [self.listener.started(each, worker) for each in tasks]
         self.listener.room_again()
@@ -183,7 +183,7 @@ class Packer(Interface):
         for job, end in reports:
             with self._lock:
                 group = self._groups_of.get(job)
-                tasks = list(job.tasks.values()) if isinstance(job, Job) else [job]
+                tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
                 for task in tasks:
                     task.worker = job.worker
                 self._forget(job)
@@ -194,14 +194,13 @@ class Packer(Interface):
         self.listener.ended(ends)
 
     def room_again(self) -> None:
-        """Pass it on to the master."""
         self.listener.room_again()
 
     def note(self, handles: list[tuple[Task, str]]) -> None:
         """Save the interface's handle of a job for each of its tasks, with the number of the call."""
         noted = []
         for job, text in handles:
-            if isinstance(job, Job):
+            if isinstance(job, PackedJob):
                 noted += [(task, f"{text}:{number}") for number, task in job.tasks.copy().items()]
             else:
                 noted.append((job, text))
@@ -233,22 +232,22 @@ class Packer(Interface):
         group = self._groups_of.pop(job, None)
         if group is not None:
             group.note_end(job)
-        for task in list(job.tasks.values()) if isinstance(job, Job) else [job]:
+        for task in list(job.tasks.values()) if isinstance(job, PackedJob) else [job]:
             self._jobs.pop(task, None)
 
     def _enter(self, group: Group, tasks: dict[int, Task]) -> Task:
         """Return a new job for these tasks; a single task is its own job."""
-        job = Job(tasks, each=group.sizes.each() * group.speed) if len(tasks) > 1 else tasks[0]
+        job = PackedJob(tasks, each=group.sizes.each() * group.speed) if len(tasks) > 1 else tasks[0]
         self._groups_of[job] = group
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
         return job
 
-    def _adopt(self, handle: str, tasks: dict[int, Task]) -> Job | None:
+    def _adopt(self, handle: str, tasks: dict[int, Task]) -> PackedJob | None:
         """Return a job of an earlier program; None if it was found before, and has got these tasks too."""
         job = self._adopted.get(handle)
         is_known = job is not None and job in self._groups_of
         if job is None or not is_known:
-            job = self._adopted[handle] = Job(tasks)
+            job = self._adopted[handle] = PackedJob(tasks)
             self._groups_of[job] = self._group(job.tasks[min(tasks)])
         job.tasks.update(tasks)
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
@@ -263,10 +262,10 @@ class Packer(Interface):
         with self._lock:
             groups = [group for group in self._all_groups() if group.has_more()]
             filling = [group for group in groups if group.is_filling()]
-            alone = [self._alone.popleft() for _ in range(min(room, len(self._alone)))]
-        if alone := [task for task in alone if not task.done()]:
-            self._start(None, alone)
-        room -= len(alone)
+            single = [self._single.popleft() for _ in range(min(room, len(self._single)))]
+        if single := [task for task in single if not task.done()]:
+            self._start(None, single)
+        room -= len(single)
         for group in groups:
             if group in filling:
                 continue
@@ -292,8 +291,8 @@ class Packer(Interface):
         except InterfaceError as error:
             end = Ending(ending.REFUSED, error=error)
             with self._lock:
-                tasks = [*self._alone, *(task for group in self._all_groups() for task in group.take_all())]
-                self._alone.clear()
+                tasks = [*self._single, *(task for group in self._all_groups() for task in group.take_all())]
+                self._single.clear()
             self.listener.ended([(task, end) for task in tasks])
             raise
 
@@ -301,7 +300,7 @@ class Packer(Interface):
         """Without the lock: start these jobs. group: for jobs with several calls."""
         try:
             for job in jobs:
-                if isinstance(job, Job):
+                if isinstance(job, PackedJob):
                     assert group is not None
                     job.bundle = group.bundle()
                     calls = self._number(job)
@@ -311,10 +310,10 @@ class Packer(Interface):
             self.ended([(job, Ending(ending.REFUSED, error=error)) for job in jobs])
             return
         for job in jobs:
-            if isinstance(job, Job) and not job.tasks:  # cancelled before the interface received it
+            if isinstance(job, PackedJob) and not job.tasks:  # cancelled before the interface received it
                 self._interface.cancel(job)
 
-    def _number(self, job: Job) -> list[bytes]:
+    def _number(self, job: PackedJob) -> list[bytes]:
         """Without the lock: return the job's calls, and number its tasks: some may have been cancelled."""
         calls: list[bytes] = []
         with self._lock:
@@ -333,7 +332,7 @@ class Packer(Interface):
     ) -> Iterable[tuple[Task, Ending]]:
         """Without the lock: return how a job's tasks ended, except those that go into other jobs."""
         size = len(end.data or b"")
-        ends = job.endings(end, self.read, self._to_keep) if isinstance(job, Job) else [(job, end)]
+        ends = job.endings(end, self.read, self._to_keep) if isinstance(job, PackedJob) else [(job, end)]
         with self._lock:
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
             if ends is not None:

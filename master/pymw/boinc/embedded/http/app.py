@@ -18,18 +18,15 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from pymw.boinc.embedded.http import downloads, fast_path, request_limits
-from pymw.boinc.embedded.http.fast_path import Direct, RateLimiter, busy
+from pymw.boinc.embedded.http import fast_path, request_limits
+from pymw.boinc.embedded.http.file_server import FileServer
 from pymw.boinc.embedded.http.new_versions import NewVersions
-from pymw.boinc.embedded.http.request_limits import Rate
+from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, busy
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
-from pymw.boinc.embedded.http.upload_handler import UploadHandler
-from pymw.boinc.embedded.http.upload_process import UploadProcess
-from pymw.boinc.embedded.http.uploads import Digest, Uploads
-from pymw.boinc.embedded.http.work_queue import Disk
+from pymw.boinc.embedded.http.uploads import Digest
 from pymw.boinc.embedded.http.writer import Checkpoints, Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import accounts, database, notices, removal, upgrade
+from pymw.boinc.embedded.records import accounts, database, problems, removal
 from pymw.boinc.embedded.records.accounts import AccountError
 from pymw.boinc.embedded.rpc.handler import RemoteHandler
 from pymw.boinc.embedded.scheduling import learning, reports, request
@@ -49,14 +46,14 @@ log = logging.getLogger(__name__)
 
 TIDY_SECONDS = 2.0
 PRUNE_SECONDS = 3600.0
-VERSIONS_SECONDS = 3.0  # between two looks for new app versions
+VERSIONS_SECONDS = 3.0  # between checks for new app versions
 _ACCOUNT = 10  # making or looking up an account counts as this many requests of an address
 _GUESS = 10  # a wrong password counts as this many of those
 UNREADABLE_SECONDS = 60.0  # until a client asks again whose request could not be read
 WRONG_PASSWORD_SECONDS = 5.0  # until the reply to a wrong password, as at a stock project
 _LARGE_REQUEST = 100_000  # bytes, from which on a request is parsed in a thread
-_FOLDERS = 8  # in which left files are looked for at a time
-_REPORTS = 20  # that are taken in one turn of the writer, for which others wait
+_FOLDERS = 8  # searched for orphaned files in one round
+_REPORTS = 20  # per transaction, because other clients have to wait for it
 
 
 class Application:
@@ -67,21 +64,16 @@ class Application:
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
-        self._uploads = Uploads(layout, settings.disk_reserve)
-        self._downloads = downloads.Downloads(layout)
         public = files.read_text(layout.key("code_sign_public"))
         secret = files.read_text(layout.key("upload_secret")).encode()
-        upgrade.upgrade(layout)
-        self._disk = Disk()
-        self._reader = database.connect(layout.database)
+        database.upgrade(layout)
+        self._files = FileServer(layout, settings)
+        self._uploads, self._disk = self._files.uploads, self._files.disk
         self._scheduler = Scheduler(settings, public, secret, self._uploads.forget, browsers)
         writers = database.connect(layout.database), database.connect(layout.database)
+        self._clock = SystemClock(writers[0].execute("SELECT max(last_rpc) FROM host").fetchone()[0] or 0.0)
         self._checkpoints = Checkpoints(layout.database, *writers)
         self._writer = Writer(*writers, self._scheduler.start_again)
-        self._upload_process = UploadProcess(layout)
-        self._upload_handler = UploadHandler(
-            self._uploads, self._reader, secret, self._disk, self._upload_process
-        )
         self._pages = Pages(layout, settings, self._writer, browsers)
         self._remote = RemoteHandler(
             layout, settings, self._writer, self._uploads, self._disk, self._pages.read
@@ -89,19 +81,10 @@ class Application:
         self._validator = Validator(layout, self._writer)
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
-        self._rate = Rate(settings.requests_per_minute)
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
-        self.direct = Direct(
-            self._rate,
-            posts={
-                f"{settings.path}cgi": self._answer_small,
-                f"{settings.path}file_upload_handler": self._upload_handler.answer_small,
-            },
-            gets={f"{settings.path}download/": self._downloads.answer_small},
-        )
+        self.direct = self._files.direct
+        self.direct.add_post(f"{settings.path}cgi", self._answer_small)
         self._large_request = asyncio.Lock()
-        last_sign = self._reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
-        self._clock = SystemClock(last_sign or 0.0)
 
     def asgi(self) -> RateLimiter:
         """Return the application for a web server."""
@@ -117,25 +100,21 @@ class Application:
         application.router.redirect_slashes = False  # it would redirect to the host that the request names
         return RateLimiter(
             application,
-            self._rate,
+            self._files.rate,
             self.settings.connections_per_address,
-            posts={
-                f"{path}cgi": self._answer,
-                f"{path}file_upload_handler": self._upload_handler.answer,
-                **self._remote.posts(),
-            },
-            gets={f"{path}download/": self._downloads.answer},
+            posts={f"{path}cgi": self._answer, **self._files.posts, **self._remote.posts()},
+            gets=self._files.gets,
         )
 
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: Starlette) -> AsyncIterator[None]:
         loops = (
-            regularly("overdue tasks are not given up", lambda: TIDY_SECONDS, self._give_up_overdue),
-            regularly("new app versions are not added", lambda: VERSIONS_SECONDS, self._add_versions),
-            regularly("expired batches are not removed", lambda: TIDY_SECONDS, self._remove_expired),
-            regularly("old batches are not removed", lambda: PRUNE_SECONDS, self._remove_batches),
-            regularly("computers are not removed", lambda: PRUNE_SECONDS, self._remove_computers),
-            regularly("left files are not removed", lambda: PRUNE_SECONDS, self._remove_left_files),
+            regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
+            regularly("cannot add new app versions", lambda: VERSIONS_SECONDS, self._add_versions),
+            regularly("cannot remove expired batches", lambda: TIDY_SECONDS, self._remove_expired),
+            regularly("cannot remove old batches", lambda: PRUNE_SECONDS, self._remove_batches),
+            regularly("cannot remove inactive computers", lambda: PRUNE_SECONDS, self._remove_computers),
+            regularly("cannot remove orphaned files", lambda: PRUNE_SECONDS, self._remove_left_files),
             self._validator.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
@@ -150,20 +129,18 @@ class Application:
         """Tell the owner about a problem of this kind; "" if it is fixed."""
         try:
             if text:
-                await self._writer.run(partial(notices.put, kind=kind, text=text, now=time.time()))
+                await self._writer.run(partial(problems.put_notice, kind=kind, text=text, now=time.time()))
             else:
-                await self._writer.run(partial(notices.clear, kind=kind))
+                await self._writer.run(partial(problems.clear_notice, kind=kind))
         except (ProjectError, sqlite3.Error) as error:
-            log.error("%s (which `status` cannot say: %s)", text, error)
+            log.error("%s (`pymw project status` will not show this: %s)", text, error)
 
     def close(self) -> None:
         """End its threads, and close the database."""
         self._validator.close()
         self._checkpoints.close()
         self._writer.close()
-        self._upload_process.close()
-        self._disk.close()
-        self._reader.close()
+        self._files.close()
         self._pages.close()
 
     async def _give_up_overdue(self) -> None:
@@ -192,14 +169,14 @@ class Application:
         old = partial(removal.old_batches, settings=self.settings, now=self._clock.now)
         for batch in await self._pages.read(old) if self._clock.is_trusted else ():
             await self._remote.forget(batch)
-            log.info("removed the batch %s, which ended longer ago than keep_batches says", batch)
+            log.info("removed the batch %s, which is older than keep_batches allows", batch)
 
     async def _remove_computers(self) -> None:
         if not self._clock.is_trusted:
             return
         gone = partial(removal.remove_gone, settings=self.settings, now=self._clock.now)
         while removed := await self._writer.run(gone):
-            log.info("removed %d computers and accounts that are gone", removed)
+            log.info("removed %d inactive computers and accounts", removed)
         await self._writer.run(partial(learning.forget, now=self._clock.now))
 
     async def _remove_left_files(self) -> None:
@@ -207,7 +184,7 @@ class Application:
         for number in random.sample(range(removal.FOLDERS), _FOLDERS) if self._clock.is_trusted else ():
             look = partial(removal.remove_left_files, layout=self._layout, number=number, now=self._clock.now)
             if removed := await self._pages.read(look):
-                log.info("removed %d files that belong to nothing", removed)
+                log.info("removed %d orphaned files", removed)
 
     async def _answer(self, http: Request) -> Response:
         """Answer a request to the scheduler."""
@@ -223,7 +200,7 @@ class Application:
             return _xml(self._refusal(error, _address(http)))
 
     def _answer_small(self, body: bytes, address: str) -> asyncio.Future[bytes] | None:
-        """Answer one that has come whole; None if that takes long."""
+        """Answer a scheduler request on the fast path; None if it is too large for that."""
         if len(body) > _LARGE_REQUEST:
             return None
         return asyncio.get_running_loop().create_task(self._encoded_reply_to(body, address))
@@ -249,7 +226,7 @@ class Application:
         return self._scheduler.refusal(f"Error in request message: {error}", UNREADABLE_SECONDS)
 
     async def _answer_large(self, body: bytes, address: str, is_complete: bool) -> str:
-        """Answer a request that takes long, of which there is one at a time, in portions."""
+        """Answer a large request in several transactions, so that other clients are not blocked."""
         parsed, digests = await asyncio.to_thread(self._prepare, body, is_complete)
         while parsed.taken + _REPORTS < len(parsed.reports):
             until = parsed.taken + _REPORTS

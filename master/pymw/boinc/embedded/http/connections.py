@@ -10,14 +10,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Container
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field
+from itertools import chain
+from operator import attrgetter
 from typing import Any
 
 from uvicorn.protocols.http.auto import AutoHTTPProtocol
 
 from pymw.boinc.embedded.http import rounds
-from pymw.boinc.embedded.http.admission import Admission
 from pymw.boinc.embedded.http.fast_path import Direct, Small
 
 log = logging.getLogger(__name__)
@@ -37,11 +38,58 @@ _OK = b"HTTP/1.1 200 OK\r\n"
 _BUSY = b"HTTP/1.1 503 Service Unavailable\r\n", b"retry-after: 60\r\ncontent-length: 0\r\n\r\n"
 
 
+class Admission:
+    """The open connections, by address.
+
+    Clients keep their connections. When a limit is reached, an idle one is closed to make room for the new
+    one.
+    """
+
+    def __init__(self, per_address: int, most: int, is_proxy: Callable[[str], bool]) -> None:
+        """per_address, most: connections of one and of all. is_proxy: whether one may have any number."""
+        self._per_address, self._most = per_address, most
+        self._is_proxy = is_proxy
+        self._open = dict[str, set[Any]]()
+        self._count = 0
+
+    def admit(self, connection: Any, address: str) -> bool:
+        """Count a connection, once; return False if there are too many."""
+        same = self._open.get(address, ())
+        if self._is_proxy(address) or connection in same:
+            return True
+        if len(same) >= self._per_address and not self._make_room(same):
+            log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
+            return False
+        if self._count >= self._most:
+            self._make_room(chain.from_iterable(self._open.values()))
+        self._open.setdefault(address, set()).add(connection)
+        self._count += 1
+        return True
+
+    def leave(self, connection: Any, address: str) -> None:
+        """Note that a connection has ended."""
+        same = self._open.get(address, set())
+        if connection in same:
+            same.remove(connection)
+            self._count -= 1
+            if not same:
+                del self._open[address]
+
+    def _make_room(self, connections: Iterable[Any]) -> bool:
+        """Close the connection that has been idle longest; return False if none is idle."""
+        idle = [each for each in connections if each.is_idle()]
+        if idle:
+            longest = min(idle, key=attrgetter("quiet"))
+            longest.transport.close()
+            self.leave(longest, longest.address)
+        return bool(idle)
+
+
 class Arriving:
     """The requests that are not answered yet, and the memory that they take, at most.
 
-    If all together take too much, the one that began first is dropped: an honest request is there within a
-    moment, or comes again.
+    If all together take too much, the one that began first is dropped: an honest request arrives within a
+    moment, or is sent again.
     """
 
     def __init__(self) -> None:
@@ -54,7 +102,7 @@ class Arriving:
         self._sizes[connection] = nbytes
         while self._total > ALL_BYTES:
             oldest = next(iter(self._sizes))
-            log.warning("%s: a request is dropped, as too many arrive at once", oldest.address)
+            log.warning("%s: dropped a request, because too many are arriving at once", oldest.address)
             oldest.transport.abort()
             self.release(oldest)
 
@@ -129,7 +177,7 @@ class _Limited(_Base):  # type: ignore[misc]
         self.limits.arriving.release(self)
 
     def timeout_keep_alive_handler(self) -> None:
-        """Uvicorn would end the connection, but does not know of all requests: `_look` does."""
+        """Do nothing: uvicorn does not see fast-path requests, so `_look` ends idle connections."""
 
     # httptools calls these two, and ends the connection if they raise an exception.
 
@@ -235,7 +283,7 @@ class _Direct(_Limited):
         try:
             self._send(_OK, answer.result())
         except Exception as error:
-            rounds.tell(self.address, error)
+            rounds.log_error(self.address, error)
             self._send(*_BUSY)
 
     def _send(self, status: bytes, answer: bytes) -> None:

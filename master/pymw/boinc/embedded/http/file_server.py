@@ -1,61 +1,118 @@
-"""Serves only a project's files, downloads and uploads, in a separate process for busy projects."""
+"""Serves a project's files: downloads for clients, and their uploads.
+
+It is part of the server. For a busy project, `pymw project serve --files` also runs it as a separate process.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import os
+import stat
 from collections.abc import AsyncIterator
 
 from starlette.applications import Starlette
+from starlette.requests import Request
+from starlette.responses import FileResponse, PlainTextResponse, Response
 
-from pymw.boinc.embedded.http.downloads import Downloads
-from pymw.boinc.embedded.http.fast_path import Direct, RateLimiter
-from pymw.boinc.embedded.http.request_limits import Rate
+from pymw.boinc.embedded.http import fast_path
+from pymw.boinc.embedded.http.fast_path import Direct
+from pymw.boinc.embedded.http.request_limits import Handler, Rate, RateLimiter
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
-from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import Uploads
 from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import database
 from pymw.boinc.embedded.settings import Settings
+from pymw.boinc.protocol import job_names
 from pymw.system import files
+
+_SMALL = 262_144  # bytes of a file that is read whole
+_AT_ONCE = 65_536  # bytes, less than which a file has that is read with one call
+_CACHE = "public, max-age=31536000, immutable"
+_HEADERS = {"Cache-Control": _CACHE}
+_TYPE = "application/octet-stream"
+_READ = os.O_RDONLY | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0) | getattr(os, "O_NONBLOCK", 0)
+
+
+class Downloads:
+    """Serves a project's files; after a broken connection, a client continues with a Range."""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+
+    async def answer(self, http: Request) -> Response:
+        """Send the file that the URL names, whole or from a byte on."""
+        name = http.path_params["name"]
+        if not job_names.is_name(name):
+            return PlainTextResponse("no such file\n", 404)
+        path = self._layout.download(name)
+        try:
+            status = path.stat()
+            if not stat.S_ISREG(status.st_mode):
+                raise FileNotFoundError
+            if status.st_size <= _SMALL and "range" not in http.headers:
+                return Response(path.read_bytes(), headers=_HEADERS, media_type=_TYPE)
+        except FileNotFoundError:
+            return PlainTextResponse("no such file\n", 404)
+        return FileResponse(path, headers=_HEADERS, media_type=_TYPE, stat_result=status)
+
+    def answer_small(self, name: bytes, _: str) -> bytes | None:
+        """Return the answer with a small file; None if it is not one."""
+        text = name.decode("ascii")
+        if not job_names.is_name(text):
+            return None
+        try:
+            file = os.open(self._layout.file("download", text), _READ)
+            try:
+                content = os.read(file, _AT_ONCE)
+            finally:
+                os.close(file)
+        except OSError:
+            return None
+        if len(content) == _AT_ONCE:
+            return None
+        return fast_path.reply(content, _TYPE, f"cache-control: {_CACHE}\r\n")
 
 
 class FileServer:
-    """Handles uploads and downloads. It only reads the database; several may serve a project."""
+    """Handles uploads and downloads. It only reads the database, so several can serve one project.
+
+    Attributes:
+        uploads, disk: the uploaded files, and the threads that write them.
+        rate: counts the requests of each address.
+        posts, gets: the handlers for RateLimiter.
+        direct: the handlers for small requests.
+    """
 
     def __init__(self, layout: Layout, settings: Settings) -> None:
         """Open the project. Raises ProjectError."""
-        self._settings = settings
-        self._disk = Disk()
-        self._reader = database.connect(layout.database)
         secret = files.read_text(layout.key("upload_secret")).encode()
-        uploads = Uploads(layout, settings.disk_reserve)
-        self._process = UploadProcess(layout)
-        self._upload_handler = UploadHandler(uploads, self._reader, secret, self._disk, self._process)
-        self._downloads = Downloads(layout)
-        self._rate = Rate(settings.requests_per_minute)
+        self._at_once = settings.connections_per_address
+        self._reader = database.connect(layout.database)
+        self.uploads, self.disk = Uploads(layout, settings.disk_reserve), Disk()
+        self.rate = Rate(settings.requests_per_minute)
+        upload, download = UploadHandler(self.uploads, self._reader, secret, self.disk), Downloads(layout)
+        upload_path, download_path = f"{settings.path}file_upload_handler", f"{settings.path}download/"
+        self.posts: dict[str, Handler] = {upload_path: upload.answer}
+        self.gets: dict[str, Handler] = {download_path: download.answer}
         self.direct = Direct(
-            self._rate,
-            posts={f"{settings.path}file_upload_handler": self._upload_handler.answer_small},
-            gets={f"{settings.path}download/": self._downloads.answer_small},
+            self.rate, {upload_path: upload.answer_small}, {download_path: download.answer_small}
         )
 
     def asgi(self) -> RateLimiter:
-        """Return the application for a web server."""
-        path = self._settings.path
+        """Return the application of a server that serves only files."""
         return RateLimiter(
-            Starlette(lifespan=self._lifespan),
-            self._rate,
-            self._settings.connections_per_address,
-            posts={f"{path}file_upload_handler": self._upload_handler.answer},
-            gets={f"{path}download/": self._downloads.answer},
+            Starlette(lifespan=self._lifespan), self.rate, self._at_once, self.posts, self.gets
         )
+
+    def close(self) -> None:
+        """End the threads, and close the database."""
+        self.disk.close()
+        self._reader.close()
 
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: Starlette) -> AsyncIterator[None]:
         try:
             yield
         finally:
-            self._process.close()
-            self._disk.close()
-            self._reader.close()
+            self.close()

@@ -17,21 +17,23 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 import uvicorn
-from starlette.types import ASGIApp
+from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import ASGIApp, Receive, Scope, Send
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 from pymw.boinc.embedded import settings as settings_file
-from pymw.boinc.embedded.http import connections
-from pymw.boinc.embedded.http.admission import Admission, SecureListener
+from pymw.boinc.embedded.http import connections, request_limits
 from pymw.boinc.embedded.http.app import Application
-from pymw.boinc.embedded.http.certificate import Certificate
+from pymw.boinc.embedded.http.connections import Admission
 from pymw.boinc.embedded.http.fast_path import Direct
 from pymw.boinc.embedded.http.file_server import FileServer
-from pymw.boinc.embedded.http.redirect import Redirect
+from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
 from pymw.boinc.embedded.http.rounds import regularly
+from pymw.boinc.embedded.http.tls import Certificate, SecureListener
 from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.settings import Settings, is_loopback
 from pymw.errors import ProjectError
@@ -43,11 +45,14 @@ log = logging.getLogger(__name__)
 
 STOP_SECONDS = 10  # for running requests to end
 CONNECTIONS = 5000  # of all clients together
-_KEPT = 4500  # from which on idle ones are closed
-RENEWAL_SECONDS = 60.0  # between two looks at the certificate's files
+_KEPT = 4500  # above this number, idle connections are closed
+RENEWAL_SECONDS = 60.0  # between checks of the certificate's files
 _WARNING_DAYS = 21  # certbot renews a month before the end
 _SWITCH_SECONDS = 0.0005
-_OBJECTS = 5_000  # more than at the last look for garbage, before the next one
+_OBJECTS = 5_000  # new objects between two garbage collections
+
+
+_LARGEST_BODY = 10_000_000_000  # bytes of a body, which clients send before they follow
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +68,7 @@ class Listening:
 class Server(uvicorn.Server):
     """A server that ends with success after a signal. Uvicorn's own sends itself the signal once more.
 
-    SIGHUP does not end it: then, and once a minute, it looks whether its certificate was renewed.
+    SIGHUP does not end it: then, and once a minute, it checks whether its certificate was renewed.
     """
 
     certificate: Certificate | None = None
@@ -76,7 +81,7 @@ class Server(uvicorn.Server):
         if hasattr(signal, "SIGHUP") and threading.current_thread() is threading.main_thread():
             has_terminal = _has_terminal()
             loop.add_signal_handler(signal.SIGHUP, self._hang_up, has_terminal)
-        look = regularly("the certificate is not looked at", lambda: RENEWAL_SECONDS, self._renew)
+        look = regularly("cannot check the certificate", lambda: RENEWAL_SECONDS, self._renew)
         renewing = asyncio.create_task(look)
         try:
             await super().serve(sockets)
@@ -104,16 +109,16 @@ class Server(uvicorn.Server):
         if had_terminal and not _has_terminal():  # its window was closed
             self.should_exit = True
         elif self.certificate is None:
-            log.info("SIGHUP: there is no certificate to read again")
+            log.info("SIGHUP: no certificate to reload")
         else:
             self._read_certificate(always=True)
 
     async def _renew(self) -> None:
-        """Look at the certificate's files, and let `status` say it if their end is near."""
+        """Reload a renewed certificate, and warn the owner if it expires soon."""
         self._read_certificate()
         if self.certificate is not None and self.note is not None:
             days = self.certificate.days_left()
-            text = f"The server's certificate ends in {max(0.0, days):.0f} days, and no newer one has come."
+            text = f"The server's certificate expires in {max(0.0, days):.0f} days, and has not been renewed."
             await self.note("certificate", text if days < _WARNING_DAYS else "")
 
     def _read_certificate(self, *, always: bool = False) -> None:
@@ -140,7 +145,7 @@ def serve(layout: Layout, listening: Listening, browsers: bool = True) -> None:
     """Serve a project until SIGTERM or Ctrl-C. browsers: see Application. Raises ProjectError."""
     settings = settings_file.read(layout.settings)
     with only_server(layout), _all_bound(listening) as listeners:
-        # Threads that compute hand over sooner: a request changes between threads some ten times.
+        # A request switches threads about ten times, and each switch could wait the default 5 ms.
         sys.setswitchinterval(_SWITCH_SECONDS)
         server = make(layout, settings, listening, browsers)
         _collect_less_garbage()
@@ -180,7 +185,7 @@ def make(layout: Layout, settings: Settings, listening: Listening, browsers: boo
 def _server(
     application: ASGIApp, settings: Settings, listening: Listening, direct: Direct | None = None
 ) -> Server:
-    # Uvicorn has it for requests, and not for connections.
+    # Uvicorn applies this setting only to requests; the limit on connections needs it too.
     trusted = os.environ.get("FORWARDED_ALLOW_IPS", "127.0.0.1")
     proxies = ProxyHeadersMiddleware(application, trusted).trusted_hosts  # type: ignore[arg-type]
     admission = Admission(settings.connections_per_address, _KEPT, proxies.__contains__)
@@ -219,7 +224,7 @@ def _allow_connections() -> None:
 
 
 def _collect_less_garbage() -> None:
-    """Look for cycles less often, of which a server makes few, and never among the modules."""
+    """Collect garbage less often, and skip the modules: the server creates few reference cycles."""
     gc.freeze()
     gc.set_threshold(_OBJECTS, 20, 20)
 
@@ -258,7 +263,7 @@ def _is_of_this_computer(host: str) -> bool:
 
 @contextlib.contextmanager
 def only_server(layout: Layout) -> Iterator[None]:
-    """Keep other servers away from a project while this block runs. Raises ProjectError if one runs."""
+    """Prevent other servers from serving a project while this block runs. Raises ProjectError if one runs."""
     with held(layout.lock, f"another server serves {layout.folder}: stop it first"):
         yield
 
@@ -288,7 +293,7 @@ def bound(listening: Listening) -> Iterator[socket.socket]:
 def _all_bound(listening: Listening) -> Iterator[list[socket.socket]]:
     """Open the sockets of a server: without a host, one for IPv4 and one for IPv6. Raises ProjectError.
 
-    With one socket for both, a client's IPv4 address would look like an IPv6 one, to all limits too.
+    With one socket for both, a client's IPv4 address would look like an IPv6 one, even to the limits.
     """
     with contextlib.ExitStack() as stack:
         listeners = [stack.enter_context(bound(listening))]
@@ -298,3 +303,31 @@ def _all_bound(listening: Listening) -> Iterator[list[socket.socket]]:
             except ProjectError as error:  # as where the system has no IPv6
                 log.info("IPv4 only: %s", error)
         yield listeners
+
+
+class Redirect:
+    """The web application at an earlier URL of a project."""
+
+    def __init__(self, old: str, new: str) -> None:
+        self._path = urlsplit(old).path
+        self._new = new
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request, as a web server asks for it."""
+        if scope["type"] == "http":
+            response = await self._answer(Request(scope, receive))
+            await response(scope, receive, send)
+
+    async def _answer(self, http: Request) -> Response:
+        try:
+            async for _ in request_limits.pieces(http, _LARGEST_BODY):
+                pass
+        except (Broken, TooLarge) as error:
+            log.info("%s", error)
+            return PlainTextResponse("too slow or too large\n", 408, {"Connection": "close"})
+        path = http.scope["path"]
+        if not f"{path}/".startswith(self._path):
+            return PlainTextResponse("nothing is here\n", 404)
+        query = f"?{http.url.query}" if http.url.query else ""
+        # Clients keep their old URL, and follow a redirect for every request. 308 preserves a POST.
+        return PlainTextResponse("", 308, {"Location": self._new + quote(path[len(self._path) :]) + query})

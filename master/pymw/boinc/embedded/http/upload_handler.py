@@ -1,4 +1,4 @@
-"""Answers clients that upload: takes bytes of a file, or says how many have arrived."""
+"""Answers upload requests: receives a file, or reports how many of its bytes have arrived."""
 
 from __future__ import annotations
 
@@ -16,15 +16,14 @@ from starlette.responses import PlainTextResponse, Response
 
 from pymw.boinc.embedded.http import fast_path, request_limits, uploads
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
-from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import (
     LATER,
     LONGEST_HEAD,
     NEVER,
     OK,
-    Refused,
     Upload,
     UploadHead,
+    UploadRefused,
     Uploads,
 )
 from pymw.boinc.embedded.http.work_queue import Disk
@@ -37,32 +36,28 @@ _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 _OURS_SECONDS = 1.0
 _TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
 _TAKEN = fast_path.reply(uploads.reply(OK).encode())
-_MANY = 16  # small files that wait for this process's threads, before another process writes them
 _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
 
 
 class UploadHandler:
     """The upload handler of a project."""
 
-    def __init__(
-        self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk, process: UploadProcess
-    ) -> None:
+    def __init__(self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk) -> None:
         self._files = files
         self._reader = reader
         self._secret = secret
         self._disk = disk
-        self._process = process
         self._ours = set[tuple[str, ...]]()  # results that have just uploaded a file, as most have two
         self._until = 0.0  # when to look again
 
     async def answer(self, http: Request) -> Response:
-        """Take what is uploaded; refusals are answers too."""
+        """Receive an upload. A refusal also has the status 200: see _drain."""
         body = request_limits.pieces(http, 2**53)
         longest = int(http.headers.get("content-length", _UNANNOUNCED_BYTES))
         address = http.client.host if http.client else ""
         try:
             return PlainTextResponse(await self._answer(body, longest))
-        except Refused as error:
+        except UploadRefused as error:
             with contextlib.suppress(Broken):
                 await _drain(body, longest)
             return PlainTextResponse(_refused(error, address))
@@ -85,7 +80,7 @@ class UploadHandler:
         return uploads.reply(OK)
 
     def answer_small(self, body: bytes, address: str) -> bytes | asyncio.Future[bytes] | None:
-        """Answer a request that has come whole; None if it is not as a client sends it."""
+        """Answer an upload on the fast path; None if it is not a plain upload."""
         head, data_tag, data = body.partition(_DATA)
         if len(head) > LONGEST_HEAD or b"<get_file_size>" in head:
             return None
@@ -93,37 +88,18 @@ class UploadHandler:
             announced = self._announced(head, bool(data_tag))
             if len(data) > announced.nbytes - announced.offset + _TRAILING_BYTES:
                 return None
-            if self._process.is_ready:
-                self._files.require_room(announced)
             upload = self._files.begin(announced)
-        except Refused as error:
+        except UploadRefused as error:
             return fast_path.reply(_refused(error, address).encode())
-        if self._process.is_ready:
-            return asyncio.get_running_loop().create_task(self._take(announced, data, address))
-        if self._disk.waiting > _MANY:
-            self._process.start()
         return self._disk.order(partial(_finish, upload, data, address))
 
-    async def _take(self, announced: UploadHead, data: bytes, address: str) -> bytes:
-        """Have the other process write a file. Return the answer."""
-        digest = None
-        try:
-            digest = await self._process.take(announced, data)
-        except Refused as error:
-            return fast_path.reply(_refused(error, address).encode())
-        except OSError as error:
-            return fast_path.reply(_not_written(error).encode())
-        finally:
-            self._files.ended(announced.name, digest)
-        return _TAKEN
-
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
-        """Return what a client announces, if we want it. Raises Refused."""
+        """Return the head of an upload that the project expects. Raises UploadRefused."""
         announced = uploads.read_head(head, self._secret)
         if not has_data:
-            raise Refused(NEVER, "Missing <data> tag")
+            raise UploadRefused(NEVER, "Missing <data> tag")
         if not self._is_ours(announced.name):
-            raise Refused(NEVER, "the task of this file is not known any more")
+            raise UploadRefused(NEVER, "the task of this file is not known any more")
         return announced
 
     def _is_ours(self, name: str) -> bool:
@@ -141,7 +117,7 @@ class UploadHandler:
         return True
 
 
-def _refused(error: Refused, address: str) -> str:
+def _refused(error: UploadRefused, address: str) -> str:
     log.info("%s: upload refused: %s", address, error)
     return uploads.reply(error.status, str(error))
 
@@ -152,11 +128,11 @@ def _not_written(error: OSError) -> str:
 
 
 def _finish(upload: Upload, data: bytes, address: str) -> bytes:
-    """Take all bytes at once. Return the answer."""
+    """Write a complete upload, and return the answer."""
     try:
         if upload.is_wanted():
             upload.finish(data)
-    except Refused as error:
+    except UploadRefused as error:
         return fast_path.reply(_refused(error, address).encode())
     except OSError as error:
         return fast_path.reply(_not_written(error).encode())
@@ -175,12 +151,12 @@ async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:
         if end >= 0:
             return head[:end], head[end + len(_DATA) :], True
         if len(head) > LONGEST_HEAD:
-            raise Refused(NEVER, "Missing <data> tag")
+            raise UploadRefused(NEVER, "Missing <data> tag")
     return head, b"", False
 
 
 async def _receive(upload: Upload, rest: bytes, body: AsyncIterator[bytes], disk: Disk) -> None:
-    """Take all bytes; if the connection breaks, keep those received. Raises Refused, Broken, OSError."""
+    """Write the body; if the connection breaks, keep what arrived. Raises UploadRefused, Broken, OSError."""
     buffer, size, total = [rest], len(rest), len(rest)
     try:
         async for piece in body:

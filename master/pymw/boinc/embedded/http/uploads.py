@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 _CHUNK = 1 << 20
 _PART = ".part"
 _BLOCK = 4096  # bytes that a file takes more than it has, at most
-_ROOM_SECONDS = 0.1  # for which we do not look again how much of the disk is free
+_ROOM_SECONDS = 0.1  # for which the free disk space is cached
 _WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0)
 _REMEMBERED = 50_000  # digests of the latest files, which clients are about to report
 _RESULT = f"PYMW {manifest.VERSION} {outcome.KIND}\n".encode()
@@ -47,8 +47,8 @@ OK, LATER, NEVER = 0, 1, -1  # LATER: a client tries again; NEVER: it gives up
 LONGEST_HEAD = 16_384
 
 
-class Refused(Exception):
-    """An upload is not taken. status: LATER or NEVER; the message is for the client."""
+class UploadRefused(Exception):
+    """An upload is rejected. status: LATER or NEVER; the message is for the client."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -83,7 +83,7 @@ class UploadHead:
 
 
 def size_query(head: bytes) -> str | None:
-    """Return the name of the file whose size a client asks for; None for other requests. Raises Refused."""
+    """Return the file whose size a client asks for; None for other requests. Raises UploadRefused."""
     if b"<get_file_size>" not in head:
         return None
     fields = Fields(head.decode("latin-1").replace("<data_server_request>", ""))
@@ -91,35 +91,35 @@ def size_query(head: bytes) -> str | None:
         return None
     name = fields.name("get_file_size")
     if not name:
-        raise Refused(NEVER, "Bad filename")
+        raise UploadRefused(NEVER, "Bad filename")
     return name
 
 
 def read_head(head: bytes, secret: bytes) -> UploadHead:
-    """Read what comes before `<data>`, and check the certificate. Raises Refused."""
+    """Read what comes before `<data>`, and check the certificate. Raises UploadRefused."""
     text = head.decode("latin-1")
     start = text.find("<file_upload>")
     if start < 0:
-        raise Refused(LATER, "no command")
+        raise UploadRefused(LATER, "no command")
     fields = Fields(text[start + len("<file_upload>") :])
     file_info = Fields(fields.get("file_info", ""))
     name = file_info.name()
     if not name:
-        raise Refused(NEVER, "Missing or bad file name")
+        raise UploadRefused(NEVER, "Missing or bad file name")
     max_nbytes = file_info.integer("max_nbytes", -1, -1, 2**53)
     signature = file_info.get("xml_signature", "")
     if not signature.strip():
-        raise Refused(NEVER, "missing signature")
+        raise UploadRefused(NEVER, "missing signature")
     if not code_signing.is_certified(name, max_nbytes, signature, secret):
-        raise Refused(NEVER, "invalid signature")
+        raise UploadRefused(NEVER, "invalid signature")
     nbytes = fields.integer("nbytes", -1, -1, 2**53)
     if nbytes < 0:
-        raise Refused(NEVER, "nbytes missing or negative")
+        raise UploadRefused(NEVER, "nbytes missing or negative")
     if nbytes > max_nbytes:
-        raise Refused(NEVER, f"file size ({nbytes} bytes) exceeds limit ({max_nbytes} bytes)")
+        raise UploadRefused(NEVER, f"file size ({nbytes} bytes) exceeds limit ({max_nbytes} bytes)")
     offset = fields.integer("offset", 0, -1, 2**53)
     if not 0 <= offset <= nbytes:
-        raise Refused(NEVER, "offset out of range")
+        raise UploadRefused(NEVER, "offset out of range")
     return UploadHead(name, nbytes, fields.text("md5_cksum", 32).lower(), offset)
 
 
@@ -158,15 +158,15 @@ class Uploads:
         return max(0, _size(path + _PART) - 1)
 
     def begin(self, head: UploadHead) -> Upload:
-        """Begin to take a file; call `end` of what this returns. Raises Refused."""
+        """Begin an upload. The caller must call its `end`. Raises UploadRefused."""
         path = self._layout.file("upload", head.name)
         if head.name in self._open:
-            raise Refused(LATER, "the file is being uploaded by another connection")
+            raise UploadRefused(LATER, "the file is being uploaded by another connection")
         self._open.add(head.name)
         return Upload(self, path, head)
 
     def require_room(self, head: UploadHead) -> None:
-        """Raise Refused if the disk has no room for a file."""
+        """Raise UploadRefused if the disk has no room for a file."""
         needed = head.nbytes - head.offset + _BLOCK
         if needed < self._room and time.monotonic() < self._room_until:
             self._room -= needed
@@ -175,10 +175,10 @@ class Uploads:
             self._room = self._layout.require_room(needed, self._reserve)
             self._room_until = time.monotonic() + _ROOM_SECONDS
         except ProjectError as error:
-            if not self._is_full:  # said once, not for each file
+            if not self._is_full:  # warn once, not for each file
                 log.warning("volunteers have to keep their results: %s", error)
             self._is_full = True
-            raise Refused(LATER, "the server's disk is full") from error
+            raise UploadRefused(LATER, "the server's disk is full") from error
         if self._is_full:
             log.info("volunteers can upload again")
         self._is_full = False
@@ -242,18 +242,18 @@ class Upload:
         self._file = -1
 
     def is_wanted(self) -> bool:
-        """Return False if the file is here already, which is final. Raises Refused if it cannot be taken."""
+        """Return False if the file exists already: it never changes. Raises UploadRefused."""
         if os.path.isfile(self._path):
             _sync_name(self._path)
             return False
         name, offset = self.head.name, self.head.offset
         if offset and (received := _size(self._part)) < offset:
-            raise Refused(LATER, f"length of file {name} {received} bytes < offset {offset} bytes")
+            raise UploadRefused(LATER, f"length of file {name} {received} bytes < offset {offset} bytes")
         self._uploads.require_room(self.head)
         return True
 
     def write(self, data: bytes) -> None:
-        """Take the next bytes, but none beyond the announced size. Raises OSError."""
+        """Write the next bytes, but none beyond the announced size. Raises OSError."""
         self._open()
         piece = data[: self.missing]
         if piece:
@@ -265,30 +265,29 @@ class Upload:
             for digest in self._hashes:
                 digest.update(piece)
 
-    def finish(self, data: bytes) -> Digest:
-        """Take the last bytes, and keep the file under its name, once it is on the disk; return its digest.
+    def finish(self, data: bytes) -> None:
+        """Write the last bytes, sync the file, and give it its final name.
 
-        Raises Refused if it is not what was announced, OSError.
+        Raises UploadRefused if it is not what was announced, OSError.
         """
         self.write(data)
         if self.missing:
-            raise Refused(LATER, f"{self.missing} bytes are missing")
+            raise UploadRefused(LATER, f"{self.missing} bytes are missing")
         md5, sha256 = self._hashes
         digest = Digest(self.head.nbytes, md5.hexdigest(), sha256.digest(), *_stated(self._beginning))
         if self.head.offset:  # the beginning was not hashed
             digest = digest_of(Path(self._part))
         if (digest.nbytes, digest.md5) != (self.head.nbytes, self.head.md5):
             os.unlink(self._part)
-            raise Refused(LATER, "the MD5 of the uploaded file is wrong")
+            raise UploadRefused(LATER, "the MD5 of the uploaded file is wrong")
         os.fsync(self._file)
         self._close()  # Windows renames no open file
         os.replace(self._part, self._path)
         _sync_name(self._path)
         self._digest = digest
-        return digest
 
     def end(self) -> None:
-        """Let go of the file; what came in stays."""
+        """Close the file. The bytes received so far stay, so that the client can resume."""
         self._close()
         self._uploads.ended(self.head.name, self._digest)
 

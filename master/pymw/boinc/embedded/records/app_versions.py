@@ -10,14 +10,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import check, launcher_config, names, task_keys, version_xml
+from pymw_packager import launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_platforms import PlatformError
 
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol import code_signing
 from pymw.boinc.protocol.code_signing import PrivateKey
-from pymw.boinc.protocol.pythons import Pythons
+from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
 
@@ -72,6 +72,8 @@ def prepare(layout: Layout, folder: Path, key: PrivateKey) -> Prepared:
 
     Files with a signature beside them (NAME.sig) keep it. Raises ProjectError.
     """
+    from pymw_packager import check  # noqa: PLC0415  slow to import, and most programs add no version
+
     try:
         version_num = names.version_num(names.normal_version(folder.parent.name))
         version = version_xml.read(folder / names.VERSION_XML)
@@ -99,7 +101,7 @@ def require_trust(folder: Path) -> None:
 
 
 def record(db: sqlite3.Connection, version: Prepared, now: float) -> bool:
-    """Hand an app version out from now on; return False if it exists already. Call it in a transaction."""
+    """Start to offer an app version; return False if it exists already. Call it in a transaction."""
     existing = db.execute(
         "SELECT id FROM app_version WHERE platform = ? AND version_num = ?",
         (version.platform, version.version_num),
@@ -166,20 +168,20 @@ def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
 
     Empty if a configuration cannot be read, as it is then unknown what volunteers can run.
     """
-    found = set[Pythons]()
+    available = set[Pythons]()
     for version in newest([version for version in versions if not version.runtime]):
         launcher = version.files[0].name
         try:
-            found.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
+            available.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
         except PackagerError:
             return []
-    return sorted(found)
+    return sorted(available)
 
 
 def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
-    """Return whether one of the newest versions, or there is none, has a worker that knows of output files.
+    """Return whether one of the newest versions supports output files; True if there are no versions.
 
-    Computers with other versions refuse tasks that have some. versions: the newest first.
+    Computers with other versions refuse tasks with output files. versions: newest first.
     """
     archives = [file.name for version in newest(versions) for file in version.files if _is_worker(file.name)]
     return not archives or any(_sends_files(layout.download(name)) for name in archives)
@@ -190,7 +192,7 @@ def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -
 
     versions: the newest first. Raises ProjectError.
     """
-    found = []
+    affected = []
     for version in newest(versions):
         launcher = version.files[0].name
         try:
@@ -201,8 +203,8 @@ def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -
             raise ProjectError(str(error).rstrip(".")) from error
         trusted = set(config.trust) - {key for key in config.trust if task_keys.id_of(key) in config.revoked}
         if config.trust and public.hex() not in trusted:
-            found.append(version)
-    return found
+            affected.append(version)
+    return affected
 
 
 def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
@@ -245,8 +247,8 @@ def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
         if target.exists():
             if hashlib.sha256(target.read_bytes()).digest() != sha256.digest():
                 raise ProjectConflict(
-                    f"the project has another file {source.name} already, and BOINC never takes a second one "
-                    "of the same name: build with a higher --app-version"
+                    f"the project has another file {source.name} already, and BOINC never accepts two files "
+                    "of one name: build with a higher --app-version"
                 )
         else:
             with source.open("rb") as file:

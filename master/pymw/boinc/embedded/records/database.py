@@ -8,11 +8,13 @@ their tasks, so that lost ones are sent again, and a master submits missing work
 from __future__ import annotations
 
 import sqlite3
+import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
 
-from pymw.boinc.embedded.records import schema
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.records import accounts, schema
 from pymw.boinc.embedded.records.schema import APPLICATION, OLDEST, SCHEMA
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -26,7 +28,7 @@ LOG_BYTES = 4000 * _PAGE_BYTES
 
 
 def create(path: Path) -> None:
-    """Make the database. Raises ProjectError if there is one."""
+    """Create the database. Raises ProjectError if there is one."""
     try:
         path.touch(mode=PRIVATE, exist_ok=False)  # SQLite gives the files beside it the same mode
     except FileExistsError:
@@ -36,7 +38,7 @@ def create(path: Path) -> None:
 
 
 def connect(path: Path) -> sqlite3.Connection:
-    """Open the database. It may be used by one thread at a time, any. Raises ProjectError."""
+    """Open the database. Any thread may use it, one at a time. Raises ProjectError."""
     if not path.is_file():
         raise ProjectError(f"{path.parent} is not a PyMW project: it has no {path.name}")
     with error_context("opened", path):
@@ -104,3 +106,20 @@ def transaction(connection: sqlite3.Connection, has_begun: bool = False) -> Iter
 def error_context(action: str, database: object = "the project's database") -> AbstractContextManager[None]:
     """Turn SQLite's errors in this block into a ProjectError: "DATABASE cannot be ACTION: reason"."""
     return files.database_context(database, action, ProjectError)
+
+
+def upgrade(layout: Layout) -> None:
+    """Replace the plain account keys of version 1 with hashes. Raises ProjectError; then nothing changes.
+
+    All other changes are additions, which `connect` makes (schema.py). This one waits for the start of a new
+    server, because a running server of version 1 still needs the plain keys.
+    """
+    with closing(connect(layout.database)) as connection:
+        if schema_of(connection) == schema.SCHEMA:
+            return
+        connection.execute("PRAGMA secure_delete = ON")  # or the keys stay in the file's free pages
+        with transaction(connection) as db:
+            layout.write_key("owner_key", accounts.hash_keys(db))
+            layout.write_key("volunteer_key", accounts.create_volunteers(db, time.time()))
+            db.execute(f"PRAGMA user_version = {schema.SCHEMA}")
+        connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # the log has the keys, too

@@ -15,7 +15,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 
 _STDERR = 65_536  # characters that are kept
 _RESULTS = 10_000  # that are read of one request
-_LEAST_ON = 0.05  # of the time: what a client says at first may be far too little
+_LEAST_ON = 0.05  # of the time: a new client may report far too little
 _ELEMENTS = 30_000  # the same, with all else that is in it
 _MESSAGES = 1000
 _PREFERENCES = re.compile(
@@ -34,7 +34,7 @@ class UploadedFile:
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class ReportedResult:
     """A finished task. state: 5 if its files are uploaded. cpu, elapsed: seconds. files: by name."""
 
     name: str
@@ -54,7 +54,7 @@ class Computer:
     `on_fraction` of the time. fpops: floating-point operations per second of a processor. memory:
     bytes. processor_vendor, processor_model, processor_features: in the system's words, "GenuineIntel",
     "Intel(R) Core(TM) i7 [Family 6 Model 158 Stepping 10]" and "fpu vme de sse2". lent_memory, lent_disk:
-    bytes that the volunteer gives to the project's tasks; 0 if the client does not say it.
+    bytes that the volunteer gives to the project's tasks; 0 if the client does not report them.
     """
 
     cpid: str
@@ -79,10 +79,10 @@ class SchedulerRequest:
     platforms: the client's own first, then others that it accepts. wants_work: whether it asks for tasks, of
     `seconds` run time in all, or enough for `instances` idle processors. others: names of the tasks that it
     has besides those it reports; None if it does not list them. files: the project's sticky files that it
-    has. trickles: how many trickle-up messages it sends. messages: what they say of running tasks, with the
-    names of these, in the order in which it was said. multiple_clients: whether several clients may run on
-    this computer; each counts as a computer. no_new_tasks: whether the volunteer wants no tasks, not even
-    lost ones again. taken: how many of the reports the database has already.
+    has. trickles: how many trickle-up messages it sends. messages: those about running tasks, with the tasks'
+    names, oldest first. multiple_clients: whether several clients may run on this computer; each counts as a
+    computer. no_new_tasks: whether the volunteer wants no tasks, not even lost ones again. taken: how many of
+    the reports the database has already.
     """
 
     authenticator: str
@@ -95,7 +95,7 @@ class SchedulerRequest:
     instances: float
     code_sign_key: str
     computer: Computer
-    reports: list[Report] = field(default_factory=list)
+    reports: list[ReportedResult] = field(default_factory=list)
     others: set[str] | None = None
     files: list[str] = field(default_factory=list)
     trickles: int = 0
@@ -134,7 +134,7 @@ def _read(text: str) -> SchedulerRequest:
     text, sections = markup.without_raw_text(text)
     content = markup.inside(text, "scheduler_request")
     fields = Fields("")
-    reports, alternatives, files = list[Report](), list[str](), list[str]()
+    reports, alternatives, files = list[ReportedResult](), list[str](), list[str]()
     others: set[str] | None = None
     trickles, messages = 0, list[tuple[int, str, TaskMessages]]()
     for tag, inner in islice(markup.elements(content), _ELEMENTS):
@@ -209,7 +209,7 @@ def _computer(request: Fields) -> Computer:
     )
 
 
-def _report(text: str, sections: list[str]) -> Report | None:
+def _report(text: str, sections: list[str]) -> ReportedResult | None:
     fields, files = Fields(""), dict[str, UploadedFile]()
     for tag, inner in markup.elements(text):
         if tag == "file_info" and len(files) < 100:
@@ -223,7 +223,7 @@ def _report(text: str, sections: list[str]) -> Report | None:
     if not (name := fields.name()):
         return None
     raw = markup.raw_text(fields.get("stderr_out", ""), sections)
-    return Report(
+    return ReportedResult(
         name=name,
         exit_status=fields.integer("exit_status", 204, -(2**31)),
         state=fields.integer("state"),

@@ -19,10 +19,10 @@ from pymw_platforms import BROWSER
 
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.hosts import Host
-from pymw.boinc.embedded.scheduling import homogeneous, learning, needs
+from pymw.boinc.embedded.scheduling import homogeneous, learning
 from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.request import Computer, SchedulerRequest
-from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload
+from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload, lacking
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol import jobs
@@ -33,7 +33,7 @@ _FIRST, _MOST = 8, 64  # results that are read together: at first, as most reque
 _MOST_EXAMINED = 2000  # results in one request
 # Tasks of unknown run time for each processor: a client never learns the run time afterwards.
 _UNKNOWN = 4
-# Results that are for later, as a computer has too much to do; after these it gets no more.
+# Results that a computer may skip because it is too busy, before the search ends.
 _MOST_LATER = 64
 # After this time a computer looks at the whole queue again: it may have more memory now.
 _REMEMBER_SECONDS = 600.0
@@ -53,10 +53,10 @@ _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
     deadline = ? WHERE id = ?"""
 
-PATIENCE, _PERIODS = 600.0, 20.0  # seconds without a request; multiples of next_rpc_delay
+_SILENT_SECONDS, _PERIODS = 600.0, 20.0  # seconds without a request; multiples of next_rpc_delay
 _CLOSED = 5  # a page in a browser is often closed, so that a fifth of this time without a request is enough
-_PAUSE = 5.0  # seconds between two looks
-_EXAMINED = 2000  # results in progress in a look: those with the nearest deadlines, as they were sent first
+_PAUSE = 5.0  # seconds between checks
+_EXAMINED = 2000  # results in progress per check: those with the nearest deadlines, as they were sent first
 _HEARD_OF = f"host.last_rpc >= CASE host.platform WHEN '{BROWSER}' THEN :page_since ELSE :since END"
 # Those that no other computer is about to complete, and that this computer has not had.
 _FIND = f"""
@@ -89,7 +89,30 @@ class Assignment:
     version: AppVersion
 
 
-class Queue:
+@dataclass(slots=True, kw_only=True)
+class WorkRequest:
+    """A computer's request for work, with everything that decides which results it gets.
+
+    Attributes:
+        request: as the client sent it.
+        host: the computer.
+        versions: its app versions, by runtime.
+        limit: the maximum number of results.
+        workload: the tasks that it already has.
+        share: its share of the waiting work.
+        estimates: the learned run times and memory of functions on this computer.
+    """
+
+    request: SchedulerRequest
+    host: Host
+    versions: Mapping[str, AppVersion]
+    limit: int
+    workload: Workload
+    share: Share
+    estimates: Estimates
+
+
+class ResultQueue:
     """Remembers each computer's position in the queue. Everything else is in the database."""
 
     def __init__(self, one_result_per_account: bool) -> None:
@@ -97,23 +120,9 @@ class Queue:
         self._positions: dict[tuple[int, int], int] = {}
         self._cleared_at = time.monotonic()
 
-    def take(
-        self,
-        db: sqlite3.Connection,
-        request: SchedulerRequest,
-        host: Host,
-        versions: Mapping[str, AppVersion],
-        limit: int,
-        workload: Workload,
-        share: Share,
-        estimates: Estimates,
-        now: float,
-    ) -> list[Assignment]:
-        """Hand out at most `limit` results to a computer. Call it in a transaction.
-
-        versions: the app versions for it, by runtime. workload: what it has to do already; what it gets is
-        added. share: what it may have.
-        """
+    def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
+        """Assign results to a computer, and add them to its workload. Call it in a transaction."""
+        request, host, versions, workload = wanted.request, wanted.host, wanted.versions, wanted.workload
         taken = list[Assignment]()
         seconds, cores, examined, postponed = 0.0, 0, 0, 0
         kind = homogeneous.kind_of(request, versions[""].id if "" in versions else 0)
@@ -125,15 +134,15 @@ class Queue:
                 rows = db.execute(_QUEUE, (retry, position, window)).fetchall()
                 for row in rows:
                     filled = seconds >= request.seconds and cores >= request.instances
-                    filled = filled or not share.allows_more(workload.cores, workload.seconds)
-                    if filled or len(taken) >= limit or postponed >= _MOST_LATER:
+                    filled = filled or not wanted.share.allows_more(workload.cores, workload.seconds)
+                    if filled or len(taken) >= wanted.limit or postponed >= _MOST_LATER:
                         self._positions[host.id, retry] = position if later is None else later
                         return taken
                     examined += 1
                     before, position = position, row["id"]
                     if not self._suits(db, row, host, kind, now):
                         continue
-                    workunit = estimates.apply(jobs.read(row["job"]), bool(retry))
+                    workunit = wanted.estimates.apply(jobs.read(row["job"]), bool(retry))
                     if (version := versions.get(workunit.runtime)) is None:
                         continue
                     run_time = workunit.seconds_on(host.fpops)
@@ -159,7 +168,7 @@ class Queue:
         return taken
 
     def start_again(self, host: int) -> None:
-        """Look at the whole queue again for a computer, as what it was given has been undone."""
+        """Forget a computer's position in the queue, because its assignments were rolled back."""
         for retry in (0, 1):
             self._positions.pop((host, retry), None)
 
@@ -191,19 +200,19 @@ class Queue:
 
 def _lacks(computer: Computer, workunit: Workunit, workload: Workload) -> bool:
     """Return whether a computer lacks something for a workunit, and remember what."""
-    lacking = needs.lacking(computer, workunit)
-    workload.lacking = lacking or workload.lacking
-    return bool(lacking)
+    shortage = lacking(computer, workunit)
+    workload.lacking = shortage or workload.lacking
+    return bool(shortage)
 
 
-class Vanished:
-    """Makes one more result of workunits that silent computers have."""
+class SilentHosts:
+    """Creates extra results for workunits that are stuck on computers which have stopped asking."""
 
     def __init__(self, settings: Settings) -> None:
-        self._patience = max(PATIENCE, _PERIODS * settings.next_rpc_delay)
+        self._silent_seconds = max(_SILENT_SECONDS, _PERIODS * settings.next_rpc_delay)
         self._per_account = settings.one_result_per_account
         # Before that, computers are silent because the server was down.
-        self._next = time.monotonic() + self._patience
+        self._next = time.monotonic() + self._silent_seconds
 
     def replace(self, db: sqlite3.Connection, host: Host, limit: int, now: float) -> list[str]:
         """Make at most `limit` results for an idle computer; return their names. Call it in a transaction."""
@@ -212,8 +221,8 @@ class Vanished:
         self._next = time.monotonic() + _PAUSE
         account = host.account if self._per_account else None
         values = {
-            "since": now - self._patience,
-            "page_since": now - self._patience / _CLOSED,
+            "since": now - self._silent_seconds,
+            "page_since": now - self._silent_seconds / _CLOSED,
             "host": host.id,
             "account": account,
             "limit": limit,

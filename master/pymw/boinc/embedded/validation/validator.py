@@ -12,7 +12,7 @@ from pymw.boinc.embedded.http import rounds
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.validation import comparisons
-from pymw.boinc.embedded.validation.comparisons import Comparison
+from pymw.boinc.embedded.validation.comparisons import PendingComparison
 from pymw.results.comparison.process import Comparer
 
 _PAUSE = 10.0  # seconds after an error
@@ -21,17 +21,17 @@ Verdicts = Sequence[tuple[str, str]]  # names of a result and of the earlier one
 
 
 class Validator:
-    """Compares what waits for it. The database never waits for a comparison."""
+    """Compares the queued results in a thread, so that no transaction waits for a comparison."""
 
     def __init__(self, layout: Layout, writer: Writer) -> None:
         self._layout = layout
         self._writer = writer
         self._comparer = Comparer()
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
 
     def wake(self) -> None:
         """Look for new results."""
-        self._news.set()
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Compare until this is cancelled, first what an earlier server has left."""
@@ -41,20 +41,20 @@ class Validator:
                 while waiting := await self._writer.run(partial(_record, verdicts=verdicts, now=time.time())):
                     verdicts = await asyncio.to_thread(self._compare, waiting)
             except Exception as error:
-                rounds.tell("results cannot be compared", error)
+                rounds.log_error("results cannot be compared", error)
                 await asyncio.sleep(_PAUSE)
                 continue
-            await self._news.wait()
-            self._news.clear()
+            await self._wakeup.wait()
+            self._wakeup.clear()
 
     def close(self) -> None:
         """Stop comparing."""
         self._comparer.close()
 
-    def _compare(self, waiting: Sequence[Comparison]) -> Verdicts:
+    def _compare(self, waiting: Sequence[PendingComparison]) -> Verdicts:
         return [(comparison.result.name, self._agreeing(comparison)) for comparison in waiting]
 
-    def _agreeing(self, comparison: Comparison) -> str:
+    def _agreeing(self, comparison: PendingComparison) -> str:
         """Return the name of the first result with which this one agrees; "" if there is none."""
         path = self._layout.upload(comparison.result.file)
         for earlier in comparison.earlier:
@@ -63,7 +63,7 @@ class Validator:
         return ""
 
 
-def _record(db: sqlite3.Connection, verdicts: Verdicts, now: float) -> list[Comparison]:
+def _record(db: sqlite3.Connection, verdicts: Verdicts, now: float) -> list[PendingComparison]:
     """Record the verdicts, and return the next comparisons."""
     for result, agrees_with in verdicts:
         comparisons.end(db, result, agrees_with, now)

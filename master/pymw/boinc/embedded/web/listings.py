@@ -11,12 +11,20 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from pymw_worker import log as log_file
+from pymw_worker import names
+from pymw_worker.errors import FormatError
+
+from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import bans, problems
-from pymw.boinc.protocol.statuses import Fault, State
+from pymw.boinc.embedded.web import display
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.exit_statuses import Fault
+from pymw.boinc.protocol.statuses import State
 
 ROWS = 50
 SHOWN = 10  # rows of a list beside another one
-_RECENT = 50  # computers, heard of last, of which some are shown
+_RECENT = 50  # most recently seen computers, of which the busiest are shown
 
 _RUNNING = f"""
 SELECT result.id, result.name, result.workunit, result.host, result.sent, result.deadline,
@@ -25,7 +33,7 @@ FROM result JOIN workunit ON workunit.id = result.workunit
     LEFT JOIN account ON account.id = result.account
 WHERE result.state = {State.IN_PROGRESS:d} AND (result.deadline, result.id) > (?, ?)
 ORDER BY result.deadline, result.id LIMIT ?"""
-# How far an open workunit is: its results say it.
+# The state of an open workunit follows from its results.
 _COLUMNS = f"""
 id, name, batch, created, error_mask, canonical, target_nresults, min_quorum,
 EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.IN_PROGRESS:d}) AS is_computed,
@@ -79,6 +87,11 @@ FROM result LEFT JOIN host ON host.id = result.host LEFT JOIN account ON account
 WHERE result.workunit = ? AND result.id > ? ORDER BY result.id LIMIT ?"""
 
 
+_LOG_CHARACTERS = 8_000  # characters shown of each text
+_FILE_BYTES = 4_000_000
+_MEMBER_BYTES = 16_000_000  # after decompression
+
+
 @dataclass(frozen=True, slots=True)
 class Page:
     """A page of a list. after: where the next page begins; "" on the last."""
@@ -107,14 +120,14 @@ def newest(db: sqlite3.Connection, after: str, batch: str | None = None) -> Page
 
 
 def batches(db: sqlite3.Connection, after: str) -> Page:
-    """Return batches, the newest first, and how far each is."""
+    """Return batches, the newest first, with their progress."""
     created, _, name = after.partition(",")
     start = (_pair(created, (1e300, 0))[0], name[:200])
     return _page(db, _BATCHES, start, lambda row: f"{row['created']!r},{row['batch']}")
 
 
 def batch(db: sqlite3.Connection, name: str) -> sqlite3.Row | None:
-    """Return how far a batch is."""
+    """Return the progress of a batch."""
     row: sqlite3.Row | None = db.execute(_BATCH, (name,)).fetchone()
     return row
 
@@ -125,12 +138,12 @@ def retries(db: sqlite3.Connection) -> list[sqlite3.Row]:
 
 
 def who_computes(db: sqlite3.Connection) -> list[sqlite3.Row]:
-    """Return those of the computers heard of last that have most tasks now."""
+    """Return the recently seen computers with the most tasks."""
     return db.execute(_WHO).fetchall()
 
 
 def hosts(db: sqlite3.Connection, after: str, search: str = "", by_errors: bool = False) -> Page:
-    """Return computers, the one that was last heard of first, or the one with most errors in a row.
+    """Return computers, sorted by their last request or by their errors in a row.
 
     search: what their number, name or account contains.
     """
@@ -191,3 +204,37 @@ def _pair(text: str, default: tuple[float, int]) -> tuple[float, int]:
     except ValueError:
         return default
     return (start, _number(second, default[1])) if math.isfinite(start) else default
+
+
+@dataclass(frozen=True, slots=True)
+class TaskLog:
+    """Texts of a log, shortened. problem: why they cannot be shown; "" if they can."""
+
+    stdout: str = ""
+    stderr: str = ""
+    traceback: str = ""
+    problem: str = ""
+
+
+def task_log(layout: Layout, job: str, result: sqlite3.Row) -> TaskLog | None:
+    """Read the untrusted log of a result; None if it sent none."""
+    outputs = [output.logical_name for output in jobs.read(job).outputs]
+    if names.LOG not in outputs:
+        return None
+    path = layout.upload(jobs.output_name(result["name"], result["nonce"], outputs.index(names.LOG)))
+    try:
+        if path.stat().st_size > _FILE_BYTES:
+            return TaskLog(problem=f"The log is too large to be shown here: {path.stat().st_size} bytes.")
+        content = log_file.read(path.read_bytes(), _MEMBER_BYTES)
+    except FileNotFoundError:
+        return None
+    except (OSError, FormatError) as error:
+        return TaskLog(problem=f"The log cannot be read: {display.line(str(error), 200)}.")
+    return TaskLog(
+        _text(content.stdout), _text(content.stderr), display.block(content.traceback, _LOG_CHARACTERS)
+    )
+
+
+def _text(data: bytes) -> str:
+    # A character has at most four bytes: earlier ones are not shown, and not decoded.
+    return display.block(data[-8 * _LOG_CHARACTERS :].decode("utf-8", "replace"), _LOG_CHARACTERS)

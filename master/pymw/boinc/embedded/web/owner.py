@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
+import hmac
 import logging
+import secrets
 import sqlite3
 import time
+from collections import OrderedDict
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol, TypeVar
 from urllib.parse import parse_qsl, urlencode, urlsplit
@@ -20,14 +25,13 @@ from pymw.boinc.embedded.http import request_limits
 from pymw.boinc.embedded.http.request_limits import Rate
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import bans, exclusion, notices, problems, submission, tallies, waiting
+from pymw.boinc.embedded.records import bans, problems, submission, tallies, waiting
 from pymw.boinc.embedded.records.problems import Cause
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import figures, listings, metrics, sessions, task_log
+from pymw.boinc.embedded.web import figures, listings, metrics
 from pymw.boinc.embedded.web.figures import plot
 from pymw.boinc.embedded.web.listings import Page
 from pymw.boinc.embedded.web.rendering import Renderer
-from pymw.boinc.embedded.web.sessions import Session, Sessions
 from pymw.errors import ProjectError
 
 T = TypeVar("T")
@@ -39,6 +43,54 @@ _CAUSES = 3  # of failures on the first page
 _ATTEMPTS = 10  # of a workunit on a page, each with a log that may be large
 
 
+SESSION_SECONDS = 12 * 3600.0  # that a session lasts
+_MOST_SESSIONS = 100  # sessions, after which the oldest ends
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """A browser that has signed in. form_token: in each of its forms. until: unix time."""
+
+    form_token: str
+    until: float
+
+
+class Sessions:
+    """The open sessions, by the hash of the browser's token. They end with the server."""
+
+    def __init__(self) -> None:
+        self._open: OrderedDict[bytes, Session] = OrderedDict()
+
+    def begin(self, now: float) -> str:
+        """Begin a session; return the token that the browser must keep."""
+        token = secrets.token_urlsafe(32)
+        self._open[_digest(token)] = Session(secrets.token_urlsafe(32), now + SESSION_SECONDS)
+        if len(self._open) > _MOST_SESSIONS:
+            self._open.popitem(last=False)
+        return token
+
+    def find(self, token: str, now: float) -> Session | None:
+        """Return the session of a token; None if it is unknown or over."""
+        session = self._open.get(_digest(token))
+        if session is not None and session.until < now:
+            self.end(token)
+            return None
+        return session
+
+    def end(self, token: str) -> None:
+        """End a session."""
+        self._open.pop(_digest(token), None)
+
+
+def same_secret(given: str, secret: str) -> bool:
+    """Return whether two secrets are equal, in a time that does not depend on them."""
+    return hmac.compare_digest(given.encode("utf-8", "replace"), secret.encode())
+
+
+def _digest(token: str) -> bytes:
+    return hashlib.sha256(token.encode("utf-8", "replace")).digest()
+
+
 class Reader(Protocol):
     """Lets a function read from the database, in a thread."""
 
@@ -46,7 +98,7 @@ class Reader(Protocol):
 
 
 class OwnerPages:
-    """The pages that need the owner's key. Without it, a browser is sent to where it can sign in."""
+    """The pages that need the owner's key. Without it, a browser is sent to the sign-in page."""
 
     def __init__(
         self, layout: Layout, settings: Settings, key: str, render: Renderer, read: Reader, writer: Writer
@@ -99,7 +151,7 @@ class OwnerPages:
             problem = "Too many attempts from this address. Wait a minute."
             return self._render.page("sign_in.html", 429, problem=problem)
         form = await _form(http)
-        if not self._from_here(http) or not sessions.same(form.get("key", "").strip(), self._key):
+        if not self._from_here(http) or not same_secret(form.get("key", "").strip(), self._key):
             log.warning("%s did not sign in: not the owner's key", address)
             return self._render.page("sign_in.html", 403, problem="That is not the owner's key.")
         log.info("%s signed in as the owner", address)
@@ -107,7 +159,7 @@ class OwnerPages:
         answer.set_cookie(
             COOKIE,
             self._sessions.begin(time.time()),
-            max_age=int(sessions.SECONDS),
+            max_age=int(SESSION_SECONDS),
             path=f"{self._settings.path}owner",
             secure=self._settings.url.startswith("https:"),
             httponly=True,
@@ -125,7 +177,7 @@ class OwnerPages:
     async def _metrics(self, http: Request) -> Response:
         """Answer a program that watches the project, and has the owner's key as its bearer token."""
         scheme, _, key = http.headers.get("authorization", "").partition(" ")
-        if scheme.lower() != "bearer" or not sessions.same(key.strip(), self._key):
+        if scheme.lower() != "bearer" or not same_secret(key.strip(), self._key):
             headers = {"WWW-Authenticate": 'Bearer realm="the owner\'s key"'}
             return Response("the owner's key is needed as a bearer token\n", 401, headers, "text/plain")
         text = await self._read(lambda db: metrics.read(db, self._settings, self._layout.folder))
@@ -138,7 +190,7 @@ class OwnerPages:
                 "tally": tallies.tally(db),
                 "total": tallies.totals(db)[0],
                 "active": figures.active(db, time.time()),
-                "notices": notices.current(db, time.time()),
+                "notices": problems.notices(db, time.time()),
                 "hours": hours,
                 "plot": plot(hours),
                 "causes": problems.causes(db)[:_CAUSES],
@@ -229,7 +281,7 @@ class OwnerPages:
         name = workunit["name"]
         reasons = await self._read(lambda db: waiting.of_workunits(db, self._settings, [name], time.time()))
         logs = await asyncio.to_thread(
-            lambda: [task_log.read(self._layout, workunit["job"], row) for row in page.rows]
+            lambda: [listings.task_log(self._layout, workunit["job"], row) for row in page.rows]
         )
         return self._page(
             "task.html",
@@ -262,13 +314,11 @@ class OwnerPages:
             if lift:
                 bans.lift(db, bans.COMPUTER, computer)
             else:
-                exclusion.ban(db, bans.COMPUTER, computer, time.time())
+                bans.ban(db, bans.COMPUTER, computer, time.time())
 
         with suppress(ProjectError):  # it has been removed
             await self._writer.run(change)
-            log.info(
-                "the owner has %s the computer %d", "given work again to" if lift else "banned", computer
-            )
+            log.info("the owner %s the computer %d", "unbanned" if lift else "banned", computer)
         return self._render.redirect(f"owner/computer/{computer}")
 
     async def _cancel_batch(self, http: Request) -> Response:
@@ -293,10 +343,10 @@ class OwnerPages:
         session, form = self._session(http), await _form(http)
         if session is None or not self._from_here(http):
             return None
-        return form if sessions.same(form.get("form_token", ""), session.form_token) else None
+        return form if same_secret(form.get("form_token", ""), session.form_token) else None
 
     def _from_here(self, http: Request) -> bool:
-        """Return whether a form is from a page of this project, as far as the browser says so.
+        """Return whether a form is from a page of this project, as far as the browser reports it.
 
         Behind a proxy the server may see another host than the browser: both are right.
         """

@@ -3,25 +3,31 @@
 from __future__ import annotations
 
 import contextlib
+import http.client
 import os
 import re
 import shutil
+import urllib.error
+import urllib.request
+import xml.etree.ElementTree as ET
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import urljoin
 
 from pymw_packager import task_keys
 from pymw_packager.check import check as check_version
 from pymw_packager.errors import PackagerError
-from pymw_packager.names import APP, version_text
+from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, version_text
+from pymw_platforms import BROWSER
 
-from pymw.boinc.protocol import job_names
-from pymw.boinc.stock import running
+from pymw.boinc.protocol import job_names, project_facts
+from pymw.boinc.stock import daemons
+from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw.boinc.stock.running import DaemonProcess, short_host
-from pymw.boinc.stock.setup import homogeneous, publishing, scheduling, sharing
+from pymw.boinc.stock.setup import project_files, publishing, scheduling
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
-from pymw.boinc.stock.setup.state import AppVersion, State, read_state
+from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
 from pymw.boinc.stock.setup.steps import check_assimilator, read_xml
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
@@ -42,35 +48,41 @@ _HARMLESS = re.compile(
 )
 
 
+_TIMEOUT = 15  # seconds for one answer
+_LARGEST = 4 << 20  # bytes
+_PHP_ERROR = re.compile(r"(?:Fatal error|Parse error|Warning|Notice|Deprecated)(?:</b>)?: [^\n]{1,200}")
+_SCHEDULER = re.compile(r"<scheduler>\s*([^<\s]+)\s*</scheduler>")
+_MESSAGE = re.compile(r"<message[^>]*>([^<]*)</message>")
+_LOOK = "see the web server's error log, and the project's *.httpd.conf"
+
+
 def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
     """Check a project. task_dir: the assimilator's expected folder; None accepts any folder."""
     for findings in (
         _host(home),
         _daemons(home),
         _assimilator(home, task_dir),
-        sharing.check(home),
+        project_files.check_sharing(home),
         _keys(home),
     ):
         yield from _errors_as_faults(findings)
     try:
         with contextlib.closing(Database(home.database)) as database:
-            state = read_state(home, database)
+            state = read_installation(home, database)
             config = read_xml(home.folder / "config.xml")
-            kinds = homogeneous.read(config, database)
+            kinds = scheduling.read_kinds(config, database)
     except ProjectError as error:
         yield fault(str(error), "start it, and see db_host, db_user and db_passwd in config.xml")
         return
     yield ok(f"the database {home.database.name} answers")
-    from pymw.boinc.stock.setup import check_web  # noqa: PLC0415  slow to import
-
     quorum = state.facts.min_quorum if state.facts else 1
     for findings in (
         _application(state),
         _versions(home, state),
         _facts(home, state),
         scheduling.check(config, quorum),
-        homogeneous.check(config, kinds),
-        check_web.check(home, state),
+        scheduling.check_kinds(config, kinds),
+        _web_server(home, state),
     ):
         yield from _errors_as_faults(findings)
 
@@ -100,7 +112,7 @@ def _host(home: ServerHome) -> Iterator[Finding]:
 
 
 def _daemons(home: ServerHome) -> Iterator[Finding]:
-    processes = running.local_daemons(home)
+    processes = daemons.local_daemons(home)
     programs = {process.daemon.program for process in processes}
     for program in ("feeder", "transitioner", "file_deleter", ASSIMILATOR):
         if program not in programs:
@@ -160,12 +172,12 @@ def _assimilator(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
 def _keys(home: ServerHome) -> Iterator[Finding]:
     missing = [name for name in _KEYS if not (home.key_dir / name).exists()]
     for name in missing:
-        yield fault(f"{home.key_dir} has no {name}", "bring back the project's keys")
+        yield fault(f"{home.key_dir} has no {name}", "restore the project's keys")
     if not missing:
         yield ok("the project's keys exist")
 
 
-def _application(state: State) -> Iterator[Finding]:
+def _application(state: Installation) -> Iterator[Finding]:
     if not state.app:
         yield fault(f"the database has no application {APP}", "pymw_setup -p TASK_DIR")
     elif state.deprecated:
@@ -177,7 +189,7 @@ def _application(state: State) -> Iterator[Finding]:
         yield ok(f"the application {APP} is in the database")
 
 
-def _versions(home: ServerHome, state: State) -> Iterator[Finding]:
+def _versions(home: ServerHome, state: Installation) -> Iterator[Finding]:
     current = state.current()
     if not current:
         yield fault("volunteers have no version of the application to download", "pymw_setup -p TASK_DIR")
@@ -186,7 +198,7 @@ def _versions(home: ServerHome, state: State) -> Iterator[Finding]:
         yield _version(home, platform, version, trusted)
 
 
-def _version(home: ServerHome, platform: str, version: AppVersion, trusted: set[str] | None) -> Finding:
+def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted: set[str] | None) -> Finding:
     name = f"version {version_text(version.version_num)} for {platform}"
     folder = home.folder / "apps" / APP / version_text(version.version_num) / platform
     verdict = check_version(folder)
@@ -207,7 +219,7 @@ def _version(home: ServerHome, platform: str, version: AppVersion, trusted: set[
     return fault(problem, "pymw_setup --upgrade")
 
 
-def _facts(home: ServerHome, state: State) -> Iterator[Finding]:
+def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:
     if state.facts is None:
         yield fault(f"there is no {home.facts}: a setup was not completed", "run it again")
     else:
@@ -217,3 +229,104 @@ def _facts(home: ServerHome, state: State) -> Iterator[Finding]:
     program = home.folder / "bin" / AGREE
     if any(AGREE in command for command in home.daemons) and not os.access(program, os.X_OK):
         yield fault(f"there is no {program}, so that no results agree", "pymw_setup -p TASK_DIR --agreement")
+
+
+def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
+    """Send the requests of clients, and of programs on other computers, to the web server."""
+    base = home.master_url
+    if not base:
+        yield fault("config.xml has no <master_url>", "write the URL of html/user into it")
+        return
+    checks = [_page(base), _configuration(urljoin(base, "get_project_config.php")), _download(home, state)]
+    if state.facts:
+        checks.append(_served_facts(urljoin(base, home.facts.name), state.facts))
+    if folder_name(BROWSER, WASI) in state.current():
+        checks.append(_browser_page(urljoin(base, BROWSER_PAGE)))
+    for findings in checks:
+        try:
+            yield from findings
+        except ProjectError as error:
+            yield fault(str(error), _LOOK)
+
+
+def _page(url: str) -> Iterator[Finding]:
+    """Check the page at the master URL, and the scheduler that it names."""
+    text = _get(url)
+    if php_error := _PHP_ERROR.search(text):
+        yield fault(f"{url} shows an error of PHP: {php_error[0].strip()}", _LOOK)
+    scheduler = _SCHEDULER.search(text)
+    if not scheduler:
+        yield fault(f"{url} names no scheduler, so that no client can attach", "see html/user/index.php")
+        return
+    reply = _get(scheduler[1])
+    if "<project_is_down" in reply:
+        message = _MESSAGE.search(reply)
+        yield fault(f"the scheduler gives no tasks: {message[1] if message else 'it is down'}", "bin/start")
+    elif "<scheduler_reply" not in reply:
+        yield fault(f"{scheduler[1]} does not answer as a scheduler", _LOOK)
+    else:
+        yield ok(f"{url} and its scheduler answer")
+
+
+def _configuration(url: str) -> Iterator[Finding]:
+    text = _get(url)
+    try:
+        is_right = ET.fromstring(text.encode("latin-1", "replace")).tag == "project_config"
+    except ET.ParseError:
+        is_right = False
+    if not is_right:
+        php_error = _PHP_ERROR.search(text)
+        answer = php_error[0].strip() if php_error else text.strip()[:100] or "nothing"
+        yield fault(f"{url} says {answer!r} where clients expect the project's configuration", _LOOK)
+
+
+def _served_facts(url: str, expected: project_facts.Facts) -> Iterator[Finding]:
+    try:
+        is_right = project_facts.parse(_get(url).encode()) == expected
+    except ValueError:
+        is_right = False
+    if is_right:
+        yield ok(f"{url} tells programs on other computers about the project")
+    else:
+        yield fault(f"{url} is not the file that pymw_setup has written", _LOOK)
+
+
+def _browser_page(url: str) -> Iterator[Finding]:
+    with _opened(url) as response:
+        is_isolated = "Cross-Origin-Embedder-Policy" in response.headers
+    if is_isolated:
+        yield ok(f"{url} lets browsers take part")
+    else:
+        yield fault(
+            f"{url} lacks the headers without which browsers cannot save every task",
+            "add them to the web server's configuration, as in PyMW's docs/browser.md",
+        )
+
+
+def _download(home: ServerHome, state: Installation) -> Iterator[Finding]:
+    """Check that volunteers can download the application. The web server may lack permission to read it."""
+    for name in sorted({name for version in state.current().values() for name in version.files}):
+        _get(f"{home.download_url}/{name}", whole=False)
+    if state.versions:
+        yield ok(f"{home.download_url} gives volunteers the application")
+
+
+def _get(url: str, *, whole: bool = True) -> str:
+    """Return the content of a URL, or only its first byte. Raises ProjectError."""
+    with _opened(url) as response:
+        return str(response.read(_LARGEST if whole else 1).decode("latin-1"))
+
+
+@contextlib.contextmanager
+def _opened(url: str) -> Iterator[http.client.HTTPResponse]:
+    """Ask for a URL. Raises ProjectError, also if the answer breaks off."""
+    request = urllib.request.Request(url, headers={"User-Agent": "pymw_setup"})
+    try:
+        with urllib.request.urlopen(request, timeout=_TIMEOUT) as response:
+            yield response
+    except urllib.error.HTTPError as error:
+        error.close()
+        raise ProjectError(f"{url} answers {error.code} {error.reason}") from error
+    except (OSError, ValueError) as error:
+        reason = getattr(error, "reason", error)
+        raise ProjectError(f"{url} cannot be reached: {reason}") from error

@@ -1,4 +1,4 @@
-"""Prints the facts from run_status as tables."""
+"""Prints `pymw runs` and `pymw status` as tables. It is separate because `rich` is slow to import."""
 
 import time
 from collections.abc import Sequence
@@ -32,7 +32,7 @@ def print_status(facts: dict[str, Any], console: Console) -> None:
     counts = ", ".join(f"{facts[name]:,} {name}" for name in ("finished", "failed", "running", "waiting"))
     _line(console, f"{facts['folder']}: {facts['tasks']:,} tasks: {counts}")
     if facts["earlier"]:
-        _line(console, f"{facts['earlier']:,} more tasks are of earlier versions of the functions.")
+        _line(console, f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
     _line(console, _program(facts))
     _line(console, _speed(facts))
     for title, what in (("function", "functions"), ("worker", "workers")):

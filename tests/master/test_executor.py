@@ -452,3 +452,8 @@ def test_a_class_with_a_string_for_its_slots_comes_back():
     with pymw.Executor(1) as pool:
         found = pool.submit(lambda given: given, value).result(SOON)
     assert (type(found), found.one, One.__slots__) == (One, 1, "one")
+
+
+def test_a_function_may_have_a_keyword_argument_named_self():
+    with pymw.Executor(1) as pool:
+        assert pool.submit(dict, self=1, fn=2).result(SOON) == {"self": 1, "fn": 2}

@@ -32,8 +32,9 @@ class With(object):
         self.__module__ = getattr(function, "__module__", None)
         self._loaded = {}  # by module
 
-    def __call__(self, *args, **kwargs):
+    def __call__(*args, **kwargs):
         """Call the function."""
+        self, args = args[0], args[1:]  # the function may have a keyword argument named self
         if in_program:
             return self.function(*args, **kwargs)
         if _in_force != [self]:

@@ -32,58 +32,14 @@ from pymw_packager.executables import machine_types
 from pymw_packager.files import error_context, sha256_of, write_bytes
 from pymw_packager.interpreters import Runtime
 from pymw_packager.interpreters.contents import is_not_lean
-from pymw_packager.launcher_config import MODULES, PYTHON_MIN, LauncherConfig, PayloadEntry, Prefer
-from pymw_packager.names import APP, VERSION_XML, content_name, folder_name, launcher_name
+from pymw_packager.launcher_config import MODULES, PYTHON_MIN, LauncherConfig, PayloadEntry
+from pymw_packager.names import APP, VERSION_XML, content_name, folder_name
 from pymw_packager.progress import Progress
+from pymw_packager.recipes import Recipe as Recipe  # noqa: PLC0414  released here
 from pymw_packager.version_xml import VersionXml
 from pymw_packager.wasi import facts
 from pymw_packager.wasi import runtime as wasi_runtime
 from pymw_packager.wasi.native import program_name
-
-
-@dataclass(frozen=True, kw_only=True)
-class Recipe:
-    """What to build.
-
-    Attributes:
-        platform: for which BOINC platform.
-        version: of the application, as `normal_version` returns it.
-        interpreter: ``auto``, ``none``, ``freeze``, or the path of a folder or archive with a Python.
-        python_version: minor version of the embedded Python, such as ``3.11``; None: the source's choice.
-        prefer: whether the launcher looks for a Python first, or unpacks the payload first.
-        requirements: packages for the embedded Python, as pip's arguments.
-        lean: leave out of it what tasks seldom need.
-        modules: that the volunteer's Python must have, besides those that the worker needs.
-        trust, revoked: as in LauncherConfig.
-        network: whether tasks get the network that were submitted with ``network=True``.
-        folder_name: its name beside the folders of other platforms; None: the platform's name.
-        allow_different_versions: of packages, between the platforms of an app version.
-        runtime: what tasks run in: ``wasi``, or "" for the volunteer's or the embedded Python.
-        runtime_packages: with compiled parts, such as ``numpy``, that the runtime has.
-        runtime_from: a file with built runtimes, written by another machine; None: it is built here.
-    """
-
-    platform: Platform
-    version: str
-    interpreter: str = "auto"
-    python_version: str | None = None
-    prefer: Prefer = "system"
-    requirements: tuple[str, ...] = ()
-    lean: bool = False
-    modules: tuple[str, ...] = ()
-    trust: tuple[str, ...] = ()
-    revoked: tuple[str, ...] = ()
-    network: bool = False
-    folder_name: str | None = None
-    allow_different_versions: bool = False
-    runtime: str = ""
-    runtime_packages: tuple[str, ...] = ()
-    runtime_from: Path | None = None
-
-    @property
-    def launcher(self) -> str:
-        """Name of the launcher."""
-        return launcher_name(self.version, self.platform, self.runtime)
 
 
 @dataclass(frozen=True)

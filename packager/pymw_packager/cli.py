@@ -4,17 +4,17 @@ import argparse
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from pymw_platforms import BROWSER, Platform, PlatformError, all_platforms, load
 from rich.console import Console
 
-from pymw_packager import command, progress, python_options, report, runtime_options, side_by_side, task_keys
-from pymw_packager.app_version import AppVersion, Recipe
+from pymw_packager import command, progress, recipes, report, side_by_side, task_keys
+from pymw_packager.app_version import AppVersion
 from pymw_packager.check import app_versions, check
 from pymw_packager.command import FAILED, FAULTY, OK
 from pymw_packager.errors import PackagerError, UsageError
 from pymw_packager.names import APP, normal_version, version_num
+from pymw_packager.recipes import Recipe
 from pymw_packager.try_out import for_this_machine, try_out
 from pymw_packager.user_path import user_path
 from pymw_packager.wasi import runtime, sources
@@ -92,8 +92,8 @@ def _parser() -> argparse.ArgumentParser:
         help="build here (%(default)s)",
     )
     add("--app-version", metavar="V", default="1.00", help="version MAJOR.MINOR (default: %(default)s)")
-    python_options.add_to(parser)
-    runtime_options.add_to(parser)
+    recipes.add_python_options(parser)
+    recipes.add_runtime_options(parser)
     _add_trust(parser)
     parser.add_argument("--json", action="store_true", help="print the results as JSON")
     return parser
@@ -179,13 +179,11 @@ def _build(options: argparse.Namespace, console: Console) -> int:
     """Build for each platform; a failure for one does not affect the others."""
     if options.runtime_to:
         return _write_runtimes(options, console)
-    platforms = _platforms(options)
-    choices = runtime_options.read(options, platforms, python_options.read(options))
-    recipes = [_recipe(options, platform, choices) for platform in platforms]
+    wanted = _recipes(options)
     built: list[AppVersion] = []
     errors: list[dict[str, str]] = []
-    outcomes = side_by_side.build(recipes, options.output, progress.for_stderr())
-    for recipe, outcome in zip(recipes, outcomes, strict=True):
+    outcomes = side_by_side.build(wanted, options.output, progress.for_stderr())
+    for recipe, outcome in zip(wanted, outcomes, strict=True):
         if isinstance(outcome, PackagerError):
             errors.append({"platform": recipe.platform.name, "error": str(outcome)})
             command.complain(_PROGRAM, f"{recipe.platform.name}: {outcome}")
@@ -213,7 +211,7 @@ def _write_runtimes(options: argparse.Namespace, console: Console) -> int:
     """Build the runtime for tasks, and write it into a file for other machines."""
     for source in options.runtime_source:
         sources.take(source)
-    packages = runtime_options.packages(options.package)
+    packages = recipes.runtime_packages(options.package)
     runtime.write(_platforms(options), packages, options.runtime_to, progress.for_stderr())
     if options.json:
         command.print_json({"runtime": str(options.runtime_to), "size": options.runtime_to.stat().st_size})
@@ -240,8 +238,9 @@ def _version(options: argparse.Namespace) -> str:
     return version
 
 
-def _recipe(options: argparse.Namespace, platform: Platform, choices: dict[str, Any]) -> Recipe:
+def _recipes(options: argparse.Namespace) -> list[Recipe]:
     """Return what the options ask for."""
+    platforms = _platforms(options)
     if options.revoked and not options.key:
         raise UsageError("--revoked takes back what --key gives: name the keys that are trusted.")
     trust = tuple(dict.fromkeys(task_keys.read_public(path) for path in options.key))
@@ -250,13 +249,13 @@ def _recipe(options: argparse.Namespace, platform: Platform, choices: dict[str, 
         raise UsageError(
             "--revoked takes back every --key, so that no task would run: name a key that stays."
         )
-    return Recipe(
-        platform=platform,
+    return recipes.read(
+        options,
+        platforms,
         version=_version(options),
+        runtime=options.runtime or "",
         trust=trust,
         revoked=revoked,
-        network=options.network,
-        **choices,
     )
 
 

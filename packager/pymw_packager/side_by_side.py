@@ -13,11 +13,12 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from pymw_packager import app_version
-from pymw_packager.app_version import AppVersion, Recipe
+from pymw_packager.app_version import AppVersion
 from pymw_packager.errors import PackagerError
 from pymw_packager.files import error_context
 from pymw_packager.names import APP
 from pymw_packager.progress import Progress
+from pymw_packager.recipes import Recipe
 
 Outcome = AppVersion | PackagerError
 _SECONDS_TO_END = 60.0

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from pymw_packager import command, progress, python_options, runtime_options
+from pymw_packager import command, progress, recipes
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import WASI
@@ -108,7 +108,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--cores", metavar="N", type=int, help="processors that each task has (default: 1, or as before)")
     add("--app-version", metavar="V", help="its version MAJOR.MINOR (default: the next free one)")
     _add_trust(parser)
-    python_options.add_to(parser)
+    recipes.add_python_options(parser)
     _add_runtime(parser)
     return parser
 
@@ -150,7 +150,7 @@ def _add_runtime(parser: argparse.ArgumentParser) -> None:
         help="wasi: a Python that computes the same bits on all platforms, and is built once, in a few "
         'minutes; programs set runtime="wasi"; python: a normal one (default: python, or as before)',
     )
-    runtime_options.add_sources(add)
+    recipes.add_runtime_sources(add)
 
 
 def _add_comparison(parser: argparse.ArgumentParser) -> None:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import Literal
 
-from pymw_packager import python_options, runtime_options
+from pymw_packager import recipes
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import folder_name, normal_version, platform_of, version_num, version_text
+from pymw_packager.recipes import Recipe
 from pymw_packager.task_keys import id_of, key_id, read_public
 from pymw_platforms import BROWSER, Platform, all_platforms, load
 
@@ -61,10 +62,9 @@ class Plan:
         cores: number of processors for each task.
         runtime: where all tasks run; "" is a normal Python.
         version: of the application, such as 1.04; "" with mode "folder".
-        platforms: those that it is built for.
+        recipes: its app versions, one for each platform.
         optional: names of the platforms that are skipped if they cannot be built here.
-        trust, revoked, network: as in the packager's Recipe.
-        python: other fields of the Recipe.
+        trust, revoked: as in each recipe.
     """
 
     mode: Mode
@@ -75,12 +75,15 @@ class Plan:
     cores: int = 1
     runtime: str = ""
     version: str = ""
-    platforms: tuple[Platform, ...] = ()
+    recipes: tuple[Recipe, ...] = ()
     optional: frozenset[str] = frozenset()
     trust: tuple[str, ...] = ()
     revoked: tuple[str, ...] = ()
-    network: bool = False
-    python: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def platforms(self) -> list[Platform]:
+        """Return the platforms that the application is built for."""
+        return [recipe.platform for recipe in self.recipes]
 
     @property
     def plan_class(self) -> str:
@@ -113,6 +116,8 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
     cores = _cores(options, state, runtime)
     platforms, optional = _platforms(options, state, runtime)
     trust, revoked = _trust(options, state)
+    version = _version(options.app_version, state, _folders(platforms, _plan_class(cores, runtime)))
+    wanted = recipes.read(options, platforms, version=version, runtime=runtime, trust=trust, revoked=revoked)
     return Plan(
         mode="upgrade" if state.installed else "install",
         task_dir=task_dir,
@@ -121,13 +126,11 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         alike=options.alike,
         cores=cores,
         runtime=runtime,
-        version=_version(options.app_version, state, _folders(platforms, _plan_class(cores, runtime))),
-        platforms=platforms,
+        version=version,
+        recipes=tuple(wanted),
         optional=optional,
         trust=trust,
         revoked=revoked,
-        network=options.network,
-        python=_python(options, platforms, runtime),
     )
 
 
@@ -144,12 +147,6 @@ def _cores(options: argparse.Namespace, state: Installation, runtime: str) -> in
     if (options.cores or 1) > 1:
         raise ProjectError(f"a task in the {runtime} runtime has one thread: leave out --cores")
     return 1
-
-
-def _python(options: argparse.Namespace, platforms: tuple[Platform, ...], runtime: str) -> dict[str, Any]:
-    """Return the fields of a Recipe that select the tasks' Python. Raises PackagerError."""
-    chosen = argparse.Namespace(**{**vars(options), "runtime": runtime, "runtime_to": None})
-    return runtime_options.read(chosen, platforms, python_options.read(options))
 
 
 def _plan_class(cores: int, runtime: str) -> str:

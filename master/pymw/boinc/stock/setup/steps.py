@@ -6,13 +6,15 @@ import contextlib
 import shlex
 import sys
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from pymw_packager import launcher_config
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, BROWSER_PAGE, WASI, launcher_name, version_num
 from pymw_packager.progress import Progress
+from pymw_packager.recipes import Recipe
 from pymw_platforms import BROWSER, Platform, load
 
 from pymw.boinc.protocol import job_names, project_facts
@@ -94,11 +96,9 @@ class Setup:
         if plan.mode != "folder":
             yield Step(_description("project.xml", self._project_changes), self._write_project)
             yield Step(f"the folder apps/{APP}/{plan.version}", self._make_version)
-            for platform in plan.platforms:
-                yield Step(
-                    f"the application for {platform.title} ({platform.name})",
-                    lambda platform=platform: self._build(platform),  # type: ignore[misc]
-                )
+            for recipe in plan.recipes:
+                title = f"{recipe.platform.title} ({recipe.platform.name})"
+                yield Step(f"the application for {title}", partial(self._build, recipe))
             yield Step("bin/xadd, which puts the application into the database", self._add_application)
             if plan.plan_class:
                 what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
@@ -177,21 +177,13 @@ class Setup:
         publishing.begin_version(folder)
         return "exists" if existed else "made"
 
-    def _build(self, platform: Platform) -> str:
+    def _build(self, recipe: Recipe) -> str:
         # Imported late: they are slow to import, and most calls only change settings.
         from pymw_packager import app_version  # noqa: PLC0415
         from rich.filesize import decimal  # noqa: PLC0415
 
-        plan = self._plan
-        recipe = app_version.Recipe(
-            platform=platform,
-            version=plan.version,
-            trust=plan.trust,
-            revoked=plan.revoked,
-            network=plan.network,
-            folder_name=plan.folder_name(platform),
-            **plan.python,
-        )
+        plan, platform = self._plan, recipe.platform
+        recipe = replace(recipe, folder_name=plan.folder_name(platform))
         try:
             built = app_version.build(recipe, self._home.folder / "apps", self._progress)
         except PackagerError as error:

@@ -1,4 +1,4 @@
-"""What an app version is built from, and the options for it that `pymw-package` and `pymw_setup` share."""
+"""The recipe of an app version, and the options for it that `pymw-package` and `pymw_setup` share."""
 
 import argparse
 import re

@@ -54,7 +54,7 @@ def hanging(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytes
     return pytester
 
 
-def test_a_test_that_hangs_or_eats_ends_by_name_and_the_others_go_on(hanging: pytest.Pytester) -> None:
+def test_a_test_that_hangs_or_eats_ends_by_name_and_the_others_continue(hanging: pytest.Pytester) -> None:
     done = hanging.runpytest_subprocess("-n2", "--dist=loadfile", timeout=120)
     done.assert_outcomes(
         passed=3, failed=4

@@ -96,7 +96,7 @@ def test_an_aborted_task_ends_at_once_as_aborted(volunteer: Volunteer) -> None:
 @pytest.mark.fault(
     "the client is restarted", "quit, and resumed from a checkpoint", "a stale temporary-exit file"
 )
-def test_a_task_goes_on_from_its_checkpoint_when_the_client_starts_again(volunteer_32: Volunteer) -> None:
+def test_a_task_continues_from_its_checkpoint_when_the_client_starts_again(volunteer_32: Volunteer) -> None:
     """On a 64-bit system the client even crashes: test_client_faults.py."""
     with volunteer_32(job_of(jobs.count_with_checkpoints, 12, 0.5)) as trial:
         trial.wait_for(lambda: trial.status().checkpoint_cpu_seconds > 0, 60, "see a checkpoint")

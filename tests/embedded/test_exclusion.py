@@ -44,7 +44,7 @@ def test_a_banned_computer_s_tasks_go_to_another_one(project: Project, play: Pla
     run("ban", project.folder, "--computer", bad.hostid, "--lift")
     assert "no longer accepts" not in bad.ask().text
     assert "is not banned" in run("ban", project.folder, "--computer", bad.hostid, "--lift", status=2)
-    assert "there is no computer 99" in run("ban", project.folder, "--computer", 99, status=2)
+    assert "the computer 99 does not exist" in run("ban", project.folder, "--computer", 99, status=2)
 
 
 def test_accounts_are_listed_banned_and_removed(project: Project, http: httpx.Client, submit: Submit) -> None:

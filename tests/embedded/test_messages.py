@@ -17,7 +17,7 @@ def captured(name: str) -> bytes:
     return (DATA / name).read_bytes()
 
 
-def test_elements_come_in_order_and_what_is_not_understood_is_passed_over() -> None:
+def test_elements_come_in_order_and_what_is_not_understood_is_skipped() -> None:
     text = "junk <a>1</a> & < <b/> <c> <d>2</d> </c> <open> <e>3</e> </stray>"
     assert list(markup.elements(text)) == [("a", "1"), ("b", ""), ("c", " <d>2</d> "), ("e", "3")]
 

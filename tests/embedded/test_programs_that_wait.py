@@ -20,8 +20,8 @@ from tests.master.interfaces.tasks import SOON, eventually, same
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(boinc, "_LOOK", 0.1)
-    monkeypatch.setattr(boinc, "_NEWS", 0.1)
+    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.1)
+    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.1)
 
 
 @pytest.fixture
@@ -35,7 +35,7 @@ def workunits(folder: Path) -> int:
         return project.counts().workunits
 
 
-def test_a_program_goes_on_with_a_project_that_is_restored(
+def test_a_program_continues_with_a_project_that_is_restored(
     project: Project, master: pymw.Master, tmp_path: Path
 ) -> None:
     backup.write(Layout(project.folder), tmp_path / "lab.tar")

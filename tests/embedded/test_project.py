@@ -86,7 +86,7 @@ def test_settings_are_read_as_editors_save_them(project: Project, content: bytes
         (b'url = "http://192.0.2.7/"\nwrong line\n', "line 2, 'wrong line', is not of the form NAME = VALUE"),
         (SETTINGS.encode() + b'max_in_progress = "many"', "line 4: .* must be a whole number, and is 'many'"),
         (SETTINGS.encode() + b"next_rpc_delay = -1", "line 4: .* must be greater than 0, and is -1"),
-        (SETTINGS.encode() + b"next_rpc = 1", "line 4: there is no setting 'next_rpc'; known settings: name"),
+        (SETTINGS.encode() + b"next_rpc = 1", "line 4: unknown setting 'next_rpc'; known settings: name"),
         (b'name = "x"\nurl = "http://localhost/"', "line 2: BOINC clients refuse"),
     ],
 )

@@ -84,7 +84,7 @@ def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
     assert [each.exit_status for each in finished.outcome.attempts] == [ABORTED_BY_PROJECT]
 
 
-def test_a_killed_server_goes_on_where_it_was(lab: Lab) -> None:
+def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:
     project = lab.project
     project.submit([work.workunit(project, f"rest_{i}", tasks.rest, 6) for i in range(2)])
     client = lab.add_client(ncpus=2)
@@ -110,7 +110,7 @@ def test_a_task_with_two_cores_runs_alone_on_two_processors(lab: Lab) -> None:
     assert value_in(finished.outcome.files["pymw_result"]) == 2
 
 
-def test_an_upload_that_broke_goes_on_where_it_was(
+def test_an_upload_that_broke_continues_where_it_was(
     make_lab: Callable[[int], AbstractContextManager[Lab]],
 ) -> None:
     server_port = free_port()

@@ -105,11 +105,11 @@ def test_a_result_replaces_what_its_task_has_said(project: Project, client: Play
     assert heard(project) == []
 
 
-def test_nothing_is_kept_of_who_goes_on_with_a_job_that_has_ended(
+def test_nothing_is_kept_of_who_continues_with_a_job_that_has_ended(
     project: Project, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._LOOK", 0.05)
-    monkeypatch.setattr("pymw.interfaces.boinc._NEWS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.05)
     interface = BOINCInterface(project.folder)
     interface.set_boinc_args(target_nresults=2, min_quorum=1)
     with pymw.Master(interface) as master:
@@ -131,8 +131,8 @@ def test_a_program_that_is_started_again_hears_everything(
     submit: Callable[..., Workunit],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._LOOK", 0.05)
-    monkeypatch.setattr("pymw.interfaces.boinc._NEWS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.05)
     names = [f"{BATCH}_{number}" for number in (1, 2)]
     for name in names:
         submit(name, batch=BATCH)

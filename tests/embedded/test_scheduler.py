@@ -258,7 +258,7 @@ def test_nobody_reports_what_another_computer_with_the_same_key_was_given(
     assert isinstance(only(project), Success)
 
 
-def test_a_running_task_goes_on_when_its_computer_gets_another_number(
+def test_a_running_task_continues_when_its_computer_gets_another_number(
     project: Project, play: Play, submit: Submit
 ) -> None:
     """Even if the client never hears of the number, and asks once more."""

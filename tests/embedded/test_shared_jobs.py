@@ -62,7 +62,7 @@ def few_jobs(monkeypatch: pytest.MonkeyPatch) -> None:
     """The first jobs, of one call each, are few."""
     monkeypatch.setattr(calls_per_job, "_AT_FIRST", 1)
     monkeypatch.setattr(calls_per_job, "_FOR_EACH", 1)
-    monkeypatch.setattr("pymw.interfaces.boinc._NEWS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
 
 
 @pytest.mark.parametrize("agreement", [pymw.Close(), math.isclose], ids=["close", "function"])

@@ -60,7 +60,7 @@ def test_a_file_is_uploaded_whole(
     assert not list(project.folder.glob("upload/*/*.part"))
 
 
-def test_an_upload_goes_on_where_it_was(
+def test_an_upload_continues_where_it_was(
     project: Project, http: httpx.Client, ticket: tuple[str, str, int]
 ) -> None:
     name, certificate, limit = ticket
@@ -174,7 +174,7 @@ def test_a_file_of_a_forgotten_task_is_refused(
     assert (reply.value("status"), uploaded(project, name)) == ("-1", None)
 
 
-def test_more_than_was_announced_is_passed_over(
+def test_more_than_was_announced_is_skipped(
     project: Project, http: httpx.Client, ticket: tuple[str, str, int]
 ) -> None:
     name, certificate, limit = ticket

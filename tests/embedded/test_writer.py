@@ -35,7 +35,7 @@ def thread(_: sqlite3.Connection) -> int:
     return threading.get_ident()
 
 
-def test_while_another_program_writes_the_event_loop_goes_on(project: Project) -> None:
+def test_while_another_program_writes_the_event_loop_continues(project: Project) -> None:
     async def scenario(writer: Writer) -> None:
         with closing(database.connect(Layout(project.folder).database)) as other:
             assert await writer.run_briefly(thread) == threading.get_ident()

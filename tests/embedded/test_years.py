@@ -263,7 +263,7 @@ def test_too_many_open_files_make_no_good_result_a_missing_one(
     assert project.counts().succeeded == 1 and project.hosts()[0].errors == 0
 
 
-def test_a_key_that_cannot_be_read_for_a_moment_is_read_at_the_next_look(
+def test_a_key_that_cannot_be_read_for_a_moment_is_read_at_the_next_status(
     certificate: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     files, context = Certificate(*certificate), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -109,7 +109,7 @@ def test_folders_of_path_come_before_the_usual_ones_and_relative_ones_do_not_cou
         pytest.param("yes garbage", "it", marks=pytest.mark.fault("a Python that prints garbage")),
     ],
 )
-def test_an_unsuitable_python_is_passed_over_with_one_line(
+def test_an_unsuitable_python_is_skipped_with_one_line(
     application: Application, fake: MakeFake, text: str, reason: str
 ) -> None:
     bad, good = fake("python3", text), fake("other/python3", forward())

@@ -76,7 +76,7 @@ def test_32_starts_at_once_unpack_once(embedded: Application, held: Held) -> Non
 
 
 @pytest.mark.fault("two slots unpack the same runtime at once")
-def test_those_who_wait_go_on_when_the_one_that_unpacks_is_killed(embedded: Application) -> None:
+def test_those_who_wait_continue_when_the_one_that_unpacks_is_killed(embedded: Application) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
     # Held at its third file until it is killed.
     hold = ["strace", "-qq", "-e", "trace=write", "-e", "inject=write:delay_enter=600000000:when=3"]

@@ -93,7 +93,7 @@ def test_a_python_that_lacks_a_module_gives_way_to_the_next_one(
     assert job.succeeded() and job.value() == b"well"
 
 
-def test_a_python_that_lacks_what_the_bundle_names_is_passed_over_at_once(
+def test_a_python_that_lacks_what_the_bundle_names_is_skipped_at_once(
     start: Callable[..., Started], poor: Path
 ) -> None:
     job = start([poor, Path(sys.executable).parent], COMPRESS, imports="_lzma")

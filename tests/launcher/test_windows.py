@@ -261,7 +261,7 @@ def test_paths_of_more_than_260_characters(wine: Wine, runtime: Path) -> None:
 
 
 @pytest.mark.fault("a Python that hangs")
-def test_a_python_that_hangs_or_fails_is_passed_over(windows: WindowsApplication, runtime: Path) -> None:
+def test_a_python_that_hangs_or_fails_is_skipped(windows: WindowsApplication, runtime: Path) -> None:
     wine = windows.wine
     hanging = install_python(runtime, wine.c / "hanging")
     (hanging / "Lib" / "site-packages").mkdir(parents=True, exist_ok=True)

@@ -119,7 +119,7 @@ def test_each_platform_has_its_program(tmp_path: Path, monkeypatch: pytest.Monke
     assert program(x=1).stdout == "i686-pc-linux-gnu\n", "the next best, if one cannot be started"
     monkeypatch.setattr("platform.machine", lambda: "riscv64")
     with pytest.raises(
-        pymw.LoadError, match=r"sim cannot be started .* riscv64\): there is no program for this platform"
+        pymw.LoadError, match=r"sim cannot be started .* riscv64\): no program was given for this platform"
     ):
         program(x=1)
 

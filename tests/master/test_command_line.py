@@ -82,7 +82,7 @@ def test_an_interface_that_there_is_not_ends_the_program_with_the_names(
         (["-i", "boinc"], "the BOINC interface needs a project: give its folder or URL, as -p DIR or as"),
         (
             ["-i", "boinc", "-p", "/nowhere"],
-            f"no folder {NOWHERE}: `pymw project create {NOWHERE}` creates",
+            f"the folder {NOWHERE} does not exist: `pymw project create {NOWHERE}` creates",
         ),
     ],
 )
@@ -112,7 +112,7 @@ def test_what_follows_two_dashes_is_no_option(kind: str) -> None:
 def test_a_boinc_project_is_named_by_one_word() -> None:
     with pytest.raises(errors.InterfaceError, match="needs a project: give its folder or URL"):
         pymw.Master("boinc")
-    with pytest.raises(errors.InterfaceError, match=re.escape(f"no folder {NOWHERE}")):
+    with pytest.raises(errors.InterfaceError, match=re.escape(f"the folder {NOWHERE} does not exist")):
         pymw.Executor(interface="boinc", project="/nowhere")
     with pytest.raises(errors.InterfaceError, match='only for the interface "boinc"'):
         pymw.Master("multicore", project="/nowhere")

@@ -92,7 +92,7 @@ def test_a_callback_may_end_the_program_while_tasks_are_cancelled(error: type[Ba
     assert all(task.done() for task in tasks)
 
 
-def test_a_master_goes_on_after_a_callback_has_raised_while_all_were_cancelled() -> None:
+def test_a_master_continues_after_a_callback_has_raised_while_all_were_cancelled() -> None:
     def stop(task: object) -> None:
         raise SystemExit
 

@@ -128,7 +128,7 @@ def test_a_table_gives_arguments_by_name(here: Path) -> None:
     ("words", "message"),
     [
         (["--"], "name the program to run"),
-        (["--", "./sim"], "there are no arguments"),
+        (["--", "./sim"], "arguments are missing"),
         (["--", "./sim", "{.}", ":::", 1], "{.} is not supported"),
         (["--", "./sim", ":::+", 1], ":::+ is not supported"),
         (["--", "./nothing", ":::", 1], "cannot find the program ./nothing"),

@@ -156,7 +156,7 @@ def test_a_python_that_the_user_names_gives_the_same_bytes_each_time(tmp_path: P
     assert check(one.folder).faults == ()
 
 
-def test_a_repeated_build_goes_on_after_this_machine_s_python_was_updated(
+def test_a_repeated_build_continues_after_this_machine_s_python_was_updated(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     worker = worker_archive.build()

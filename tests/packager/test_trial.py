@@ -140,7 +140,9 @@ def test_an_aborted_task_ends_as_aborted(app_version: Path, tmp_path: Path) -> N
     assert (ended.state, ended.exit_status) == ("aborted", 203)
 
 
-def test_a_task_goes_on_where_it_was_when_the_client_starts_again(app_version: Path, tmp_path: Path) -> None:
+def test_a_task_continues_where_it_was_when_the_client_starts_again(
+    app_version: Path, tmp_path: Path
+) -> None:
     work = Job({"numbers": b"1 2 3 4"}, ("total",), "--checkpoint")
     with trial_of(app_version, tmp_path, work) as trial:
         trial.wait_for(lambda: trial.status().checkpoint_cpu_seconds > 0, 20, "see a checkpoint")

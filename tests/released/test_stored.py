@@ -98,7 +98,7 @@ def cube_root(number):  # type: ignore[no-untyped-def]
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
 @pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="compiled code differs between versions")
-def test_a_client_of_the_project_goes_on_with_its_program(stored: Path, boinc_client: None) -> None:
+def test_a_client_of_the_project_continues_with_its_program(stored: Path, boinc_client: None) -> None:
     lab, port = stored / "lab", free_port()
     settings = (lab / "pymw_project.toml").read_text("utf-8")
     old = settings.partition("http://127.0.0.1:")[2].partition("/")[0]

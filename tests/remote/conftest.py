@@ -49,8 +49,8 @@ def quick() -> Iterator[None]:
     """Nobody waits for long between two looks."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("pymw.boinc.remote.backend._SOONEST", 0.05)
-        patch.setattr("pymw.interfaces.boinc._LOOK", 0.2)
-        patch.setattr("pymw.interfaces.boinc._NEWS", 0.1)
+        patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)
+        patch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
         patch.setattr("pymw.boinc.embedded.http.app.TIDY_SECONDS", 0.2)
         yield
 

@@ -92,7 +92,7 @@ def test_whatever_is_lost_each_task_is_there_once_and_nothing_is_left(
     assert site.project.counts().workunits == 0
 
 
-def test_jobs_that_are_there_are_passed_over(idle: Site, backend: RemoteBackend) -> None:
+def test_jobs_that_are_there_are_skipped(idle: Site, backend: RemoteBackend) -> None:
     backend.submit(jobs(backend, 3), BATCH)
     backend.submit(jobs(backend, 5), BATCH)
     assert idle.project.counts().workunits == 5

@@ -56,7 +56,7 @@ def test_a_job_is_there_with_its_files_and_what_was_asked(
     assert arguments_of(project, f"{BATCH}_1").stat().st_mode & 0o777 == 0o644
 
 
-def test_submitting_again_passes_over_what_is_there(project: StockProject, backend: ServerBackend) -> None:
+def test_submitting_again_skips_what_is_there(project: StockProject, backend: ServerBackend) -> None:
     backend.submit([job(backend, 1)], BATCH)
     backend.submit([job(backend, number, arguments=b"new") for number in (1, 2)], BATCH)
     assert set(project.states()) == {f"{BATCH}_1", f"{BATCH}_2"}

@@ -250,7 +250,7 @@ def test_batches_of_other_programs_are_looked_at_and_removed(
         manager.zero_batch(OTHER)
         manager.delete_batch(BATCH)
         assert manager.batches() == {}
-        with pytest.raises(ProjectError, match=f"there is no batch {BATCH}"):
+        with pytest.raises(ProjectError, match=f"the project has no batch {BATCH}"):
             manager.delete_batch(BATCH)
     masks = dict(project.database.rows("SELECT name, error_mask FROM workunit"))
     assert masks == {**{f"{BATCH}_{number}": 16 for number in range(3)}, f"{OTHER}_1": 0}

@@ -105,7 +105,7 @@ def test_it_waits_for_a_database_that_starts_after_it(stock_project: StockProjec
         mariadb.start()
 
 
-def test_a_batch_that_cannot_be_written_to_waits_and_the_others_go_on(stock_project: StockProject) -> None:
+def test_a_batch_that_cannot_be_written_to_waits_and_the_others_continue(stock_project: StockProject) -> None:
     blocked, other = stock_project.tasks.create(BATCH), stock_project.tasks.create(OTHER)
     jobs = [f"{name}_{number}" for number in range(20) for name in (BATCH, OTHER)]
     (blocked.folder / "ended.jsonl").mkdir()

@@ -54,7 +54,7 @@ def test_a_transaction_is_there_as_a_whole_or_not_at_all(stock_project: StockPro
     one.close()
 
 
-def test_a_transaction_does_not_go_on_on_another_connection(stock_project: StockProject) -> None:
+def test_a_transaction_does_not_continue_on_another_connection(stock_project: StockProject) -> None:
     one, other = Database(stock_project.home.database), stock_project.database
     with pytest.raises(ProjectError, match="failed"), one.transaction():
         one.change("UPDATE app SET deprecated = 1")

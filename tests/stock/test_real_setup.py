@@ -146,7 +146,7 @@ def test_called_again_the_assimilator_gets_another_folder(real: RealProject, tmp
     assert real.state().versions == rows
 
 
-def test_a_file_that_boinc_knows_otherwise_stops_update_versions_and_the_same_call_goes_on(
+def test_a_file_that_boinc_knows_otherwise_stops_update_versions_and_the_same_call_continues(
     real: RealProject,
 ) -> None:
     version = version_text(real.state().newest + 1)

@@ -203,7 +203,7 @@ def test_no_application_is_installed_without_a_key_by_mistake(
     assert config_of(fresh_project, "1.01", "windows_intelx86").trust == ()
 
 
-def test_the_version_goes_on_from_what_others_have_installed(
+def test_the_version_continues_from_what_others_have_installed(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:
     database = fresh_project.database

@@ -91,7 +91,7 @@ def test_a_stopped_database_and_a_folder_that_is_no_project(
         assert "cannot be reached as boincadm" in fresh_project.setup(*arguments, status=2)
     finally:
         mariadb.start()
-    assert "nor its bin/: there is no config.xml" in fresh_project.setup(*arguments, status=2, cwd=tmp_path)
+    assert "nor its bin/: config.xml is missing" in fresh_project.setup(*arguments, status=2, cwd=tmp_path)
     assert "name a folder for results with -p" in fresh_project.setup("--key", key, status=2)
     assert "--quorum 0: it must be from 1 to 100" in fresh_project.setup(*arguments, "--quorum", 0, status=2)
     assert "unknown platform" in fresh_project.setup(*arguments, "--platform", "windows_intel", status=2)
@@ -146,7 +146,7 @@ FAULTS: dict[str, tuple[tuple[Spoil, Spoil], str]] = {
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_tool_that_fails_with_status_0_is_seen_through_and_the_same_call_goes_on(
+def test_a_tool_that_fails_with_status_0_is_seen_through_and_the_same_call_continues(
     fault: str,
     fresh_project: FreshProject,
     key: Path,
@@ -181,7 +181,7 @@ def test_versions_without_signatures_are_seen_and_replaced(
 
 
 @pytest.mark.parametrize("tool", ["xadd", "update_versions"])
-def test_killed_in_the_middle_the_same_call_goes_on(
+def test_killed_in_the_middle_the_same_call_continues(
     tool: str,
     fresh_project: FreshProject,
     key: Path,
@@ -219,7 +219,7 @@ def test_what_is_interrupted_says_what_stands_and_leaves_no_process(
         os.kill(int(begun.read_text()), 0)
 
 
-def test_an_upgrade_killed_in_the_middle_goes_on(
+def test_an_upgrade_killed_in_the_middle_continues(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, *QUICK)

@@ -81,7 +81,7 @@ def test_however_a_line_is_cut_the_next_one_is_read(tasks: TaskFolder) -> None:
 @pytest.mark.parametrize(
     "line", [b"", b"[]", b"3", b"null", b"{}", b'{"name": "b_1"}', b"\xff\x00", b'{"name": "b_1", "resu']
 )
-def test_a_line_that_is_none_is_passed_over(tasks: TaskFolder, line: bytes) -> None:
+def test_a_line_that_is_none_is_skipped(tasks: TaskFolder, line: bytes) -> None:
     batch = tasks.create("b")
     (batch.folder / JOURNAL).write_bytes(line + b"\n")
     batch.record([line_of(FinishedJob("b_2"))])
@@ -92,7 +92,7 @@ def test_a_line_that_is_none_is_passed_over(tasks: TaskFolder, line: bytes) -> N
     "change",
     [{"name": 3}, {"name": "../b_1"}, {"reason": None}, {"by": []}, {"by": {"host": 3}}, {"stderr": 1}],
 )
-def test_a_line_with_something_else_than_it_should_have_is_passed_over(
+def test_a_line_with_something_else_than_it_should_have_is_skipped(
     tasks: TaskFolder, change: dict[str, object]
 ) -> None:
     batch = tasks.create("b")

@@ -162,7 +162,7 @@ def test_suspend_and_resume_reach_the_task(windows: Played) -> None:
 
 
 @pytest.mark.fault("quit, and resumed from a checkpoint", "quit while the task runs")
-def test_a_task_that_quit_goes_on_from_its_checkpoint(windows: Played) -> None:
+def test_a_task_that_quit_continues_from_its_checkpoint(windows: Played) -> None:
     seen = windows.seen("checkpoint")
     assert seen == {"quit": 0, "finish file": "", "exit": 0}, windows.stderr("checkpoint")
     done, starts = value_in(windows.folder("checkpoint") / "pymw_result")

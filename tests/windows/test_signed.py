@@ -11,7 +11,7 @@ from tests.client import jobs
 from tests.windows.volunteer import Windows
 
 
-def test_a_signed_task_goes_on_from_its_checkpoint(
+def test_a_signed_task_continues_from_its_checkpoint(
     wine: Wine, windows_python: Path, packages: Packages
 ) -> None:
     key = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes([1]) * 32))

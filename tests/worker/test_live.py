@@ -53,7 +53,7 @@ def values(message: TaskMessages) -> list[int]:
 
 
 @pytest.mark.forks_too
-def test_messages_bring_what_is_new_and_go_on_after_a_restart(jobs: Jobs) -> None:
+def test_messages_bring_what_is_new_and_continue_after_a_restart(jobs: Jobs) -> None:
     job = jobs(TALKS, live=arguments.Live(1, True))
     job.start()
     first = next_message(job)
@@ -73,7 +73,7 @@ def test_messages_bring_what_is_new_and_go_on_after_a_restart(jobs: Jobs) -> Non
     assert everything == list(range(1, job.value() + 1))
 
 
-def test_a_task_that_stays_suspended_says_so_and_when_it_goes_on(jobs: Jobs) -> None:
+def test_a_task_that_stays_suspended_says_so_and_when_it_continues(jobs: Jobs) -> None:
     job = jobs(TALKS, live=arguments.Live(1, False))
     job.start()
     assert next_message(job).suspended == 0

@@ -129,7 +129,7 @@ def test_kill_9_of_the_worker_leaves_no_process_of_the_task(jobs: Jobs) -> None:
 
 
 @pytest.mark.fault("leaves grandchildren that outlive it")
-def test_after_the_task_has_ended_nothing_of_its_tree_goes_on(jobs: Jobs) -> None:
+def test_after_the_task_has_ended_nothing_of_its_tree_continues(jobs: Jobs) -> None:
     job = jobs(
         "import os, signal, time\ndef task():\n"
         "    if os.fork() == 0:\n"

@@ -30,7 +30,7 @@ def task(steps):
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_suspend_resume_quit_and_go_on_from_the_checkpoint(
+def test_suspend_resume_quit_and_continue_from_the_checkpoint(
     jobs: Jobs, find_python: Callable[[str], Path], version: str
 ) -> None:
     job: Job = jobs(STEPS, 40, python=str(find_python(version)))

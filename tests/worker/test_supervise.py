@@ -35,7 +35,7 @@ def task(steps):
 
 
 @pytest.mark.fault("suspended and resumed")
-def test_suspend_stops_the_task_and_resume_lets_it_go_on(jobs: Jobs) -> None:
+def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
     job = jobs(COUNT, 4)
     started = time.monotonic()
     job.start()
@@ -183,7 +183,7 @@ def test_reports_give_cpu_time_and_progress_and_no_checkpoint_without_one(jobs: 
 
 
 @pytest.mark.fault("quit, and resumed from a checkpoint")
-def test_quit_and_start_again_goes_on_from_the_checkpoint_with_cumulative_cpu_time(jobs: Jobs) -> None:
+def test_quit_and_start_again_continues_from_the_checkpoint_with_cumulative_cpu_time(jobs: Jobs) -> None:
     job = jobs(CHECKPOINTED, 60)
     job.start()
     assert job.client

@@ -260,7 +260,7 @@ def stopped_at_its_checkpoint(jobs: Jobs) -> Job:
     return job
 
 
-def test_a_task_goes_on_with_its_own_files_whatever_was_put_beside_them(jobs: Jobs) -> None:
+def test_a_task_continues_with_its_own_files_whatever_was_put_beside_them(jobs: Jobs) -> None:
     job = stopped_at_its_checkpoint(jobs)
     # As the client copies a workunit's files before it starts a task again.
     container.write(str(job.slot / "pymw_checkpoint"), "checkpoint", {}, {"state": pickle.dumps(Evil(), 2)})

@@ -77,7 +77,7 @@ class Command(object):
         Raises pymw.CommandFailed for another returncode than 0, errors.ModuleMissing if it cannot be started.
         """
         line = self.line(args, kwargs)
-        reason = "there is no program for this platform"
+        reason = "no program was given for this platform"
         for program in self._found(line):
             try:
                 status, outputs = _run(line, program, self.shell, to_repeat)

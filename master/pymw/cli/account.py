@@ -57,6 +57,6 @@ def _remove(options: argparse.Namespace) -> int:
     try:
         path.unlink()
     except FileNotFoundError as error:
-        raise KeyFileError(f"there is no account key in {path}") from error
+        raise KeyFileError(f"{path} contains no account key") from error
     print(f"removed {path}")
     return 0

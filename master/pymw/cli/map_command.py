@@ -161,7 +161,7 @@ def _lines(name: str) -> list[str]:
 
 def _combinations(sources: Sequence[list[str]]) -> Iterator[tuple[tuple[Any, ...], dict[str, Any]]]:
     if not sources:
-        raise ArgumentError("there are no arguments: add ::: VALUE ... after the command, or --from TABLE")
+        raise ArgumentError("arguments are missing: add ::: VALUE ... after the command, or --from TABLE")
     for values in itertools.product(*sources):
         yield tuple(Path(value) if is_file(value) else value for value in values), {}
 

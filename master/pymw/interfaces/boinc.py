@@ -39,9 +39,9 @@ from pymw.tasks.options import Options
 __all__ = ["BOINCInterface", "Manager"]
 
 _MOST_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
-_NEWS = 1.0  # seconds to wait for finished jobs in one call
-_LOOK = 2.0  # seconds between checks of who works on what
-_JOBS_IN_LOOK = 500
+_POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
+_STATUS_SECONDS = 2.0  # seconds between checks of who works on what
+_JOBS_PER_STATUS = 500
 _DEADLINES = 3  # after this many, and a task's time limit, the master itself stops the task
 _NOTHING = TaskMessages()
 _JOBS_UNTIL_LATE = 8  # with several calls, that a computer can finish one after the other in time
@@ -352,26 +352,26 @@ class BOINCInterface(Interface):
 
     def _collect(self) -> None:
         """Report finished jobs, and jobs that are being worked on, until `close`."""
-        next_look = time.monotonic() + _LOOK
+        next_status = time.monotonic() + _STATUS_SECONDS
         while not self._closing.is_set():
             try:
                 if not self._backend.is_full():
                     self._cancel_jobs()
                     self._compare()
-                self._report(self._backend.poll(_NEWS))
-                if time.monotonic() >= next_look:
+                self._report(self._backend.poll(_POLL_SECONDS))
+                if time.monotonic() >= next_status:
                     self._submit_lost()
                     self._report_started()
                     self._read_messages()
                     with self._lock:
                         names = list(self._tasks)
                     self._delays.look(names)
-                    next_look = time.monotonic() + _LOOK
+                    next_status = time.monotonic() + _STATUS_SECONDS
             except PyMWError as error:
                 if not self._backend.may_recover(error):
                     self._fail(error)
                     return
-                self._closing.wait(_NEWS)
+                self._closing.wait(_POLL_SECONDS)
             except Exception as cause:  # otherwise the program would wait forever
                 log.exception("results cannot be collected")
                 failure = InterfaceError(f"results cannot be collected: {type(cause).__name__}: {cause}")
@@ -424,8 +424,8 @@ class BOINCInterface(Interface):
         """Report which tasks volunteers are working on."""
         with self._lock:
             waiting = [(name, task) for name, task in self._tasks.items() if not task.running()]
-        for start in range(0, len(waiting), _JOBS_IN_LOOK):
-            part = dict(waiting[start : start + _JOBS_IN_LOOK])
+        for start in range(0, len(waiting), _JOBS_PER_STATUS):
+            part = dict(waiting[start : start + _JOBS_PER_STATUS])
             for name, worker in self._backend.working(list(part)).items():
                 self.listener.started(part[name], worker)
         self.listener.room_again()  # a pause for more short calls may be over

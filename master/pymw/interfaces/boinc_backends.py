@@ -35,7 +35,9 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
         return RemoteBackend(str(home), user_path(account) if account else None)
     folder = user_path(home)
     if not folder.is_dir():
-        raise InterfaceError(f"there is no folder {folder}: `pymw project create {folder}` creates a project")
+        raise InterfaceError(
+            f"the folder {folder} does not exist: `pymw project create {folder}` creates a project"
+        )
     if (folder / "config.xml").exists():
         if app_dir:
             raise InterfaceError(

@@ -63,8 +63,8 @@ class TestStockServer(Transport):
     def lookout(cls, served: FakeServer, monkeypatch: pytest.MonkeyPatch) -> None:
         """Looks come at once, as the computers do."""
         cls.server = served
-        monkeypatch.setattr("pymw.interfaces.boinc._LOOK", 0.1)
-        monkeypatch.setattr("pymw.interfaces.boinc._NEWS", 0.1)
+        monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
+        monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
         monkeypatch.setattr("pymw.boinc.stock.backend._POLL", 0.05)
 
     def make(self, workers: int) -> Interface:

@@ -122,7 +122,7 @@ def test_runs_with_failures_repeat_exactly(match: Match | None) -> None:
         (lambda worker: 1 / 0, ZeroDivisionError, "division"),
     ],
 )
-def test_a_function_that_returns_no_time_fails_and_the_worker_goes_on(
+def test_a_function_that_returns_no_time_fails_and_the_worker_continues(
     function: Any, error: type[Exception], words: str
 ) -> None:
     with pymw.Master(grid_of(1)) as master:

@@ -32,7 +32,7 @@ def test_a_scheduler_function_chooses_the_task_and_the_worker() -> None:
     ]
 
 
-def test_time_goes_on_when_a_scheduler_function_finds_no_match() -> None:
+def test_time_continues_when_a_scheduler_function_finds_no_match() -> None:
     def wait_for_the_fast_one(tasks: list[Any], workers: list[Any]) -> tuple[Any, Any]:
         fast = [worker for worker in workers if worker._speed > 1]
         return (tasks[0], fast[0]) if fast else (None, None)

@@ -52,7 +52,7 @@ def test_what_it_overrides_is_called_and_may_call_ours(make_master: Make, base: 
     assert {entry for entry in interface.log if not isinstance(entry, tuple)} == workers
 
 
-def test_tasks_are_stopped_and_their_worker_goes_on(make_master: Make) -> None:
+def test_tasks_are_stopped_and_their_worker_continues(make_master: Make) -> None:
     master = make_master(noted(interfaces.GenericInterface)(1))
     late, cancelled = master.options(timeout=0.3).submit(sleep_long), master.submit(sleep_long)
     assert isinstance(late.exception(SOON), errors.TimeLimitExceeded)

@@ -68,7 +68,7 @@ def test_runs_as_json(runs: Path) -> None:
     assert found["in_use"] is False
 
 
-def test_runs_goes_on_after_a_damaged_one(runs: Path) -> None:
+def test_runs_continues_after_a_damaged_one(runs: Path) -> None:
     (runs / "bad").mkdir()
     (runs / "bad" / "run.sqlite").write_text("damaged")
     done = pymw("runs", cwd=runs)

@@ -262,7 +262,7 @@ def test_an_export_needs_little_memory(master: MakeMaster, run: Path) -> None:
         tracemalloc.stop()
 
 
-def test_an_export_goes_on_while_a_program_writes(master: MakeMaster, run: Path) -> None:
+def test_an_export_continues_while_a_program_writes(master: MakeMaster, run: Path) -> None:
     with master() as each:
         assert list(each.map(give, range(500))) == list(range(500))
         lines = Export(run).lines()

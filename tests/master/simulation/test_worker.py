@@ -19,7 +19,7 @@ def test_run_cpu_takes_the_time_that_speed_and_availability_allow() -> None:
     assert worker._cur_time == 23
 
 
-def test_advance_wall_time_goes_on_until_the_worker_is_available() -> None:
+def test_advance_wall_time_continues_until_the_worker_is_available() -> None:
     worker = SimWorker("W", 1, [10, 10], [1, 0])
     worker.advance_wall_time(9)
     assert worker._cur_time == 9

@@ -14,7 +14,7 @@ ROUNDS = 50  # of the program
 CHAINS = 10  # over all platforms
 
 
-def test_a_task_goes_on_on_one_kind_of_computer_after_the_other(constructs: Constructs) -> None:
+def test_a_task_continues_on_one_kind_of_computer_after_the_other(constructs: Constructs) -> None:
     expected, took = constructs.in_one_go(ROUNDS)
     # Those that QEMU plays are slow, and get more time.
     speeds = {HERE: 1, **{platform: 1 if processor is None else 10 for platform, processor in PLAYED.items()}}

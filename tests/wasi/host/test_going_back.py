@@ -36,7 +36,7 @@ def in_one_go(program: Program, home: Path, steps: list[str]) -> tuple[list[str]
 @example(["open /w/a 1", "write 1 old"], ["seek 1 0", "write 1 new"], [], False)
 @example(["open /w/a 1"], ["unlink /w/a"], [], False)
 @example(["open /w/a 1", "write 1 old"], ["unlink /w/a"], ["write 1 more", "seek 1 0", "read 1 x"], False)
-def test_a_killed_task_goes_on_from_its_snapshot(
+def test_a_killed_task_continues_from_its_snapshot(
     program: Program, before: list[str], lost: list[str], after: list[str], stops: bool
 ) -> None:
     home = Path(tempfile.mkdtemp(prefix="pymw-host-"))

@@ -39,7 +39,7 @@ def test_windows_computes_the_same_bits(start: Start, platform: str) -> None:
         assert on_windows.start(program, home, "/programs/bits.py").end() == expected
 
 
-def test_a_task_is_stopped_anywhere_and_goes_on_elsewhere(start: Start, tmp_path: Path) -> None:
+def test_a_task_is_stopped_anywhere_and_continues_elsewhere(start: Start, tmp_path: Path) -> None:
     began = time.monotonic()
     status, expected, complaints = start("steps.py", "400", snapshot="never").end()
     took = time.monotonic() - began

@@ -97,7 +97,7 @@ def test_browsers_and_a_boinc_client_agree_byte_for_byte(lab: Lab, browser: Brow
     assert sorted(host.platform for host in lab.project.hosts()) == [BROWSER, BROWSER, LINUX]
 
 
-def test_a_task_goes_on_after_a_killed_server_and_a_closed_page(lab: Lab, browser: Browser) -> None:
+def test_a_task_continues_after_a_killed_server_and_a_closed_page(lab: Lab, browser: Browser) -> None:
     with pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master:
         future = master.submit(everywhere.look, 600_000)
         join(browser, lab)

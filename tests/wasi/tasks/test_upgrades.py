@@ -34,7 +34,7 @@ def versions_in(folder: Path) -> list[str]:
     return sorted(re.findall(r"<result>.*?<version_num>(\d+)", state, re.DOTALL))
 
 
-def test_a_killed_client_s_task_keeps_its_app_version_and_goes_on(
+def test_a_killed_client_s_task_keeps_its_app_version_and_continues(
     boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:
     with pymw.Master("generic", runtime="wasi") as here:

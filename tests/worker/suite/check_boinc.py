@@ -122,7 +122,7 @@ class Client(running.unittest.TestCase):
     def say(self, offset, message):
         self.assertTrue(channels.Channel(self.memory, offset).send(message))
 
-    def test_each_wish_is_heard_once_and_unknown_ones_are_passed_over(self):
+    def test_each_wish_is_heard_once_and_unknown_ones_are_skipped(self):
         found = self.client("<client_pid>%d</client_pid>" % os.getpid())
         for request in (client.SUSPEND, client.RESUME, client.QUIT, client.ABORT):
             self.say(channels.CONTROL, "<new_one/><%s/>" % request)

@@ -64,7 +64,7 @@ class Calls(running.TaskCase):
         values, _ = self.run_calls(source, [1, 2, 3])
         self.assertEqual(values, [[1], [1, 2], [1, 2, 3]])
 
-    def test_a_job_that_is_killed_goes_on_after_the_calls_that_it_had_made(self):
+    def test_a_job_that_is_killed_continues_after_the_calls_that_it_had_made(self):
         source = (
             "pymw_calls.PAUSE = pymw_calls.COST = 0\n"
             "def one(x):\n"

@@ -63,7 +63,7 @@ class Reports(SlotCase):
         pymw_worker.report(4)
         self.assertEqual([number for number, _ in self.records()], [4])
 
-    def test_after_a_checkpoint_reports_go_on_from_there(self):
+    def test_after_a_checkpoint_reports_continue_from_there(self):
         for step in range(1, 6):
             pymw_worker.report(step)
             if step == 3:

@@ -267,7 +267,7 @@ def read(path: Path) -> Settings:
         for name, value in values.items():
             if name not in fields:
                 known = ", ".join(fields)
-                raise WrongSetting(name, f"there is no setting {name!r}; known settings: {known}")
+                raise WrongSetting(name, f"unknown setting {name!r}; known settings: {known}")
             _check_type(name, value, str(fields[name].type))
         return Settings(**values)
     except TypeError as error:

@@ -58,7 +58,7 @@ def find_key(url: str, path: Path | None) -> AccountKey:
     path = key_path(url)
     if not path.exists():
         raise KeyFileError(
-            f"there is no account key for {url}: run `pymw account add {url}`, which asks for it, or set "
+            f"no account key is stored for {url}: run `pymw account add {url}`, which asks for it, or set "
             f"{VARIABLE}"
         )
     return read_key(path)

@@ -84,7 +84,7 @@ class Rpc:
         self._http = http
         self._key = key
         self._closing = closing
-        self._patience = retry_seconds
+        self._retry_seconds = retry_seconds
 
     def create_batch(self, name: str, expires: float) -> int:
         """Create a batch and return its id. Never repeated. expires: unix time."""
@@ -297,7 +297,7 @@ class Rpc:
             passing: errors after which to repeat it.
             retry_seconds: seconds for which to repeat it; None: as for all calls.
         """
-        deadline = time.monotonic() + (self._patience if retry_seconds is None else retry_seconds)
+        deadline = time.monotonic() + (self._retry_seconds if retry_seconds is None else retry_seconds)
         for pause in itertools.chain(_PAUSES, itertools.repeat(_PAUSES[-1])):
             try:
                 return call()

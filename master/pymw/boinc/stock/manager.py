@@ -40,7 +40,7 @@ class Manager:
         running = counts["unsent"] + counts["in_progress"]
         # Jobs that were submitted by URL have no folder here.
         if not running and batch not in self._backend.batches():
-            raise ProjectError(f"there is no batch {batch} in the project")
+            raise ProjectError(f"the project has no batch {batch}")
         if running and not cancel_workunits:
             raise ProjectError(
                 f"the batch {batch} has {running} jobs that have not ended: delete_batch cancels them"

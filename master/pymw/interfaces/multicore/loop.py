@@ -75,11 +75,11 @@ class Loop:
         with suppress(OSError):  # it is full, or closed
             self._wake_writer.send(b".")
 
-    def stop(self, patience: float) -> None:
+    def stop(self, timeout: float) -> None:
         """End the thread after the pool is closed."""
         self._wake()
         if self._thread is not threading.current_thread():
-            self._thread.join(patience)
+            self._thread.join(timeout)
 
     def let_go(self) -> None:
         """Close the files of the thread, which does not exist in this process."""

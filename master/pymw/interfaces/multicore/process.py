@@ -98,10 +98,10 @@ class Process:
         """Let it end by itself: it gets no more batches."""
         self.line.finish()
 
-    def wait(self, patience: float) -> None:
+    def wait(self, timeout: float) -> None:
         """Wait until it ends, and kill it if that takes too long."""
         with suppress(subprocess.TimeoutExpired):
-            self._popen.wait(max(0.0, patience))
+            self._popen.wait(max(0.0, timeout))
         self.kill()
         self._popen.wait()
 

@@ -21,7 +21,7 @@ SHORT = 0.1  # seconds: a worker with a longer batch gets no second one, which w
 TINY = 0.0005  # seconds of work that are not worth sharing between workers
 _MOST = 4096  # tasks in a batch
 _GROWTH = 8  # the maximum ratio of a batch's size to that of the one before
-_NEWS = 0.3  # weight of the latest measurement
+_SMOOTHING = 0.3  # weight of the latest measurement
 _KEPT = 10_000  # functions whose times are kept
 _WITHIN = 0.1  # share of its time limit that a task may take and still be in a batch with others
 
@@ -98,7 +98,7 @@ class TaskTimes:
             return
         for digest, seconds in times:
             before = self._seconds.get(digest, seconds)
-            self._seconds[digest] = before + _NEWS * (seconds - before)
+            self._seconds[digest] = before + _SMOOTHING * (seconds - before)
         latest = self._seconds[times[-1][0]]
         self._largest = min(_MOST, max(self._largest, len(times)))
         self.typical = max(1, min(self.most(), int(BATCH / max(latest, 1e-6))))

@@ -27,7 +27,7 @@ _RECORDS = _NUMBERS + 2 * LAST_WORDS + _REPORTS  # where they begin
 _SIZE = _RECORDS + MOST
 _HEAD = struct.Struct("<QQ")  # position of a task, and length of the following pickled report
 
-_POSITION, _LIMIT, _PROGRESS, _USED, _PRINTED, _SAID = 0, 1, 2, 3, (4, 5), 6
+_POSITION, _LIMIT, _PROGRESS, _USED, _PRINTED, _REPORTED = 0, 1, 2, 3, (4, 5), 6
 
 
 def memory_file() -> IO[bytes]:
@@ -90,16 +90,16 @@ class SharedState:
     @property
     def records(self) -> bytes:
         """Return the records of the task (pymw_worker/reports.py)."""
-        return self._map[_RECORDS : _RECORDS + self._numbers[_SAID]]
+        return self._map[_RECORDS : _RECORDS + self._numbers[_REPORTED]]
 
     def keep_record(self, record: bytes, position: int) -> None:
         """Save a record after the first `position` bytes of records."""
         self._map[_RECORDS + position : _RECORDS + position + len(record)] = record
-        self._numbers[_SAID] = position + len(record)
+        self._numbers[_REPORTED] = position + len(record)
 
     def clear_records(self) -> None:
         """Remove them: another task starts."""
-        self._numbers[_SAID] = 0
+        self._numbers[_REPORTED] = 0
 
     # Ends of tasks that were not sent yet.
 

@@ -23,7 +23,7 @@ from pymw.boinc.protocol import markup
 OWNER, VOLUNTEERS = "owner", "volunteers"  # in place of an e-mail address
 NOT_FOUND, NOT_UNIQUE, BAD_EMAIL, BAD_PASSWORD, DISABLED = -136, -137, -205, -206, -208
 _MESSAGES = {
-    NOT_FOUND: "There is no account with that email address",
+    NOT_FOUND: "No account has that email address",
     NOT_UNIQUE: "Account exists with that email address but another password",
     BAD_EMAIL: "That is not an email address",
     BAD_PASSWORD: "Invalid password",

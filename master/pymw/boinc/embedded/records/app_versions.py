@@ -179,7 +179,7 @@ def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
 
 
 def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
-    """Return whether one of the newest versions supports output files; True if there are no versions.
+    """Return whether one of the newest versions supports output files; True without any version.
 
     Computers with other versions refuse tasks with output files. versions: newest first.
     """

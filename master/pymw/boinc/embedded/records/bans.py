@@ -67,7 +67,7 @@ def _find_account(db: sqlite3.Connection, who: str) -> int:
     if row is None and who.isdecimal():
         row = db.execute("SELECT id, email FROM account WHERE id = ?", (int(who[:18]),)).fetchone()
     if row is None:
-        raise ProjectError(f"there is no account {who}: `pymw project accounts` lists them")
+        raise ProjectError(f"the account {who} does not exist: `pymw project accounts` lists them")
     if row["email"] in (accounts.OWNER, accounts.VOLUNTEERS):
         raise ProjectError(
             f"the account {row['email']} is the project's own: name a --computer, or replace your key with "
@@ -102,7 +102,7 @@ def _computers(db: sqlite3.Connection, kind: str, identity: int) -> list[int]:
     column = "account" if kind == ACCOUNT else "id"
     computers = [row["id"] for row in db.execute(f"SELECT id FROM host WHERE {column} = ?", (identity,))]
     if kind == COMPUTER and not computers:
-        raise ProjectError(f"there is no computer {identity}: `pymw project status` lists them")
+        raise ProjectError(f"the computer {identity} does not exist: `pymw project status` lists them")
     return computers
 
 

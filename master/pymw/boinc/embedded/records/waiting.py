@@ -100,8 +100,8 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         for row in rows
         if row["state"] == State.IN_PROGRESS
     ]
-    patience = workunit["delay_bound"] if successes else settings.retry_patience
-    unsent = [row["created"] + patience for row in rows if row["state"] == State.UNSENT]
+    time_limit = workunit["delay_bound"] if successes else settings.retry_patience
+    unsent = [row["created"] + time_limit for row in rows if row["state"] == State.UNSENT]
     return JobFacts(
         holders,
         successes,

@@ -43,7 +43,7 @@ def find_project(path: Path | None) -> ServerHome:
         folder = folder.parent
     if not (folder / "config.xml").exists():
         raise ProjectError(
-            f"{start} is not a project of the BOINC server, nor its bin/: there is no config.xml; run "
+            f"{start} is not a project of the BOINC server, nor its bin/: config.xml is missing; run "
             "pymw_setup there, or name the project's folder with --project-home"
         )
     return ServerHome.open(folder)

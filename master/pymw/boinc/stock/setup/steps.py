@@ -241,7 +241,7 @@ class Setup:
 
     def _put_browser_page(self) -> str:
         if BROWSER not in [platform.name for platform in self._built]:
-            return "skipped, because there is no application for it"
+            return "skipped, because its application was not built"
         version = (
             self._home.folder / "apps" / APP / self._plan.version / self._plan.folder_name(load(BROWSER))
         )

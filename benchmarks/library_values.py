@@ -4,7 +4,8 @@
 
 Runs the examples in the docstrings of each library, and reads every value that they show as if a volunteer
 had returned it. The value counts if its type and appearance are the same. Values that can't be pickled, such
-as generators, are left out, and so are modules, functions and classes, which are not results.
+as generators, are left out, and so are modules, functions and classes, which are not results. Docstrings
+whose examples download something or talk to a server are skipped.
 """
 
 from __future__ import annotations
@@ -35,6 +36,13 @@ from pymw_worker import values
 SECONDS = 5  # seconds of processor time for the examples of a docstring
 _SKIPPED = re.compile(r"(^|\.)(tests?|testing|conftest|setup|_?distributor_init|__main__)(\.|$)")
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
+# Closing Python's sockets is not enough: compiled code, such as Arrow's file systems or GDAL, has its own.
+_ONLINE = re.compile(
+    r"://|download|fetch|urlopen|requests\.|socket|\bs3|gcs|azure|hadoop|hdfs|flight|connect\(|remote_data"
+    r"|entrez|expasy|ncbi|qblast|kegg|togows|uniprot|pdblist|from_name|of_site|of_address|\bsamp\b|iers"
+    r"|geodatasets|geocode|tutorial\.|get_rdataset|webuse|scipy\.datasets|import datasets|clipboard|webbrowser",
+    re.IGNORECASE,
+)
 _NO_RESULTS = (types.ModuleType, types.FunctionType, types.BuiltinFunctionType, types.MethodType, type)
 
 
@@ -121,6 +129,8 @@ def measure(library: str) -> Count:
             if test.docstring in seen or not test.examples:
                 continue
             seen.add(test.docstring or "")
+            if any(_ONLINE.search(example.source) for example in test.examples):
+                continue
             test.globs = usual | test.globs
             signal.setitimer(signal.ITIMER_PROF, SECONDS)
             signal.alarm(10 * SECONDS)  # for examples that wait

@@ -21,7 +21,6 @@ from pymw_worker import values
 from tests.bench.soak import rounds
 from tests.master.untrusted.values import ALLOW
 
-ROOT = Path(__file__).parents[3]
 read = untrusted_reader(ALLOW)
 
 atoms = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary()
@@ -87,7 +86,7 @@ def test_any_date_is_a_date_or_refused(packed: bytes) -> None:
 @pytest.mark.skipif(sys.platform == "win32", reason="needs resource limits")
 def test_the_fuzzer_finds_nothing_in_a_second() -> None:
     done = subprocess.run(
-        [sys.executable, str(ROOT / "benchmarks" / "fuzz_readers.py"), "1"],
+        [sys.executable, str(Path(__file__).with_name("fuzz_readers.py")), "1"],
         capture_output=True,
         text=True,
         timeout=300,

@@ -1,9 +1,9 @@
 """Feeds mutated files to each reader of strangers' bytes, for a set time, and reports forbidden behaviour.
 
-python benchmarks/fuzz_readers.py [SECONDS] [READER ...]      (default: 60 seconds for each of all readers)
+python tests/master/untrusted/fuzz_readers.py [SECONDS] [READER ...]   (default: 60 seconds for each reader)
 
 Inputs are seeds with a few changes or parts of other seeds, and with a new checksum, so that readers get
-further. Seeds are in benchmarks/seeds/READER; inputs that cause a fault are added there, so that they are
+further. Seeds are in seeds/READER, beside this file; inputs that cause a fault are added there, so that they are
 tried again. Each reader has its own process with 2 GB of address space; an audit hook forbids it to import,
 open or start anything.
 """

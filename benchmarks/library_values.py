@@ -35,7 +35,7 @@ from pymw_worker import values
 
 SECONDS = 5  # seconds of processor time for the examples of a docstring
 _SKIPPED = re.compile(r"(^|\.)(tests?|testing|conftest|setup|_?distributor_init|__main__)(\.|$)")
-_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
+_ADDRESS = re.compile(r"( at |address=)0x[0-9a-fA-F]+")
 # Closing Python's sockets is not enough: compiled code, such as Arrow's file systems or GDAL, has its own.
 _ONLINE = re.compile(
     r"://|download|fetch|urlopen|requests\.|socket|\bs3|gcs|azure|hadoop|hdfs|flight|connect\(|remote_data"
@@ -99,15 +99,18 @@ def modules_of(library: str) -> Iterator[types.ModuleType]:
     """Import a library and all parts of it that can be imported."""
     top = importlib.import_module(library)
     yield top
-    for found in pkgutil.walk_packages(getattr(top, "__path__", ()), f"{library}.", onerror=lambda _: None):
+    for found in pkgutil.iter_modules(getattr(top, "__path__", ()), f"{library}."):
         if not _SKIPPED.search(found.name):
-            with contextlib.suppress(BaseException):
-                yield importlib.import_module(found.name)
+            with contextlib.suppress(BaseException):  # pytest's Skipped and SystemExit are not Exceptions
+                yield from modules_of(found.name)
 
 
 def measure(library: str) -> Count:
     """Run the examples of a library."""
     count = Count()
+    importlib.import_module(library)
+    # Plots are slow, and are not results. Some libraries cannot be imported without them.
+    sys.modules.setdefault("matplotlib", None)  # type: ignore[arg-type]
     modules = list(modules_of(library))
     finder = doctest.DocTestFinder(exclude_empty=True)
     runner = doctest.DocTestRunner(verbose=False, optionflags=doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE)
@@ -145,7 +148,7 @@ def measure(library: str) -> Count:
 
 
 def _late(*_: Any) -> None:
-    raise TimeoutError
+    raise KeyboardInterrupt  # after any other exception doctest continues with the next example
 
 
 def _no_network(*_: Any, **__: Any) -> Any:
@@ -156,7 +159,6 @@ def report(library: str) -> None:
     """Print a library's row, and the most frequent reasons below it."""
     signal.signal(signal.SIGPROF, _late)
     signal.signal(signal.SIGALRM, _late)
-    sys.modules["matplotlib"] = None  # type: ignore[assignment]  # plots are slow, and are not results
     socket.getaddrinfo = socket.socket.connect = _no_network  # type: ignore[method-assign]
     output, sys.stdout = sys.stdout, io.StringIO()
     with contextlib.redirect_stderr(io.StringIO()), warnings.catch_warnings():

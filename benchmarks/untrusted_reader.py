@@ -28,6 +28,21 @@ class Point:
     y: float
 
 
+@dataclass(frozen=True)
+class Key:
+    """A record that can be hashed."""
+
+    number: int
+
+
+@dataclass
+class Tree:
+    """A record that contains others of its kind."""
+
+    value: int
+    children: list[Tree]
+
+
 MAKE: dict[str, Callable[[int], Any]] = {
     "numbers": lambda n: n * 0.5,
     "pairs": lambda n: (n, n * 0.5),
@@ -38,6 +53,9 @@ MAKE: dict[str, Callable[[int], Any]] = {
     "three levels": lambda n: {"a": {"b": [n], "c": (n, "x")}, "d": None},
     "dates": lambda n: datetime.date.fromordinal(1 + n),
     "dataclasses": lambda n: Point(n, n * 0.5),
+    "dictionaries of them": lambda n: {"id": n, "point": Point(n, n * 0.5)},
+    "them as keys": lambda n: {Key(n): n, Key(-1): 0},
+    "trees of them": lambda n: Tree(n, [Tree(n, [Tree(0, [])]), Tree(1, [])]),
 }
 
 
@@ -53,14 +71,14 @@ def seconds(read: Callable[[bytes], Any], data: bytes) -> float:
 
 def main(names: list[str]) -> None:
     read = untrusted_reader()
-    print("list of             written by       MB  pickle  reader  ratio")
+    print("list of               written by       MB  pickle  reader  ratio")
     for name in names or MAKE:
         made = [MAKE[name](n) for n in range(ROWS)]
         for writer, data in (("pickle.dumps", pickle.dumps(made)), ("a worker", values.dumps(made))):
             usual, ours = seconds(pickle.loads, data), seconds(read, data)
             size = len(data) / 1e6
             print(
-                f"{name:<20}{writer:<14}{size:5.1f} {usual:6.3f}s {ours:6.3f}s {ours / usual:6.1f}",
+                f"{name:<22}{writer:<14}{size:5.1f} {usual:6.3f}s {ours:6.3f}s {ours / usual:6.1f}",
                 flush=True,
             )
 

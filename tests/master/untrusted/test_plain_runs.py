@@ -1,9 +1,12 @@
-"""Runs of plain rows are read exactly as by the interpreter without this shortcut."""
+"""Runs of plain rows and instances of known classes are read exactly as without these shortcuts."""
 
 from __future__ import annotations
 
 import enum
+import itertools
 import pickle
+import pickletools
+import random
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -13,8 +16,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import untrusted_reader
-from pymw.results.untrusted import plain_runs
+from pymw.results.untrusted import hashing, plain_runs
+from pymw.results.untrusted.known_classes import KnownClasses
 from pymw_worker import values
+
+from tests.bench.soak import rounds
 
 read = untrusted_reader()
 
@@ -83,6 +89,7 @@ def parts_of(cls: type) -> list[bytes]:
         b"N}(%bu\x86" % both,
         b"](K\x01K\x02e",
         b"}(%b%bu" % (both, both),
+        b"](K\x01K\x02K\x03e",
     ]
     made = [name + b")\x81" + state + b"b" for state in states]
     calls = [b")R", b")\x81", b"K\x01\x85R", b"K\x01K\x02\x86R", b"K\x01K\x02\x86\x81", b""]
@@ -144,6 +151,51 @@ def test_instances_are_the_same_and_run_nothing(pieces: list[bytes], times: int)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(plain_runs, "_SMALL_PICKLE", 1 << 30)
         assert with_runs == outcome(data)
+    assert ran == []
+
+
+def without_shortcuts(data: bytes) -> str:
+    """Return the outcome if each opcode, instance and key gets all checks."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(plain_runs, "_SMALL_PICKLE", 1 << 30)
+        patch.setattr(KnownClasses, "learn", lambda *_: None)
+        patch.setattr(hashing, "_FEW", -1)
+        return outcome(data)
+
+
+def tree(chance: random.Random, depth: int) -> Any:
+    """Return instances and containers in each other."""
+    if not depth:
+        return chance.choice([1, 0.5, "x", None, Colour.RED])
+    x, y = tree(chance, depth - 1), tree(chance, chance.randrange(depth))
+    kind = chance.choice([Pair, Point, Slots, Slim, Frozen, None, None])
+    return kind(x, y) if kind else chance.choice([[x, y], {"x": x, "y": y}, {"x": x, 1: y}, {Frozen(1, 2): x}])
+
+
+@pytest.mark.parametrize("seed", range(rounds(4, 100)))
+def test_shortcuts_make_no_difference_in_trees_with_changed_bytes(seed: int) -> None:
+    chance = random.Random(seed)
+    for _ in range(12):
+        value = tree(chance, 5)
+        data = values.dumps(value)
+        assert read(data) == value
+        ran.clear()
+        for _ in range(10):
+            # At opcodes, where a change more often leaves a pickle that can be read.
+            start, end = sorted(chance.choices([at for _, _, at in pickletools.genops(data)], k=2))
+            piece = chance.choice([*PIECES, *INSTANCES, X, Y, b"b", data[start:end]])
+            changed = data[:end] + piece + data[chance.choice([end, end + len(piece)]) :]
+            assert outcome(changed) == without_shortcuts(changed)
+        assert ran == []
+
+
+@pytest.mark.parametrize("cls", CLASSES)
+def test_a_later_instance_is_checked_like_the_first(cls: type) -> None:
+    first, *_ = parts = parts_of(cls)
+    other_names = [first.replace(Y, b"X\x05\0\0\0" + name) for name in (b"__x__", b"other")]
+    for before, later in itertools.product(parts[:4], [*parts, *other_names]):
+        data = b"\x80\x03(" + before + b"N0" + later + b"l."
+        assert outcome(data) == without_shortcuts(data)
     assert ran == []
 
 

@@ -16,6 +16,7 @@ from pymw.results.untrusted.limits import Budget, too_much
 _NEWEST = 5  # protocol
 _INT2, _INT4, _SIZE4, _SIZE8 = (struct.Struct(code).unpack_from for code in ("<H", "<i", "<I", "<Q"))
 _FLOAT8 = struct.Struct(">d").unpack_from
+_SHORT = 4096  # bytes of a text that is decoded faster from a copy than from a view
 _MAX_INDEX = 20  # digits of an index into the memo
 _DISTANT_ENTRY = 150  # bytes of memory for an entry of the memo that does not follow the one before
 
@@ -127,7 +128,12 @@ class BasicOpcodes:
         return end
 
     def text4(self, position: int) -> int:
-        return self._text(position + 4, *_SIZE4(self._data, position))
+        start = position + 4
+        end: int = start + _SIZE4(self._data, position)[0]
+        if end - start > _SHORT:
+            return self._text(start, end - start)
+        self._stack.append(self._data[start:end].decode("utf-8", "surrogatepass"))
+        return end
 
     def text8(self, position: int) -> int:
         return self._text(position + 8, *_SIZE8(self._data, position))

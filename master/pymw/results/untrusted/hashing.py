@@ -11,7 +11,7 @@ from __future__ import annotations
 import time
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
-from functools import partial
+from functools import cache, partial
 from itertools import chain, islice
 from typing import Any
 
@@ -20,8 +20,8 @@ from pymw.results.untrusted.limits import OBJECT, Budget, size_of, too_much
 from pymw.results.untrusted.nesting import ATOMS
 
 _TEXTS = frozenset({str, bytes})
-_SMALL = frozenset({bool, float, complex, type(None)})
 _LONG = 64  # characters of a text
+_FEW = 40  # keys and values
 _CHUNK = 64  # keys that are added between two looks at the clock
 
 
@@ -37,17 +37,26 @@ class Hashing:
     ) -> None:
         self._budget = budget
         self._children = children
-        self._check_key = check_key
+        self._check_key = cache(check_key)
         self._known: dict[int, str | bytes] = {}  # long texts by id, with the first one that is equal
         self._equal: dict[str | bytes, str | bytes] = {}
         self._kept: list[str | bytes] = []  # so that no other object gets the id of one
 
     def fill_dict(self, target: dict[Any, Any], items: list[Any]) -> None:
         """Add keys and values, which alternate. Raises UntrustedResult, TypeError, MemoryError."""
-        keys = items[::2]
         if len(items) % 2:
             raise UntrustedResult("the result is damaged: a key without a value")
-        self._budget.take_entries(len(keys))
+        self._budget.take_entries(len(items) // 2)
+        if len(items) <= _FEW and type(target) is dict:
+            # Most dictionaries are a few names. Preparing for many keys takes longer than adding these.
+            rest = iter(items)
+            for key in rest:
+                if type(key) is not str or len(key) >= _LONG:
+                    break
+                target[key] = next(rest)
+            else:
+                return
+        keys = items[::2]
         pairs = zip(keys, items[1::2], strict=True)
         # OrderedDict has an update that calls methods; dict's would leave out its order.
         add = self._add_in_order if isinstance(target, OrderedDict) else dict.update
@@ -112,17 +121,16 @@ class Hashing:
             if ATOMS.issuperset(map(type, parts)):
                 self._budget.spend(sum(map(size_of, parts)))
                 return
-        for key in keys:
-            if type(key) not in _SMALL:
-                self._weigh(key)
+        # Level by level, so that most of the work is done in C.
+        for _ in range(self._budget.limits.depth + 1):
+            kinds = {kind for kind in set(map(type, keys)) if self._check_key(kind)} - ATOMS
+            self._budget.spend(sum(map(size_of, keys)))
+            if not kinds:
+                return
+            keys = self._parts(key for key in keys if type(key) in kinds)
+        raise too_much(f"more than {self._budget.limits.depth} containers in each other")
 
-    def _weigh(self, key: Any) -> None:
-        waiting = [(key, 0)]
-        while waiting:
-            value, depth = waiting.pop()
-            has_parts = self._check_key(type(value))
-            self._budget.spend(size_of(value))
-            if depth > self._budget.limits.depth:
-                raise too_much(f"more than {self._budget.limits.depth} containers in each other")
-            if has_parts:
-                waiting.extend((child, depth + 1) for child in self._children(value))
+    def _parts(self, keys: Iterable[Any]) -> list[Any]:
+        """Return what keys contain, but no more than the next level can pay for."""
+        most = self._budget.work // OBJECT + 1
+        return list(islice(chain.from_iterable(map(self._children, keys)), most))

@@ -19,7 +19,7 @@ from pymw.results.untrusted import exceptions, libraries, pandas_values, standar
 from pymw.results.untrusted.basic_opcodes import BasicOpcodes
 from pymw.results.untrusted.classes import Classes, name_of
 from pymw.results.untrusted.hashing import Hashing
-from pymw.results.untrusted.known_classes import KnownClasses
+from pymw.results.untrusted.known_classes import NEW, KnownClasses
 from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
@@ -93,14 +93,16 @@ class Interpreter(BasicOpcodes):
     def _interpret(self) -> Any:
         data, handlers, position, before = self._data, _HANDLERS, 0, 0
         runs = PlainRuns(data, self._budget, self._stack, self._memo, self._known)
+        next_try = runs.next_try
         try:
             while position >= 0:
                 opcode = data[position]
                 position = handlers[opcode](self, position + 1)
-                if opcode != _MEMOIZE:
-                    before = opcode
-                if position >= runs.next_try:
+                if position >= next_try:
+                    if opcode != _MEMOIZE:
+                        before = opcode
                     position = runs.read(position, before)
+                    next_try = runs.next_try
         except IndexError:
             raise UntrustedResult(
                 "the result is damaged: it ends too early, or uses what it does not have"
@@ -277,6 +279,13 @@ class Interpreter(BasicOpcodes):
     def global_name(self, position: int) -> int:
         end = self._data.index(b"\n", self._data.index(b"\n", position) + 1)
         both = self._data[position:end]
+        if (cls := self._known.by_name.get(both)) is not None and self._data[end + 1 : end + 3] == NEW:
+            self._budget.take(_INSTANCE)  # three opcodes in one step: the checks of _new have been made
+            made = object.__new__(cls)
+            if self._classes.fields(cls):
+                self._incomplete[id(made)] = made
+            self._stack.append(made)
+            return end + 3
         if (name := self._names.get(both)) is None:
             name = self._names[both] = self._named(*both.decode().split("\n"))
         self._stack.append(name)
@@ -417,7 +426,12 @@ class Interpreter(BasicOpcodes):
     def build(self, position: int) -> int:
         """Give an object its attributes, as its __setstate__ would."""
         state = self._stack.pop()
-        self._complete(self._stack[-1], state)
+        made = self._stack[-1]
+        if count := self._known.complete(made, state):
+            self._budget.take(_ATTRIBUTE * count)
+            self._incomplete.pop(id(made), None)
+        else:
+            self._complete(made, state)
         return position
 
     def _complete(self, made: Any, state: Any) -> None:

@@ -25,7 +25,14 @@ def _in_dict(value: Any) -> Iterable[Any]:
     return chain(value.keys(), value.values())
 
 
+def _in_attributes(value: Any) -> Iterable[Any]:
+    return vars(value).values()  # type: ignore[no-any-return]
+
+
 _BY_TYPE: dict[type, Contents] = {
+    **dict.fromkeys(ATOMS, lambda _: ()),
+    MethodType: lambda method: (method.__self__,),
+    SimpleNamespace: _in_attributes,
     **dict.fromkeys((list, tuple, set, frozenset, deque), iter),
     **dict.fromkeys((dict, OrderedDict, Counter, defaultdict), _in_dict),
 }
@@ -50,20 +57,15 @@ def contents_with(has_attributes: Callable[[type], bool]) -> Contents:
     has_attributes: whether instances of a class have attributes to look at. Exceptions always have.
     """
 
+    by_type = dict(_BY_TYPE)
+
     def contents(value: Any) -> Iterable[Any]:
         kind = type(value)
-        if kind in ATOMS:
-            return ()
-        if by_type := _BY_TYPE.get(kind):
-            return by_type(value)
-        if kind is MethodType:
-            return (value.__self__,)
-        if kind is SimpleNamespace:
-            return vars(value).values()  # type: ignore[no-any-return]
-        if has_attributes(kind) and holds(kind) is dict:
-            return vars(value).values()  # type: ignore[no-any-return]
+        if (known := by_type.get(kind)) is not None:
+            return known(value)
         if issubclass(kind, Exception) or (has_attributes(kind) and not issubclass(kind, Enum)):
-            return _in_instance(value)
+            by_type[kind] = {dict: _in_attributes, tuple: _in_slots}.get(holds(kind), _in_instance)
+            return by_type[kind](value)
         if kind.__module__ == "numpy" and getattr(getattr(value, "dtype", None), "hasobject", False):
             return value.flat  # type: ignore[no-any-return]
         return ()
@@ -85,6 +87,10 @@ def own_contents(value: Any) -> Iterator[Any]:
     if isinstance(value, BaseException):
         yield value.args
     yield from vars(value).values() if hasattr(value, "__dict__") else ()
+    yield from _in_slots(value)
+
+
+def _in_slots(value: Any) -> Iterator[Any]:
     for slot in slots_of(type(value)).values():
         try:
             yield slot.__get__(value)
@@ -92,6 +98,7 @@ def own_contents(value: Any) -> Iterator[Any]:
             continue
 
 
+@lru_cache(maxsize=1024)
 def slots_of(cls: type) -> dict[str, MemberDescriptorType]:
     """Return the slots of a class written in Python, by name."""
     return {

@@ -72,10 +72,9 @@ def _value(part: bytes) -> bytes:
 
 
 def _instance(part: bytes) -> bytes:
-    """Match an instance with attributes: by name, for slots in a tuple, or as a frozen dataclass's list."""
+    """Match an instance with attributes: by name, for slots in a tuple."""
     named = rb"N?\}" + _MEMO + rb"\((?:" + _TEXT + part + rb"){1,100}u(?:\x86" + _MEMO + b")?"
-    listed = rb"\]" + _MEMO + rb"\((?:" + part + b"){1,100}e"
-    return _CLASS + rb"\)\x81" + _MEMO + b"(?:" + named + b"|" + listed + b")b"
+    return _CLASS + rb"\)\x81" + _MEMO + named + b"b"
 
 
 def _row(part: bytes) -> bytes:

@@ -5,6 +5,7 @@ import dataclasses
 import enum
 import functools
 import ipaddress
+import pickle
 import random
 import re
 import statistics
@@ -126,6 +127,22 @@ def test_numpy_finds_no_memory_by_an_attribute():
     )
     with pytest.raises(UntrustedResult):
         read_untrusted(values.dumps(names))
+
+
+@pytest.mark.parametrize("rows", [0, 3000])
+@pytest.mark.parametrize("key", ["typestr", np.str_("typestr")])
+def test_numpy_finds_no_memory_among_the_contents_of_a_value(rows, key):
+    """These classes answer a question for an attribute with an item of that name."""
+    pandas, optimize = pytest.importorskip("pandas"), pytest.importorskip("scipy.optimize")
+    interface = {"data": b"ab", "shape": (2,), key: "|u1", "version": 3}
+    before = ["typestr", *({"n": n} for n in range(rows))]  # rows are read in another way
+    for kind in (pandas.Series, optimize.OptimizeResult):
+        holder = kind({"__array_interface__": interface})
+        assert np.asarray(holder).tolist() == [97, 98]
+        for data in (values.dumps(holder), pickle.dumps([*before, interface], 4)):
+            with pytest.raises(UntrustedResult, match="__array_interface__"):
+                read_untrusted(data)
+    assert read_untrusted(values.dumps(before)) == before
 
 
 SAMPLES = [

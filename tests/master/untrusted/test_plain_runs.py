@@ -169,7 +169,9 @@ def tree(chance: random.Random, depth: int) -> Any:
         return chance.choice([1, 0.5, "x", None, Colour.RED])
     x, y = tree(chance, depth - 1), tree(chance, chance.randrange(depth))
     kind = chance.choice([Pair, Point, Slots, Slim, Frozen, None, None])
-    return kind(x, y) if kind else chance.choice([[x, y], {"x": x, "y": y}, {"x": x, 1: y}, {Frozen(1, 2): x}])
+    return (
+        kind(x, y) if kind else chance.choice([[x, y], {"x": x, "y": y}, {"x": x, 1: y}, {Frozen(1, 2): x}])
+    )
 
 
 @pytest.mark.parametrize("seed", range(rounds(4, 100)))

@@ -18,6 +18,11 @@ from typing import Any
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted.limits import OBJECT, Budget, size_of, too_much
 from pymw.results.untrusted.nesting import ATOMS
+from pymw.results.untrusted.placeholders import refusal
+
+# numpy asks any object for `__array_interface__`, a dictionary with this key, and reads and writes the memory
+# that it names. A Series, a DataArray or an OptimizeResult would return it from among its contents.
+ARRAY_TYPE = "typestr"
 
 _TEXTS = frozenset({str, bytes})
 _LONG = 64  # characters of a text
@@ -55,7 +60,8 @@ class Hashing:
                     break
                 target[key] = next(rest)
             else:
-                return
+                if ARRAY_TYPE not in target:
+                    return
         keys = items[::2]
         pairs = zip(keys, items[1::2], strict=True)
         # OrderedDict has an update that calls methods; dict's would leave out its order.
@@ -64,6 +70,8 @@ class Hashing:
             add(target, pairs if max(map(len, keys), default=0) < _LONG else self._with_known(pairs))
         else:
             self._fill(partial(add, target), pairs, keys)
+        if dict.__contains__(target, ARRAY_TYPE):
+            raise refusal("__array_interface__", f"by a dictionary with the key {ARRAY_TYPE!r}")
 
     def fill_set(self, target: set[Any], items: list[Any]) -> None:
         """Add elements. Raises UntrustedResult, TypeError, MemoryError."""

@@ -20,6 +20,7 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from typing import Any
 
+from pymw.results.untrusted.hashing import ARRAY_TYPE
 from pymw.results.untrusted.known_classes import KnownClasses
 from pymw.results.untrusted.limits import Budget
 
@@ -136,7 +137,7 @@ def _instances() -> re.Pattern[bytes]:
 
 
 def _is_short_text(value: Any) -> bool:
-    return type(value) is str and len(value) <= _LONGEST_TEXT
+    return type(value) is str and len(value) <= _LONGEST_TEXT and value != ARRAY_TYPE
 
 
 class _NotText:
@@ -218,6 +219,8 @@ class PlainRuns:
 
     def _build(self, run: bytes) -> bool:
         """Put the values of a run onto the stack; return whether that was possible."""
+        if ARRAY_TYPE.encode() in run:
+            return False
         self._budget.take_plain(_CONTAINER, len(run) - len(run.translate(None, _CONTAINERS)))
         self._budget.take_plain(_INSTANCE, run.count(b"\x81"))
         if self._memo or b"\x94" in run:

@@ -3,7 +3,8 @@
     python benchmarks/library_values.py numpy pandas scipy    # any installed libraries
 
 Runs the examples in the docstrings of each library, and reads every value that they show as if a volunteer
-had returned it. The value counts if its type and appearance are the same. Values that can't be pickled, such
+had returned it. The value counts if it looks the same, and has its own type or the one that pickle gives it.
+Values that can't be pickled, such
 as generators, are left out, and so are modules, functions and classes, which are not results. Docstrings
 whose examples download something or talk to a server are skipped.
 """
@@ -82,7 +83,8 @@ def why_not_whole(value: Any) -> str:
         return f"{name}: {str(error)[:150]}"
     except Exception as error:
         return f"{name}: {type(error).__name__}: {str(error)[:150]}"
-    if type(found) is not type(value):
+    # pint has a class for each registry of units; pickle itself returns that of the default one.
+    if type(found) not in (type(value), type(pickle.loads(pickle.dumps(value)))):
         return f"{name}: came back as {type(found).__module__}.{type(found).__qualname__}"
     return "" if looks(found) == looks(value) else f"{name}: looks different"
 

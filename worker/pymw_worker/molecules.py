@@ -1,4 +1,4 @@
-"""Pickles the molecules of rdkit as numbers: altered bytes of its own pickles crash its reader."""
+"""Pickles the molecules of rdkit as numbers: rdkit's reader crashes on altered pickles."""
 
 import sys
 

@@ -77,7 +77,7 @@ WALKS = {
     "__dict__": b"c" + _V + b"Plain\n)\x81}S'__dict__'\n}sb.",
     "a method replaced": b"c" + _V + b"Plain\n)\x81}S'method'\nNsb.",
     "state of a class": b"c" + _V + b"Plain\n}S'method'\nNsb.",
-    "a name that is no text": b"c" + _V + b"Plain\n)\x81}I1\nNsb.",
+    "a name that is not text": b"c" + _V + b"Plain\n)\x81}I1\nNsb.",
     "state of a list": b"]}S'append'\nNsb.",
     "state of an enumeration's member": b"c" + _V + b"Colour\n(I1\ntR}S'_value_'\nI2\nsb.",
     "enumeration of something else": b"c" + _V + b"Colour\n(I3\ntR.",
@@ -133,7 +133,7 @@ NUMPY = {
 
 DAMAGED = {
     "nothing": b"",
-    "stop alone": b".",
+    "only stop": b".",
     "no stop": b"N",
     "more after the end": b"N.N",
     "future protocol": b"\x80\x06N.",

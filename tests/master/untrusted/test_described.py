@@ -1,8 +1,10 @@
 """Values of described libraries, as far as these are installed; and forged ones from strangers."""
 
 import contextlib
+import datetime
 import importlib
 import pickle
+import pkgutil
 import re
 
 import numpy as np
@@ -11,13 +13,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import read_untrusted
+from pymw.results.untrusted import libraries
 from pymw_worker import values
 
 X = np.arange(8.0)
 
 
 def of_astropy():
-    from astropy import coordinates, table, time, units
+    from astropy import coordinates, cosmology, table, time, units
 
     yield from (
         units.m / units.s,
@@ -26,6 +29,11 @@ def of_astropy():
         units.littleh if hasattr(units, "littleh") else 1,
     )
     yield table.QTable({"a": [1, 2] * units.m, "b": ["x", "y"]})
+    indexed = table.Table({"a": [2, 1]})
+    indexed.add_index("a")
+    universe = cosmology.FlatLambdaCDM(70, 0.3)
+    assert read_untrusted(values.dumps(universe)).age(1) == universe.age(1)
+    yield from (indexed, universe, cosmology.Planck18)
     yield from (time.Time("2020-01-01T00:00:00"), coordinates.SkyCoord(1 * units.deg, 2 * units.deg))
 
 
@@ -63,6 +71,7 @@ def of_polars():
 
     yield polars.DataFrame({"a": [[1, 2], [3]], "b": [{"x": 1}, {"x": None}], "c": ["u", "v"]})
     yield polars.Series(["a", "b"], dtype=polars.Enum(["a", "b"]))
+    yield polars.Series([[1, 2], None], dtype=polars.Array(polars.Int64, 2))
     yield polars.Schema({"a": polars.Int64})
 
 
@@ -117,19 +126,173 @@ def of_uncertainties():
     yield from (uncertainties.ufloat(1, 0.1) * 2, uncertainties.correlated_values([1, 2], np.eye(2)))
 
 
+def of_anndata():
+    import anndata
+
+    data = anndata.AnnData(np.eye(2), obsm={"place": np.eye(2)})
+    assert read_untrusted(values.dumps(data))[:1].X.tolist() == [[1, 0]]
+    yield data
+
+
+def of_arrow():
+    import arrow
+
+    yield arrow.get(2020, 1, 2)
+
+
+def of_awkward():
+    import awkward
+
+    events = awkward.Array([{"x": [1.5, None], "name": "a"}, {"x": [], "name": "bc"}])
+    yield from (events, events[0], awkward.Array([[1, "a"], []]), awkward.Array(np.eye(2)))
+
+
+def of_cftime():
+    import cftime
+
+    yield from (cftime.DatetimeNoLeap(2000, 1, 2), cftime.datetime(2000, 2, 30, calendar="360_day"))
+
+
+def of_dateutil():
+    from dateutil import tz
+
+    yield from (datetime.datetime(2020, 1, 2, tzinfo=zone) for zone in (tz.UTC, tz.tzoffset("X", 7200)))
+    if importlib.util.find_spec("dateutil.tz._tzfile"):
+        yield datetime.datetime(2020, 7, 2, tzinfo=tz.gettz("Europe/Paris"))
+
+
+def of_geopandas():
+    import geopandas
+
+    yield geopandas.GeoDataFrame({"a": [1]}, geometry=geopandas.points_from_xy([1], [2]), crs=4326)
+
+
+def of_igraph():
+    import igraph
+
+    graph = igraph.Graph(4, [(0, 1), (1, 2)], edge_attrs={"weight": [1, 2]})
+    yield from (graph, graph.components())
+
+
+def of_lifelines():
+    import lifelines
+    import pandas
+
+    yield lifelines.CoxPHFitter().fit(pandas.DataFrame({"time": X + 1, "x": X % 3}), "time")
+
+
+def of_mpmath():
+    import mpmath
+
+    yield from (mpmath.mpf(1) / 3, mpmath.mpc(1, 2))
+
+
+def of_networkx():
+    import networkx
+
+    graph = networkx.path_graph(3)
+    yield from (graph, graph.nodes, graph.edges, graph.edges(data=True))
+
+
+def of_pil():
+    from PIL import Image
+
+    for mode in ("1", "P", "RGB", "F"):
+        image = Image.linear_gradient("L").resize((3, 2)).convert(mode)
+        assert read_untrusted(values.dumps(image)) == image
+        yield image
+
+
+def of_pydantic():
+    import pydantic
+
+    model = pydantic.create_model("Fit", slope=(float, ...), rest=(list, []), __module__=__name__)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(globals(), "Fit", model)
+        fit = model(slope=2, rest=[1])
+        assert read_untrusted(values.dumps(fit)).model_dump() == fit.model_dump()
+        yield from (fit, model(slope=1))
+
+
+def of_pymatgen():
+    from pymatgen.core import Lattice, Structure
+
+    yield Structure(Lattice.cubic(4), ["Cs", "Cl"], [[0, 0, 0], [0.5, 0.5, 0.5]])
+
+
+def of_pyproj():
+    import pyproj
+
+    yield pyproj.CRS(4326)
+
+
+def of_pytz():
+    import pytz
+
+    zones = (pytz.utc, pytz.timezone("Europe/Paris"), pytz.timezone("Etc/GMT+1"), pytz.FixedOffset(90))
+    yield from (zone.localize(datetime.datetime(2020, 7, 2)) for zone in zones)
+
+
+def of_quantities():
+    import quantities
+
+    speed = X * quantities.km / quantities.s
+    assert read_untrusted(values.dumps(speed)).rescale("m/s")[1].item() == 1000
+    yield from (speed, quantities.m, quantities.UncertainQuantity(1.0, "m", 0.1))
+
+
+def of_shapely():
+    import shapely
+
+    yield from (shapely.Point(1, 2), shapely.box(0, 0, 1, 1), shapely.MultiPoint([(0, 0), (1, 1)]))
+
+
+def of_skimage():
+    from skimage import measure
+
+    (region,) = measure.regionprops(np.eye(3, dtype=int))
+    assert read_untrusted(values.dumps(region)).area == 3
+    yield region
+
+
+def of_sparse():
+    import sparse
+
+    yield sparse.COO.from_numpy(np.eye(2))
+
+
+def of_sympy():
+    import sympy
+
+    x = sympy.Symbol("x", positive=True)
+    yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
+
+
+def of_unyt():
+    import unyt
+
+    assert read_untrusted(values.dumps(X * unyt.km)).to("m")[1] == 1000 * unyt.m
+    units = ("km/(Mpc*s)", "degC", "percent", "m**0.5", "1/s**1.5", "dimensionless", "ohm")
+    yield from (unyt.unyt_quantity(2, unit) for unit in units)
+
+
+def of_xarray():
+    import xarray
+
+    yield xarray.Dataset({"t": ("x", X)}, {"x": X})
+    if importlib.util.find_spec("cftime"):
+        days = xarray.date_range("2000", periods=8, calendar="noleap", use_cftime=True)
+        array = xarray.DataArray(X, {"time": days})
+        assert read_untrusted(values.dumps(array)).sel(time="2000-01-02").item() == 1
+        yield from (array, array.to_series())
+
+
+DESCRIBED = [module.name for module in pkgutil.iter_modules(libraries.__path__)]
+# test_libraries.py and test_tables.py have the others, which are always installed.
 LIBRARIES = {
-    "astropy": of_astropy,
-    "Bio": of_bio,
-    "lmfit": of_lmfit,
-    "obspy": of_obspy,
-    "pint": of_pint,
-    "polars": of_polars,
-    "pyarrow": of_pyarrow,
-    "rdkit": of_rdkit,
-    "sklearn": of_sklearn,
-    "statsmodels": of_statsmodels,
-    "trimesh": of_trimesh,
-    "uncertainties": of_uncertainties,
+    name: globals()[f"of_{name.lower()}"]
+    for name in DESCRIBED
+    if name not in ("numpy", "pandas", "python", "scipy")
 }
 
 
@@ -172,3 +335,45 @@ def test_only_arithmetic_computes_a_parameter(text):
     with pytest.raises(UntrustedResult, match="more than arithmetic"):
         read_untrusted(values.dumps(lmfit.Parameter("x", 1.0, expr=text)))
     assert read_untrusted(values.dumps(lmfit.Parameter("x", 1.0, expr="sqrt(a**2) / 2"))).value == 1
+
+
+@pytest.mark.parametrize(
+    "text", ["open('x')", "m.real", "9**9**9", "(m**99)**99", "m**999", "Float(1)", "[m]"]
+)
+def test_only_a_product_of_names_is_a_unit(text, monkeypatch):
+    """unyt evaluates the text of a unit."""
+    unyt = pytest.importorskip("unyt")
+    monkeypatch.setattr(unyt.Unit, "__str__", lambda _: text)
+    with pytest.raises(UntrustedResult, match="more than a product"):
+        read_untrusted(values.dumps(unyt.unyt_quantity(1, "m")))
+
+
+class Forged:
+    """Is pickled as the call, and the state, that it is given."""
+
+    def __init__(self, *reduced):
+        self.reduced = reduced
+
+    def __reduce__(self):
+        return self.reduced
+
+
+def test_a_few_bytes_cannot_ask_for_a_huge_graph():
+    igraph = pytest.importorskip("igraph")
+    for count, edges in ((1 << 40, []), (2, [(0, 1 << 40)])):
+        with pytest.raises(UntrustedResult, match=r"more memory|do not exist"):
+            read_untrusted(pickle.dumps(Forged(igraph.Graph, (count, edges, False, {}, {}, {}))))
+
+
+def test_a_few_bytes_cannot_ask_for_a_huge_image(monkeypatch):
+    image = pytest.importorskip("PIL.Image").new("L", (1, 1))
+    monkeypatch.setattr(type(image), "__getstate__", lambda _: [{}, "L", (1 << 16, 1 << 16), None, b"x"])
+    with pytest.raises(UntrustedResult, match="more memory"):
+        read_untrusted(values.dumps(image))
+
+
+def test_offsets_beyond_a_buffer_are_refused():
+    build, parts = pytest.importorskip("awkward").Array([[1, 2], [3]]).__reduce_ex__(3)
+    parts[2]["node0-offsets"] = np.array([0, 1 << 30, 3])
+    with pytest.raises(UntrustedResult, match=r"start\[i\] > stop|stop\[i\] > len"):
+        read_untrusted(values.dumps(Forged(build, parts)))

@@ -1,11 +1,16 @@
 """Volunteers can return values of installed libraries, and forged ones do no harm."""
 
+import argparse
+import collections
 import contextlib
 import dataclasses
 import enum
 import functools
+import io
 import ipaddress
+import os
 import pickle
+import platform
 import random
 import re
 import statistics
@@ -69,6 +74,13 @@ WHOLE = [
     ipaddress.ip_network("10.0.0.0/8"),
     statistics.NormalDist(1, 2),
     time.gmtime(0),
+    os.stat_result(range(10)),
+    os.times_result([0.5] * 5),
+    platform.uname_result(*"abcde"),
+    argparse.Namespace(a=1),
+    subprocess.CompletedProcess(["a"], 0, b"text"),
+    collections.defaultdict(collections.Counter),
+    (..., 1),
     Point(1, 2),
     States.GOOD,
     Made(3),
@@ -88,6 +100,9 @@ def test_what_was_computed_goes_on_where_it_was():
     for generator, draw in ((rng, "random"), (np.random.RandomState(3), "rand"), (ours, "random")):
         found = read_untrusted(values.dumps(generator))
         assert getattr(found, draw)() == getattr(generator, draw)()
+    for file in (io.BytesIO(b"abc"), io.StringIO("abc")):
+        file.read(1)
+        assert read_untrusted(values.dumps(file)).read() == file.read()
     spline = interpolate.CubicSpline(X, X**2)
     assert read_untrusted(values.dumps(spline))(2.5) == spline(2.5)
     model = tree.DecisionTreeClassifier(random_state=1).fit(X[:, None], X > 3)
@@ -146,7 +161,9 @@ def test_numpy_finds_no_memory_among_the_contents_of_a_value(rows, key):
 
 
 SAMPLES = [
-    values.dumps(value) for value in [*WHOLE, np.random.default_rng(1), random.Random(1)] if value is not Made
+    values.dumps(value)
+    for value in [*WHOLE, np.random.default_rng(1), random.Random(1), io.BytesIO(b"ab"), io.StringIO("ab")]
+    if value is not Made
 ]
 
 
@@ -183,6 +200,60 @@ def test_a_refusal_names_all_that_is_missing_and_no_advice_that_does_not_help():
     assert len(read_untrusted(values.dumps([Model(), Other()]), [Model, Other])) == 2
     with pytest.raises(UntrustedResult, match="does not help"):
         read_untrusted(values.dumps(functools.partial(int, 3)))
+
+
+class Called:
+    """Its pickle is a call of its constructor, which has the only copy of the argument."""
+
+    def __init__(self, items):
+        self.items = list(items)
+
+    def __reduce__(self):
+        return Called, (tuple(self.items),)
+
+
+class Restored:
+    """Only its __setstate__ knows what its state means."""
+
+    def __getstate__(self):
+        return [1]
+
+    def __setstate__(self, state):
+        pass
+
+
+class Versioned:
+    """A worker writes its attributes, although it has a __setstate__."""
+
+    def __setstate__(self, state):
+        pass
+
+
+@pytest.mark.parametrize(
+    "value",
+    [Model(), Called([1]), Restored(), Versioned(), collections.UserString("a")],
+    ids=lambda value: type(value).__name__,
+)
+def test_a_class_is_advised_exactly_if_naming_it_helps(value):
+    data = values.dumps(value)
+    with pytest.raises(UntrustedResult) as refused:
+        read_untrusted(data)
+    try:
+        helps = type(read_untrusted(data, [type(value)])) is type(value)
+    except UntrustedResult:
+        helps = False
+    assert ("allow=[" in str(refused.value)) == helps == (type(value) in (Model, Versioned))
+
+
+def test_a_library_that_only_tasks_import_is_advised(monkeypatch):
+    url = pytest.importorskip("mdurl").parse("a/b")
+    data = values.dumps(url)
+    for name in [name for name in sys.modules if name.startswith("mdurl")]:
+        monkeypatch.delitem(sys.modules, name)
+    with pytest.raises(UntrustedResult, match=r'allow=\["mdurl"\]'):
+        read_untrusted(data)
+    assert "mdurl" not in sys.modules
+    assert read_untrusted(data, ["mdurl"]) == url
 
 
 def test_an_exception_is_itself_though_its_argument_is_refused():

@@ -76,7 +76,7 @@ SIZES = {
     "a truth value of 7": array((1,), np.dtype("?"), b"\x07"),
     "rows without columns": array((MANY, 0), np.dtype("f8"), b""),
     "a dimension below zero": array((-1, -8), np.dtype("b"), b"12345678"),
-    "a shape that is no tuple": array([8], np.dtype("b"), b"12345678"),
+    "a shape that is not a tuple": array([8], np.dtype("b"), b"12345678"),
     "a hundred dimensions": array((1,) * 100, np.dtype("b"), b"1"),
 }
 

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import read_untrusted
 from pymw.results.untrusted import program_classes as program
+from pymw_worker import values
 
 ran = []
 
@@ -86,6 +87,28 @@ class OfMeta(metaclass=Meta):
     x: object
 
 
+class Registering(enum.EnumMeta):
+    """Acts when a class is made or called, not when it is looked at."""
+
+    def __call__(cls, *args):
+        ran.append("call")
+
+
+class Counting(type):
+    def __call__(cls, *args):
+        ran.append("call")
+
+
+@dataclasses.dataclass
+class Counted(metaclass=Counting):
+    x: object
+
+
+class Switch(enum.Flag, metaclass=Registering):
+    ONE = 1
+    TWO = 2
+
+
 class Ordinary:
     pass
 
@@ -128,6 +151,26 @@ def test_classes_that_would_run_something_are_refused(name):
     with pytest.raises(UntrustedResult):
         read_untrusted(new(name))
     ran.clear()  # Meta is asked by pytest
+
+
+def test_a_field_that_is_a_descriptor_may_be_kept_under_another_name():
+    found = read_untrusted(new("Watched", b"}X\x01\0\0\0xK\x01X\x02\0\0\0_yK\x02u"))
+    assert vars(found) == {"x": 1, "_y": 2}
+    with pytest.raises(UntrustedResult, match="has no x"):
+        read_untrusted(new("Watched", b"}X\x01\0\0\0yK\x02u"))
+
+
+def test_a_metaclass_that_only_makes_classes_is_not_called():
+    assert vars(read_untrusted(new("Counted"))) == {"x": 1, "y": 2}
+    assert read_untrusted(b"\x80\x03c" + __name__.encode() + b"\nSwitch\nK\x03\x85R.").value == 3
+
+
+def test_classes_of_attrs_are_records_too(monkeypatch):
+    attrs = pytest.importorskip("attrs")
+    for slots in (True, False):
+        cls = attrs.make_class("Fit", ["slope"], slots=slots, frozen=True)
+        monkeypatch.setitem(globals(), "Fit", cls)
+        assert read_untrusted(values.dumps([cls(1), cls([2])])) == [cls(1), cls([2])]
 
 
 def test_a_property_or_method_cannot_be_replaced():

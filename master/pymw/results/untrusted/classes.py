@@ -208,10 +208,8 @@ class Classes:
 
     def complete(self, made: Any, state: Any) -> None:
         """Give an instance its attributes. Raises UntrustedResult, TypeError."""
-        cls = type(made)
-        own = program_classes.definer(cls, "__setstate__")
-        if own is not None and static(cls, "__setstate__") is not OF_DATACLASS and not libraries.is_data(own):
-            raise refusal(f"{name_of(cls)}.__setstate__")
+        if not can_be_completed(type(made)):
+            raise refusal(f"{name_of(type(made))}.__setstate__")
         self.furnish(made, state)
 
     def furnish(self, made: Any, state: Any) -> None:
@@ -228,7 +226,11 @@ class Classes:
 def _fields(cls: type) -> frozenset[str]:
     if not dataclasses.is_dataclass(cls):
         return frozenset()
-    return frozenset(field.name for field in dataclasses.fields(cls) if field.init)
+    # A field that is a descriptor, other than a slot, keeps its value under a name of its choice.
+    names = [field.name for field in dataclasses.fields(cls) if field.init]
+    return frozenset(
+        name for name in names if name in slots_of(cls) or not hasattr(type(static(cls, name)), "__set__")
+    )
 
 
 def _enum_member(cls: type[enum.Enum], args: tuple[Any, ...]) -> Any:
@@ -239,7 +241,7 @@ def _enum_member(cls: type[enum.Enum], args: tuple[Any, ...]) -> Any:
             if type(member._value_) is type(value) and member._value_ == value:
                 return member
         if issubclass(cls, enum.Flag) and type(value) is int and _missing_of(cls) == "enum":
-            return cls(value)
+            return enum.EnumMeta.__call__(cls, value)  # a subclass of EnumMeta may override it
     raise refusal(name_of(cls), f"of {str(args)[:40]}")
 
 
@@ -267,8 +269,20 @@ def can_be_allowed(cls: type) -> bool:
         _built_in_base(cls)
     except TypeError:
         return False
-    own = program_classes.definer(cls, "__setstate__")
-    return own is None or static(cls, "__setstate__") is OF_DATACLASS or issubclass(cls, BaseException)
+    return True
+
+
+def can_be_called(cls: type) -> bool:
+    """Return whether a call of the class can be replaced by building its result."""
+    return issubclass(cls, enum.Enum | BaseException | tuple | OrderedDict | set)
+
+
+def can_be_completed(cls: type) -> bool:
+    """Return whether an instance's state is its attributes, without a `__setstate__` that has to run."""
+    for base in libraries.bases_of(cls):
+        if (own := program_classes.members_of(base).get("__setstate__")) is not None:
+            return own is OF_DATACLASS or issubclass(cls, BaseException) or libraries.is_data(base)
+    return True
 
 
 def _built_in_base(cls: type) -> type:

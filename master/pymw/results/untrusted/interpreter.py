@@ -345,6 +345,7 @@ class Interpreter(BasicOpcodes):
             raise refusal(type(called).__name__, "as a function")
         self._pay(args)
         if (described := libraries.call(called.key)) is not None:
+            self._pay_described(called.name, *args)
             return described(*self._with_classes(args))
         if called.key == _SUBCLASS:
             args = self._with_classes(args)
@@ -370,6 +371,12 @@ class Interpreter(BasicOpcodes):
         size = sum(map(size_of, args))
         self._budget.spend(size)
         self._budget.take(_INSTANCE + size)
+
+    def _pay_described(self, name: str, *args: Any) -> None:
+        """Count what a description will build, before it does."""
+        if cost := libraries.cost(name, *args):
+            self._budget.take(cost)
+            self._budget.spend(cost // _COPIED)
 
     def _call_with_names(self, called: Name, args: Arguments) -> Any:
         first, *rest = args
@@ -410,6 +417,7 @@ class Interpreter(BasicOpcodes):
         if not self._classes.has(type(made)) or issubclass(type(made), Enum | BaseException):
             raise refusal(type(made).__name__, "with attributes")
         if (described := libraries.state(type(made))) is not None:
+            self._pay_described(name_of(type(made)), state)
             described(made, state)
         else:
             self._classes.furnish(made, state)
@@ -450,9 +458,7 @@ class Interpreter(BasicOpcodes):
         elif kind is SimpleNamespace:
             standard_types.complete_namespace(made, state)
         elif (described := libraries.state(kind)) is not None:
-            cost = libraries.cost(kind)
-            self._budget.take(cost)
-            self._budget.spend(cost // _COPIED)
+            self._pay_described(name_of(kind), state)
             described(made, state)
         elif issubclass(kind, Exception):
             exceptions.complete(made, state)

@@ -83,9 +83,10 @@ class Arrays:
         if made.code:
             self._complete_dtype(made, state)
             return
-        if type(state) is tuple and len(state) in (2, 6):  # of a class with its own attributes
-            self.complete(made, state[0] if len(state) == 2 else state[:5])
-            (libraries.state(type(made.value)) or set_attributes)(made.value, state[-1])
+        if type(state) is tuple and len(state) in (2, 6, 7):
+            of_array, own = _split(state)
+            self.complete(made, of_array)
+            (libraries.state(type(made.value)) or set_attributes)(made.value, own)
             return
         _version, shape, dtype, by_columns, data = state
         if type(data) is list and type(dtype).__name__ == "StringDType":
@@ -326,6 +327,15 @@ class Arrays:
         self._budget.take(4 * _ARRAY)
         mask = numpy.ma.nomask if mask is None else mask
         return numpy.ma.MaskedArray(data, mask=mask, fill_value=fill_value)
+
+
+def _split(state: tuple[Any, ...]) -> tuple[Any, Any]:
+    """Return the five parts of numpy's state, and what a subclass has put before or after them."""
+    if len(state) == 2:
+        return state[0], state[1]
+    if type(state[0]) is tuple:
+        return state[-5:], state[0]
+    return state[:5], state[5] if len(state) == 6 else state[5:]
 
 
 def _dtype_of_texts(coerce: Any, *missing: Any) -> Any:

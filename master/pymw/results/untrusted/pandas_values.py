@@ -12,7 +12,7 @@ from typing import Any
 
 from pymw_worker import tables as worker_tables
 
-from pymw.results.untrusted import numpy_values
+from pymw.results.untrusted import libraries, numpy_values
 from pymw.results.untrusted.limits import Budget
 from pymw.results.untrusted.nesting import ATOMS
 from pymw.results.untrusted.placeholders import refusal
@@ -27,7 +27,7 @@ _PLAIN = ATOMS | {
     *(datetime.datetime, datetime.date, datetime.time, datetime.timedelta),
     *(Decimal, Fraction, list, tuple, dict, set, frozenset),
 }
-_LIBRARIES = ("numpy", "pandas")
+_LIBRARIES = ("numpy", "pandas", "cftime")
 _LARGE, _SMALL = 1500, 400  # what a call of pandas costs in time, in bytes that are copied
 _MEMORY = 8000, 1000  # bytes that a table, or a time, takes besides its contents
 
@@ -108,8 +108,8 @@ def _check_zone(zone: Any) -> None:
 
 
 def _check_index(value: Any) -> None:
-    of_pandas = type(value).__module__.partition(".")[0] == "pandas"
-    _need(of_pandas and hasattr(type(value), "get_indexer"), "index")
+    is_known = type(value).__module__.partition(".")[0] == "pandas" or libraries.new(type(value)) is not None
+    _need(is_known and hasattr(type(value), "get_indexer"), "index")
 
 
 def _check_name(name: Any) -> None:

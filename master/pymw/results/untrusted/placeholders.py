@@ -93,7 +93,15 @@ def to_tuple(items: Iterable[Any]) -> tuple[Any, ...]:
     return found if PLACEHOLDERS.isdisjoint(map(type, found)) else Arguments(found)
 
 
-def refusal(asked: str, how: str = "") -> UntrustedResult:
-    """Make the error for a name that cannot be read. how: more about what the pickle asks for."""
+class Refusal(UntrustedResult):
+    """The error for a name that cannot be read. how: more about what the pickle asks for."""
+
+    how = ""
+
+
+def refusal(asked: str, how: str = "") -> Refusal:
+    """Make the error for a name that cannot be read."""
     what = f"{asked[:200]} {how}".rstrip()
-    return UntrustedResult(f"the result asks for {what}, which is not built from what strangers send", asked)
+    error = Refusal(f"the result asks for {what}, which is not built from what strangers send", asked)
+    error.how = how
+    return error

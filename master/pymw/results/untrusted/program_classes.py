@@ -1,7 +1,7 @@
 """Finds classes of the running program by name, without running anything.
 
-A stranger's result may hold instances of the program's own dataclasses, named tuples, enumerations and
-exceptions, the same of Python's library, and instances of installed libraries' classes. Only classes are
+A stranger's result may hold instances of the program's own records (dataclasses and the like), enumerations
+and exceptions, the same of Python's library, and instances of installed libraries' classes. Only classes are
 taken whose instances are data: they can be made, kept and thrown away without a line of theirs being run.
 """
 
@@ -32,11 +32,18 @@ Key = tuple[str, str]
 
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has made
 _METACLASSES = (type, ABCMeta, enum.EnumMeta, type(typing.Protocol))
+_MAKE_CLASSES = {
+    *("__new__", "__init__", "__prepare__", "__call__", "__setattr__", "__dir__", "__repr__", "__doc__"),
+    *("__module__", "__annotations__", "__firstlineno__", "__static_attributes__"),
+}
+# What dataclasses, attrs and pydantic add to a class.
+_FIELDS = ("__dataclass_fields__", "__attrs_attrs__", "__pydantic_validator__")
 # With one of these, code of the class would run although the program does not call it.
 _ACTIVE = ("__del__", "__getattribute__", "__getattr__", "__class__")
 _OF_C = (WrapperDescriptorType, MethodDescriptorType, GetSetDescriptorType)
 # Python's own modules whose classes are data.
 _OF_DATA = ("collections", "ipaddress", "statistics")
+_RECORDS = (("argparse", "Namespace"), ("subprocess", "CompletedProcess"))
 _SIGNALS = (StopIteration, StopAsyncIteration)
 _names_of: Callable[[Any], Mapping[str, Any]] = vars(ModuleType)["__dict__"].__get__
 members_of: Callable[[type], Mapping[str, Any]] = type.__dict__["__dict__"].__get__
@@ -61,7 +68,8 @@ def find(key: Key) -> type | None:
         good = is_error(cls) or not issubclass(cls, BaseException)
     elif owner is Owner.PYTHON:
         only_error = all(issubclass(base, BaseException) for base in cls.__mro__[:-1])
-        good = only_error if issubclass(cls, BaseException) else _is_record(cls) or module in _OF_DATA
+        is_data = _is_record(cls) or module in _OF_DATA or key in _RECORDS
+        good = only_error if issubclass(cls, BaseException) else is_data
     else:
         good = owner is Owner.USER and (_is_record(cls) or is_error(cls))
     return cls if good else None
@@ -118,7 +126,7 @@ def _owner_by_file(module: str, origin: str | None) -> Owner | None:
 
 
 def _is_record(cls: type) -> bool:
-    if issubclass(cls, enum.Enum) or type(static(cls, "__dataclass_fields__")) is dict:
+    if issubclass(cls, enum.Enum) or any(definer(cls, name) is not None for name in _FIELDS):
         return True
     return issubclass(cls, tuple) and type(static(cls, "_fields")) is tuple
 
@@ -136,7 +144,17 @@ def _is_own(module: Any) -> bool:
 
 def has_plain_metaclass(cls: type) -> bool:
     """Return whether the attributes of a class can be read without running code of its metaclass."""
-    return type(cls) in _METACLASSES or libraries.is_data(type(cls))
+    kind = type(cls)
+    if type(kind) is not type:
+        return False
+    return libraries.is_data(kind) or all(
+        base in _METACLASSES or _only_makes_classes(base) for base in kind.__mro__[:-1]
+    )
+
+
+def _only_makes_classes(metaclass: type) -> bool:
+    """Return whether Python calls none of its methods when a class is looked at, hashed or compared."""
+    return _MAKE_CLASSES.issuperset(name for name in members_of(metaclass) if name.startswith("__"))
 
 
 def is_passive(cls: type) -> bool:

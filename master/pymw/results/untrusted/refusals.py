@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable
+from importlib.machinery import PathFinder
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.programs.own_modules.module_origin import Owner
+from pymw.programs.own_modules.module_origin import Owner, is_installed
 from pymw.results.untrusted import program_classes
-from pymw.results.untrusted.classes import can_be_allowed
+from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
 from pymw.results.untrusted.interpreter import Interpreter
 from pymw.results.untrusted.nesting import contents_with
-from pymw.results.untrusted.placeholders import Name
+from pymw.results.untrusted.placeholders import Name, Refusal
 from pymw.results.untrusted.stand_ins import StandIn
 
 _SHOWN = 5  # classes in a message
@@ -33,7 +34,9 @@ class Tolerant(Interpreter):
         if isinstance(error, UntrustedResult) and not asked:
             raise error
         if asked:
-            self.missing[asked] = None
+            # Naming a class admits its instances, also as keys. It changes nothing about how they are made.
+            how = getattr(error, "how", "")
+            self.missing[asked if how in ("", "as a key") else f"{asked} {how}"] = None
         elif not any(type(each) is StandIn for each in given):
             raise error
         return StandIn(called.name if isinstance(called, Name) else "object", given)
@@ -42,6 +45,9 @@ class Tolerant(Interpreter):
         try:
             return super()._call(called, args)
         except Exception as error:
+            cls = program_classes.loaded(*called.key) if isinstance(called, Name) else None
+            if type(error) is Refusal and cls is not None and not error.how and not can_be_called(cls):
+                error.how = "by a call of it"
             return self._refused(error, called, args)
 
     def _new(self, cls: Any, args: Any, *keywords: Any) -> Any:
@@ -50,16 +56,26 @@ class Tolerant(Interpreter):
         except Exception as error:
             return self._refused(error, cls, args)
 
-    def _to_value(self, item: Any, how: str = " as a value") -> Any:
+    def _to_value(self, item: Any, how: str = "as a value") -> Any:
         try:
             return super()._to_value(item)
-        except UntrustedResult as error:
-            if type(item) is Name:  # a class itself, while allow= is about its instances
-                error.asked += how
+        except Refusal as error:
+            error.how = (
+                how if type(item) is Name else ""
+            )  # a class itself, while allow= is about its instances
             return self._refused(error, item, ())
+
+    def _furnish(self, made: Any, state: Any) -> None:
+        if type(made) is StandIn:
+            made.complete(state)
+        else:
+            super()._furnish(made, state)
 
     def _complete(self, made: Any, state: Any) -> None:
         if type(made) is StandIn:
+            found = _class_named(made.class_name)
+            if found is not None and not can_be_completed(found[2]):
+                self.missing[f"{made.class_name}.__setstate__"] = None
             made.complete(state)
             return
         try:
@@ -105,16 +121,32 @@ def listed(names: list[str]) -> str:
 
 def _line(asked: str) -> tuple[str, ...] | None:
     """Return what to write into allow= for a class, and the import that it needs; None if nothing helps."""
-    parts = asked.split(".")
+    library = asked.partition(".")[0]
+    if library not in sys.modules and " " not in asked and _is_installed(library):
+        return (f'"{library}"',)  # only tasks have imported it, so its classes cannot be looked at
+    found = _class_named(asked)
+    if found is None or not can_be_allowed(found[2]):
+        return None
+    module, name, _ = found
+    if program_classes.owner_of(module) is Owner.INSTALLED:
+        return (f'"{library}"',)
+    outer = name.partition(".")[0]
+    return (name,) if module == "__main__" else (name, f"from {module} import {outer}")
+
+
+def _class_named(whole: str) -> tuple[str, str, type] | None:
+    """Return the module, the name in it and the class for a full name, if the program has imported it."""
+    parts = whole.split(".")
     for length in range(len(parts) - 1, 0, -1):
         module, name = ".".join(parts[:length]), ".".join(parts[length:])
-        if module not in sys.modules:
-            continue
-        cls = program_classes.loaded(module, name)
-        if cls is None or not can_be_allowed(cls):
-            return None
-        if program_classes.owner_of(module) is Owner.INSTALLED:
-            return (f'"{parts[0]}"',)
-        outer = name.partition(".")[0]
-        return (name,) if module == "__main__" else (name, f"from {module} import {outer}")
+        if module in sys.modules:
+            cls = program_classes.loaded(module, name)
+            return None if cls is None else (module, name, cls)
     return None
+
+
+def _is_installed(library: str) -> bool:
+    if not library.isidentifier() or library in sys.stdlib_module_names:
+        return False
+    spec = PathFinder.find_spec(library)  # other finders may import something for a name
+    return spec is not None and spec.origin is not None and is_installed(library, spec.origin)

@@ -31,50 +31,33 @@ Key = tuple[str, str]
 
 _DECIMAL = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+|s?NaN\d*|Infinity)([eE][+-]?\d{1,18})?", re.ASCII)
 _FRACTION = re.compile(r"[+-]?\d+(/\d+)?", re.ASCII)
-_FACTORIES: dict[Key, type] = {
-    ("builtins", kind.__name__): kind
-    for kind in (bool, int, float, complex, str, bytes, list, tuple, dict, set)
-}
 # What limits slices: of tables they may be texts and times.
 _BOUNDS = (int, float, str, bool, type(None), tuple, datetime.date, datetime.datetime, datetime.timedelta)
 _BOUNDS_OF = ("numpy", "pandas._libs.tslibs.timestamps", "pandas._libs.tslibs.timedeltas")
-_KINDS = _FACTORIES | {
+_KINDS: dict[Key, type] = {
     (kind.__module__, kind.__qualname__): kind
     for kind in (
+        *(bool, int, float, complex, str, bytes, list, tuple, dict, set, deque),
         *(frozenset, bytearray, object, type(None), datetime.date, datetime.datetime, datetime.time),
         *(datetime.timedelta, Decimal, Fraction, OrderedDict, Counter),
     )
 }
-_NUMBERS = frozenset(
-    [
+_NUMBERS = {
+    *(
         "bool",
         "bool_",
-        "int8",
-        "int16",
-        "int32",
-        "int64",
-        "uint8",
-        "uint16",
-        "uint32",
-        "uint64",
         "intc",
         "uintc",
         "longlong",
         "ulonglong",
-        "float16",
-        "float32",
-        "float64",
         "longdouble",
-        "complex64",
-        "complex128",
         "clongdouble",
         "str_",
         "bytes_",
-        "void",
-        "datetime64",
-        "timedelta64",
-    ]
-)
+    ),
+    *("int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "void", "datetime64"),
+    *("timedelta64", "float16", "float32", "float64", "complex64", "complex128"),
+}
 _SEPARATORS = re.compile(r"[/\\]")
 _PART, _DEQUE, _ENTRY = 150, 800, 100  # bytes of memory: of a path's part, a deque, a place in a dictionary
 
@@ -156,7 +139,8 @@ def _micro(packed: list[int]) -> int:
 
 
 def _zone(zone: tuple[Any, ...]) -> tuple[Any, ...]:
-    if not {datetime.timezone, zoneinfo.ZoneInfo}.issuperset(map(type, zone)):
+    # Other than Python's own, only descriptions can build one: tzinfo is a compiled class.
+    if not all(issubclass(type(each), datetime.tzinfo) for each in zone):
         raise TypeError("a time zone of something else")
     return zone
 
@@ -248,9 +232,9 @@ def _ordered_dict() -> OrderedDict[Any, Any]:
 
 def _defaultdict(factory: Any = None) -> defaultdict[Any, Any]:
     if isinstance(factory, Name):
-        if factory.key not in _FACTORIES:
+        if factory.key not in _KINDS:
             raise refusal(factory.name, "as what makes a defaultdict's values")
-        return defaultdict(_FACTORIES[factory.key])
+        return defaultdict(_KINDS[factory.key])
     if factory is not None:
         raise TypeError("a defaultdict that makes its values of something else")
     return defaultdict(None)

@@ -15,7 +15,8 @@ DATA: names of classes whose instances are data although they have methods, such
     unasked: these do no harm. Of numpy's arrays only such classes, and those that their library bases on
     them, are built.
 UNIQUE: names of classes whose `__hash__` is about the instance itself, not about what it contains.
-COSTS: by the name of a class of STATES, the bytes that an instance takes besides its arguments, if many.
+COSTS: by a name in CALLS or STATES, the bytes that the value takes if these may be many: a number, or a
+    function of the call's arguments or of the state.
 
 The functions get whatever a stranger sends. They must check it, and may only arrange data: no evaluation of
 text, no files, no imports, and no more time and memory than their arguments take.
@@ -23,6 +24,7 @@ text, no files, no imports, and no more time and memory than their arguments tak
 
 from __future__ import annotations
 
+import operator
 import sys
 from collections.abc import Callable
 from functools import lru_cache
@@ -44,7 +46,7 @@ _RENAMED = ("numpy.core",)  # of which nothing is left but warnings
 Function = Callable[..., Any]
 
 # Not by the attributes, for which a metaclass may have its own code.
-_bases_of: Callable[[type], tuple[type, ...]] = type.__dict__["__mro__"].__get__
+bases_of: Callable[[type], tuple[type, ...]] = type.__dict__["__mro__"].__get__
 _module_of: Callable[[type], Any] = type.__dict__["__module__"].__get__
 _qualname_of: Callable[[type], str] = type.__dict__["__qualname__"].__get__
 
@@ -121,9 +123,10 @@ def state(cls: type) -> Function | None:
     return _by_class(cls, "STATES")
 
 
-def cost(cls: type) -> int:
-    """Return the bytes that completing an instance takes besides its arguments."""
-    return _of(_top_of(cls), "COSTS").get(_name(cls), 0)  # type: ignore[no-any-return]
+def cost(name: str, *args: Any) -> int:
+    """Return the bytes that a call takes, or the state of an instance. name: of the function or class."""
+    found = _of(name.partition(".")[0], "COSTS").get(name, 0)
+    return max(operator.index(found(*args) if callable(found) else found), 0)
 
 
 def is_unique(base: type) -> bool:
@@ -133,7 +136,7 @@ def is_unique(base: type) -> bool:
 
 @lru_cache(maxsize=4096)
 def _by_class(cls: type, table: str) -> Function | None:
-    for base in _bases_of(cls):
+    for base in bases_of(cls):
         if found := _of(_top_of(base), table).get(_name(base)):
             return found  # type: ignore[no-any-return]
     return None
@@ -146,7 +149,7 @@ def is_data(base: type) -> bool:
 
 def is_kind_of_data(cls: type) -> bool:
     """Return whether it is such a class, or its library has made it of one."""
-    return any(is_data(base) and _top_of(base) == _top_of(cls) for base in _bases_of(cls))
+    return any(is_data(base) and _top_of(base) == _top_of(cls) for base in bases_of(cls))
 
 
 def _top_of(cls: type) -> str:

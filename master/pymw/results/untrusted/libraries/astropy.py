@@ -4,11 +4,13 @@
 
 from __future__ import annotations
 
+import re
+import sys
 from typing import Any
 
-from astropy import coordinates, units
+from astropy import coordinates, cosmology, units
 from astropy.coordinates import representation
-from astropy.table import Table
+from astropy.table import BST, SCEngine, SortedArray, Table
 from astropy.units.core import IrreducibleUnit, UnitBase, get_current_unit_registry
 
 
@@ -56,12 +58,27 @@ def _table(made: Any, state: Any) -> None:
     Table.__init__(made, dict(columns), meta=more, copy=False)
 
 
-_KINDS = (representation.BaseRepresentationOrDifferential, units.LogUnit, coordinates.BaseCoordinateFrame)
-VALUES = {
-    f"{cls.__module__}.{cls.__qualname__}": cls
-    for module in (coordinates, units)
+_KINDS = (
+    *(representation.BaseRepresentationOrDifferential, units.LogUnit, coordinates.BaseCoordinateFrame),
+    cosmology.Cosmology,
+)
+_CLASSES = [
+    cls
+    for module in (coordinates, cosmology, units)
     for cls in vars(module).values()
     if isinstance(cls, type) and issubclass(cls, _KINDS)
+]
+_COMPILED = [module for name, module in [*sys.modules.items()] if name.endswith("flrw.scalar_inv_efuncs")]
+# A cosmology keeps the formulas that fit its parameters as attributes: arithmetic on a redshift.
+_FORMULAS = [
+    found
+    for home in (cosmology.LambdaCDM, *_COMPILED)
+    for name, found in vars(home).items()
+    if re.fullmatch(r"\w+_inv_efunc\w*|_\w+_(age|lookback_time|comoving_distance_z1z2)", name)
+]
+VALUES = {
+    f"{found.__module__}.{found.__qualname__}": found
+    for found in (*_CLASSES, *_FORMULAS, BST, SCEngine, SortedArray)
 }
 DATA = {
     "astropy.constants.constant.ConstantMeta",

@@ -12,7 +12,9 @@ import numpy
 import pandas
 from pandas._libs import sparse
 
+from pymw.results.untrusted import libraries
 from pymw.results.untrusted.classes import named
+from pymw.results.untrusted.placeholders import refusal
 
 _FREQUENCY = re.compile(r"[A-Za-z0-9\[\]-]{1,30}", re.ASCII)
 _SIMPLE = (int, bool, str, datetime.timedelta, datetime.time, type(None))
@@ -94,6 +96,14 @@ def _list(items: Any) -> Any:
     return pandas.core.indexes.frozen.FrozenList(items)
 
 
+def _index(cls: Any, parts: Any) -> Any:
+    """Build an index of a class that another library describes."""
+    new = libraries.new(cls) if isinstance(cls, type) and issubclass(cls, pandas.Index) else None
+    if new is None:
+        raise refusal("pandas.core.indexes.base._new_Index")
+    return new(cls, parts["data"], parts["name"])
+
+
 DATA = {
     "pandas.core.generic.NDFrame",
     "pandas.core.groupby.groupby.GroupBy",
@@ -112,6 +122,7 @@ CALLS = {  # each by the name that pandas 2 writes, and by that of pandas 3
     "pandas.StringDtype": _text_type,
     "pandas.core.indexes.frozen.FrozenList": _list,
     "pandas.api.typing.FrozenList": _list,
+    "pandas.core.indexes.base._new_Index": _index,
     "pandas._libs.sparse.IntIndex": _places,
     "pandas._libs.sparse.BlockIndex": _blocks,
 }

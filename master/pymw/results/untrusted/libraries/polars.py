@@ -16,7 +16,7 @@ from pymw.results.untrusted.standard_types import zones
 _UNITS = ("ms", "us", "ns")
 _MOST_LEVELS = 16  # of lists and structures in each other
 _MOST_DIGITS = 38  # of a decimal number
-_FEW = 8  # fields of a structure that may be missing: each takes memory
+_FEW = 8  # fields or items of a structure or array that may be missing: each takes memory
 _PLAIN = ATOMS | {Decimal}
 _WIDEST = 1 << 20  # of arrays of a fixed size
 
@@ -64,7 +64,10 @@ def _check_values(kind: Any, values: Any) -> None:
         for each in values:
             _check_values(parts[0], each or ())
     elif name == "Array":
+        is_small = parts[1] <= _FEW and parts[0][0] not in ("Array", "Struct")
         for each in values:
+            if each is None and is_small:
+                continue
             if type(each) is not list or len(each) != parts[1]:
                 raise ValueError("an array of another size")
             _check_values(parts[0], each)

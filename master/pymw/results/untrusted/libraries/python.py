@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import array
+import io
 import ipaddress
+import os
+import platform
 import random
 import statistics
+import sys
 import time
 from collections.abc import Callable
 from typing import Any
 
-from pymw.results.untrusted.classes import set_attributes
+from pymw.results.untrusted.classes import name_of, set_attributes
+from pymw.results.untrusted.placeholders import refusal
 
 _LONGEST_ADDRESS = 100  # characters
 _RANDOM = 625  # numbers in the state of random.Random; the last is a position below that
@@ -25,12 +30,37 @@ def _address(kind: Callable[[str], Any]) -> Callable[[Any], Any]:
     return build
 
 
-def _time(numbers: Any, more: Any = None) -> time.struct_time:
-    if type(numbers) is not tuple or type(more) not in (dict, type(None)):
-        raise TypeError("no time")
-    if not {int}.issuperset(map(type, numbers)):
-        raise TypeError("a time of something else than numbers")
-    return time.struct_time(numbers, more or {})
+def _record(kind: Callable[..., Any], *allowed: type) -> Callable[..., Any]:
+    """Make the builder of a named tuple that is written in C. allowed: the types of its items."""
+
+    def build(items: Any, more: Any = None) -> Any:
+        if type(items) is not tuple or type(more) not in (dict, type(None)):
+            raise TypeError("not a record")
+        if not set(allowed).issuperset(map(type, items)):
+            raise TypeError("a record with items of a wrong type")
+        return kind(items, more or {})
+
+    return build
+
+
+def _computer(*names: Any) -> platform.uname_result:
+    if not {str}.issuperset(map(type, names)):
+        raise TypeError("not the names of a computer")
+    return platform.uname_result(*names)
+
+
+def _new_file(cls: Any) -> Any:
+    if cls not in (io.BytesIO, io.StringIO):
+        raise refusal(name_of(cls))
+    return cls()
+
+
+def _file(made: io.BytesIO | io.StringIO, state: Any) -> None:
+    """Fill a file in memory. Writing at a position beyond its end would allocate all of the gap."""
+    contents, *_, position, attributes = state
+    if type(contents) not in (bytes, str) or position not in range(len(contents) + 1) or attributes:
+        raise ValueError("not the state of a file in memory")
+    made.__setstate__(state)  # type: ignore[union-attr]
 
 
 def _array(kind: Any, code: Any, _format: Any, data: Any) -> array.array[Any]:
@@ -67,7 +97,23 @@ CALLS = {
     "ipaddress.IPv4Interface": _address(ipaddress.IPv4Interface),
     "ipaddress.IPv6Interface": _address(ipaddress.IPv6Interface),
     "random.Random": lambda: random.Random(0),
-    "time.struct_time": _time,
+    "platform.uname_result": _computer,
+    "time.struct_time": _record(time.struct_time, int),
+    "os.stat_result": _record(os.stat_result, int),
+    "posix.times_result": _record(os.times_result, float),
+    "posix.uname_result": _record(os.uname_result, str),
 }
-NEW = {"array.array": array.array, "random.Random": lambda _: random.Random(0)}
-STATES = {"random.Random": _random, "statistics.NormalDist": _normal}
+if sys.platform != "win32":
+    import resource
+
+    CALLS["resource.struct_rusage"] = _record(resource.struct_rusage, int, float)
+
+_FILES = ("_io.BytesIO", "_io.StringIO")
+NEW = {
+    "array.array": array.array,
+    "random.Random": lambda _: random.Random(0),
+    **dict.fromkeys(_FILES, _new_file),
+}
+STATES = {"random.Random": _random, "statistics.NormalDist": _normal, **dict.fromkeys(_FILES, _file)}
+COSTS = dict.fromkeys(_FILES, lambda state: 4 * len(state[0]))
+VALUES = {"builtins.Ellipsis": ...}

@@ -1,4 +1,4 @@
-"""rdkit: molecules as workers write them (pymw_worker.molecules). Altered pickles of its own crash it."""
+"""rdkit: molecules as workers write them (pymw_worker.molecules). Its own reader crashes on altered bytes."""
 
 # mypy: disable-error-code="import-untyped,import-not-found"
 
@@ -11,7 +11,7 @@ from rdkit import Chem
 
 _MOST_ATOMS = 10_000  # rdkit looks for rings with a function that calls itself for each atom
 _FLAG = (False, True)
-# Of rdkit's kinds only those of common molecules: others make it trust that there is more than a number.
+# Only the kinds of common molecules: for others rdkit expects more data than a number.
 _CHIRALITY = (Chem.CHI_UNSPECIFIED, Chem.CHI_TETRAHEDRAL_CW, Chem.CHI_TETRAHEDRAL_CCW)
 _BONDS = {Chem.BondType.names[name] for name in ("SINGLE", "DOUBLE", "TRIPLE", "AROMATIC", "DATIVE")}
 _ATOM = (

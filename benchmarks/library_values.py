@@ -41,7 +41,8 @@ _ADDRESS = re.compile(r"( at |address=)0x[0-9a-fA-F]+")
 _ONLINE = re.compile(
     r"://|download|fetch|urlopen|requests\.|socket|\bs3|gcs|azure|hadoop|hdfs|flight|connect\(|remote_data"
     r"|entrez|expasy|ncbi|qblast|kegg|togows|uniprot|pdblist|from_name|of_site|of_address|\bsamp\b|iers"
-    r"|geodatasets|geocode|tutorial\.|get_rdataset|webuse|scipy\.datasets|import datasets|clipboard|webbrowser",
+    r"|geodatasets|geocode|tutorial\.|get_rdataset|webuse|scipy\.datasets|import datasets"
+    r"|clipboard|webbrowser",
     re.IGNORECASE,
 )
 _NO_RESULTS = (types.ModuleType, types.FunctionType, types.BuiltinFunctionType, types.MethodType, type)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import io
 import pickle
 import re
 import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import cached_property
 from pathlib import Path, PurePath
 from typing import Any
 
@@ -49,10 +51,31 @@ _UNLOADABLE: dict[str, tuple[type[errors.TaskError], str]] = {
 _OF_RUNTIME = "the wasi runtime "
 
 
+class _Unpickler(pickle.Unpickler):
+    """Also finds classes that the program has under another name: Point = namedtuple("Pt", "x y")."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        try:
+            return super().find_class(module, name)
+        except AttributeError:
+            if (module, name) not in self._made_by_calls:
+                raise
+            return self._made_by_calls[module, name]
+
+    @cached_property
+    def _made_by_calls(self) -> dict[tuple[str, str], type]:
+        from pymw.results.untrusted import program_classes  # noqa: PLC0415  # it imports numpy
+
+        return program_classes.made_by_calls()
+
+
 def read_trusted(data: bytes) -> Any:
-    """The value of a pickle that a worker of our own made, under whichever Python. Raises anything."""
+    """Return the value of a trusted worker's pickle, from any version of Python. Raises anything."""
     if not data.startswith(_PYTHON_2):
-        return pickle.loads(data)
+        try:
+            return pickle.loads(data)
+        except AttributeError:  # only now: a find_class in Python would slow down every instance
+            return _Unpickler(io.BytesIO(data)).load()
     try:
         return pickle.loads(data, encoding="utf-8", errors="surrogateescape")
     except (UnicodeError, TypeError, ValueError):  # dates and old arrays are bytes in the place of text
@@ -134,7 +157,7 @@ def _read(read: Reader, data: bytes) -> tuple[Any, BaseException | None]:
 
 
 def failure(end: Ending) -> errors.TaskError:
-    """The error of our own that stands for an ending without value or exception."""
+    """Return PyMW's error for an ending without value or exception."""
     if end.status == ending.UNLOADABLE:
         kind, remedy = _UNLOADABLE.get(end.type, (errors.LoadError, ""))
     else:

@@ -3,9 +3,9 @@
 python tests/master/untrusted/fuzz_readers.py [SECONDS] [READER ...]   (default: 60 seconds for each reader)
 
 Inputs are seeds with a few changes or parts of other seeds, and with a new checksum, so that readers get
-further. Seeds are in seeds/READER, beside this file; inputs that cause a fault are added there, so that they are
-tried again. Each reader has its own process with 2 GB of address space; an audit hook forbids it to import,
-open or start anything.
+further. Seeds are in seeds/READER; inputs that cause a fault are added there, so that they are tried again.
+Each reader has its own process with 2 GB of address space; an audit hook forbids it to import, open or start
+anything.
 """
 
 from __future__ import annotations
@@ -156,7 +156,7 @@ def fuzz(name: str, seconds: float, seed: int) -> int:
 def limited() -> None:
     """Limit the memory of this process."""
     try:
-        import resource  # noqa: PLC0415  # Windows has none
+        import resource  # Windows has none
     except ImportError:
         return
     resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))

@@ -95,6 +95,15 @@ def test_values_of_libraries_come_back_as_they_were(value):
         assert repr(found) == repr(value)
 
 
+def test_a_class_that_has_another_name_in_the_program_is_found(monkeypatch):
+    """A worker defines the name that its pickle has; the program has never had it."""
+    for value in (Point(1, 2), States.GOOD, Made(3)):
+        data = values.dumps(value)
+        with monkeypatch.context() as patch:
+            patch.delattr(sys.modules[type(value).__module__], type(value).__name__)
+            assert read_untrusted(data) == results.read_trusted(data) == value
+
+
 def test_what_was_computed_goes_on_where_it_was():
     rng, ours = np.random.default_rng(3), random.Random(3)
     for generator, draw in ((rng, "random"), (np.random.RandomState(3), "rand"), (ours, "random")):

@@ -1,4 +1,4 @@
-"""The opcodes for numbers, text, bytes, the stack and the memo.
+"""The opcodes for plain data: numbers, text, bytes, containers, the stack and the memo.
 
 Each method gets the position after its opcode and returns that of the next one. A slice beyond the end is
 short and does no harm: then the next opcode, which every pickle needs, is missing.
@@ -8,26 +8,34 @@ from __future__ import annotations
 
 import codecs
 import struct
+from collections import deque
+from collections.abc import Iterable
 from typing import Any
 
 from pymw.errors import UntrustedResult
+from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.limits import Budget, too_much
+from pymw.results.untrusted.placeholders import PLACEHOLDERS, refusal, to_tuple, to_value
 
 _NEWEST = 5  # protocol
 _INT2, _INT4, _SIZE4, _SIZE8 = (struct.Struct(code).unpack_from for code in ("<H", "<i", "<I", "<Q"))
 _FLOAT8 = struct.Struct(">d").unpack_from
 _SHORT = 4096  # bytes of a text that is decoded faster from a copy than from a view
 _MAX_INDEX = 20  # digits of an index into the memo
+# Bytes of memory that each takes, with its entry in the tables that check it.
+_TUPLE, _LIST, _MAPPING, _SET = 160, 160, 400, 400
 _DISTANT_ENTRY = 150  # bytes of memory for an entry of the memo that does not follow the one before
 
 
 class BasicOpcodes:
-    """Reads one pickle. data: its bytes. budget: what it may cost."""
+    """Reads one pickle. data: its bytes. budget: what it may cost. hashing: fills its dicts and sets."""
 
-    def __init__(self, data: bytes, budget: Budget) -> None:
+    def __init__(self, data: bytes, budget: Budget, hashing: Hashing) -> None:
         self._data = data
         self._view = memoryview(data)
         self._budget = budget
+        self._hashing = hashing
+        self._has_names = False  # whether there may be placeholders on the stack
         self._stack: list[Any] = []
         self._marks: list[int] = []
         self._memo: list[Any] = []  # the entries 0, 1, 2, ... as most pickles have them
@@ -215,6 +223,128 @@ class BasicOpcodes:
     def text_line(self, position: int) -> int:
         line, position = self._line(position)
         self._stack.append(str(line, "raw-unicode-escape"))
+        return position
+
+    # From entries of the stack to values.
+
+    def _to_value(self, item: Any) -> Any:
+        return to_value(item)
+
+    def _to_tuple(self, items: Iterable[Any]) -> tuple[Any, ...]:
+        return to_tuple(items)
+
+    def _marked(self) -> list[Any]:
+        """Take what lies above the last mark."""
+        start = self._marks.pop()
+        items = self._stack[start:]
+        del self._stack[start:]
+        return items
+
+    def _items(self) -> list[Any]:
+        """Take what lies above the last mark, for a container."""
+        items = self._marked()
+        if self._has_names and not PLACEHOLDERS.isdisjoint(map(type, items)):
+            return [self._to_value(item) for item in items]
+        return items
+
+    # Containers.
+
+    def _push_tuple(self, items: list[Any], position: int) -> int:
+        self._budget.take(_TUPLE)
+        if self._has_names and not PLACEHOLDERS.isdisjoint(map(type, items)):
+            self._stack.append(self._to_tuple(items))
+        else:
+            self._stack.append(tuple(items))
+        return position
+
+    def empty_list(self, position: int) -> int:
+        self._budget.take(_LIST)
+        self._stack.append([])
+        return position
+
+    def empty_dict(self, position: int) -> int:
+        self._budget.take(_MAPPING)
+        self._stack.append({})
+        return position
+
+    def empty_set(self, position: int) -> int:
+        self._budget.take(_SET)
+        self._stack.append(set())
+        return position
+
+    def tuple_of_marked(self, position: int) -> int:
+        return self._push_tuple(self._marked(), position)
+
+    def tuple1(self, position: int) -> int:
+        return self._push_tuple([self._stack.pop()], position)
+
+    def tuple2(self, position: int) -> int:
+        last = self._stack.pop()
+        return self._push_tuple([self._stack.pop(), last], position)
+
+    def tuple3(self, position: int) -> int:
+        last, middle = self._stack.pop(), self._stack.pop()
+        return self._push_tuple([self._stack.pop(), middle, last], position)
+
+    def list_of_marked(self, position: int) -> int:
+        self._budget.take(_LIST)
+        self._stack.append(self._items())
+        return position
+
+    def dict_of_marked(self, position: int) -> int:
+        self._budget.take(_MAPPING)
+        made: dict[Any, Any] = {}
+        self._hashing.fill_dict(made, self._items())
+        self._stack.append(made)
+        return position
+
+    def frozenset_of_marked(self, position: int) -> int:
+        self._budget.take(_SET)
+        made: set[Any] = set()
+        self._hashing.fill_set(made, self._items())
+        self._stack.append(frozenset(made))
+        return position
+
+    def append(self, position: int) -> int:
+        item = self._to_value(self._stack.pop())
+        self._extend(self._stack[-1], [item])
+        return position
+
+    def appends(self, position: int) -> int:
+        items = self._items()
+        self._extend(self._stack[-1], items)
+        return position
+
+    def _extend(self, target: Any, items: list[Any]) -> None:
+        if isinstance(target, list):
+            list.extend(target, items)
+        elif type(target) is deque:
+            target.extend(items)
+        else:
+            raise refusal(f"{type(target).__name__}.extend")
+
+    def set_item(self, position: int) -> int:
+        value = self._to_value(self._stack.pop())
+        key = self._to_value(self._stack.pop())
+        self._fill(self._stack[-1], [key, value])
+        return position
+
+    def set_items(self, position: int) -> int:
+        items = self._items()
+        self._fill(self._stack[-1], items)
+        return position
+
+    def _fill(self, target: Any, items: list[Any]) -> None:
+        """Put keys and values, which alternate, into a dictionary."""
+        if not isinstance(target, dict):
+            raise refusal(f"{type(target).__name__}.__setitem__")
+        self._hashing.fill_dict(target, items)
+
+    def add_items(self, position: int) -> int:
+        items = self._items()
+        if not isinstance(self._stack[-1], set):
+            raise refusal(f"{type(self._stack[-1]).__name__}.update")
+        self._hashing.fill_set(self._stack[-1], items)
         return position
 
     # The memo.

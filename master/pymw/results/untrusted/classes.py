@@ -37,7 +37,7 @@ OF_DATACLASS = getattr(dataclasses, "_dataclass_setstate", None)
 def set_attributes(made: Any, state: Any) -> None:
     """Set attributes as a pickle has them: a dictionary, or of a class with slots a pair of two.
 
-    Raises UntrustedResult for others than text as names, for methods, and for names such as
+    Raises UntrustedResult for names that are not text, for methods, and for names such as
     `__array_interface__`, by which numpy finds an object's memory.
     """
     cls: type = type(made)
@@ -257,7 +257,7 @@ def _tuple(cls: type, args: tuple[Any, ...]) -> Any:
             raise TypeError(f"{len(args)} fields of {name_of(cls)}")
         return tuple.__new__(cls, args)
     if len(args) != 1 or type(args[0]) is not tuple:
-        raise TypeError(f"no contents of {name_of(cls)}")
+        raise TypeError(f"invalid contents of {name_of(cls)}")
     return tuple.__new__(cls, args[0])
 
 

@@ -49,7 +49,7 @@ _EXCEPTION = 256  # ... or an exception, with its part of a traceback
 def build(cls: type, args: tuple[Any, ...]) -> BaseException:
     """Build an exception without calling its class's own constructor. Raises TypeError, ValueError."""
     if issubclass(cls, _PARSING) and not _PARSED.issuperset(map(type, args)):
-        raise TypeError(f"{cls.__name__} of something else than plain data")
+        raise TypeError(f"{cls.__name__} of something other than plain data")
     made: BaseException = raised.build(cls, _safe_arguments(cls, args), {})
     return made
 
@@ -82,7 +82,7 @@ def builders(find: Callable[[Key], type | None]) -> dict[Key, Callable[..., Any]
         module: str, name: str, words: str, args: Any, attributes: Any, chain: Any = None
     ) -> BaseException:
         if not type(module) is type(name) is type(words) is str or type(args) is not tuple:
-            raise TypeError("no parts of an exception")
+            raise TypeError("invalid parts of an exception")
         cls = STANDARD.get((module, name)) or find((module, name))
         if cls is None or not issubclass(cls, Exception):
             # A TaskError with its name and text.
@@ -140,7 +140,7 @@ def _within(number: Any, most: int, least: int = 0) -> int | None:
     if number is None:
         return None
     if type(number) is not int:
-        raise TypeError("a SyntaxError at something else than a number")
+        raise TypeError("a SyntaxError at something other than a number")
     return min(max(number, least), most)
 
 

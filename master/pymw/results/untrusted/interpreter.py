@@ -1,4 +1,4 @@
-"""Interprets a pickle's opcodes: containers, and calls of what it names.
+"""Interprets a pickle's opcodes for names, and for calls of what they name.
 
 pickletools.py of the standard library describes each opcode. Nothing that a pickle names is called or looked
 up in a module: a name is a Name here, and tables say what is built for it.
@@ -7,7 +7,6 @@ up in a module: a name is a Name here, and tables say what is built for it.
 from __future__ import annotations
 
 import uuid
-from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import cached_property
@@ -24,14 +23,11 @@ from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
 from pymw.results.untrusted.placeholders import (
-    PLACEHOLDERS,
     Arguments,
     Name,
     Placeholder,
     Unfinished,
     refusal,
-    to_tuple,
-    to_value,
 )
 from pymw.results.untrusted.plain_runs import PlainRuns
 from pymw.results.untrusted.program_classes import definer, made_by_calls, static
@@ -55,8 +51,8 @@ _PLAIN_REPR = vars(object)["__repr__"]
 
 _MEMOIZE = 0x94  # the opcode that may follow each value
 
-# Bytes of memory that each takes, with its place in the tables of those who check it.
-_TUPLE, _LIST, _MAPPING, _SET, _NAME, _INSTANCE = 160, 160, 400, 400, 400, 600
+# Bytes of memory that each takes, with its place in the tables that check it.
+_NAME, _INSTANCE = 400, 600
 _ATTRIBUTE = 100
 _COPIED = 16  # bytes of memory that are made in the time in which one is copied
 
@@ -65,16 +61,15 @@ class Interpreter(BasicOpcodes):
     """Reads one pickle. classes: whose instances may be built. limits: what it may cost."""
 
     def __init__(self, data: bytes, classes: Classes, limits: Limits) -> None:
-        super().__init__(data, Budget(len(data), limits))
+        budget = Budget(len(data), limits)
+        self._contents = contents_with(classes.has)
+        super().__init__(data, budget, Hashing(budget, self._contents, classes.check_key))
         self._classes = classes
         self._names: dict[bytes, Any] = {}  # as lines of the pickle
         self._found: dict[Key, type | None] = {}
         self._known = KnownClasses(self._found, self._call)
-        self._has_names = False  # whether there may be placeholders on the stack
         self._incomplete: dict[int, Any] = {}  # by id; instances that have no attributes yet and need some
         self._errors: list[BaseException] = []
-        self._contents = contents_with(classes.has)
-        self._hashing = Hashing(self._budget, self._contents, classes.check_key)
         self._arrays = Arrays(self._budget)
 
     def read(self) -> Any:
@@ -146,8 +141,6 @@ class Interpreter(BasicOpcodes):
             ("pymw_worker.instances", "new"): self._new_with_keywords,
         }
 
-    # From entries of the stack to values.
-
     def _to_value(self, item: Any) -> Any:
         if type(item) is Arguments:
             return tuple(map(self._to_value, item))
@@ -155,124 +148,7 @@ class Interpreter(BasicOpcodes):
             found = standard_types.kind_of_data(item.key) or libraries.value(item.key)
             if found is not None:
                 return found
-        return to_value(item)
-
-    def _to_tuple(self, items: Iterable[Any]) -> tuple[Any, ...]:
-        return to_tuple(items)
-
-    def _marked(self) -> list[Any]:
-        """Take what lies above the last mark."""
-        start = self._marks.pop()
-        items = self._stack[start:]
-        del self._stack[start:]
-        return items
-
-    def _items(self) -> list[Any]:
-        """Take what lies above the last mark, for a container."""
-        items = self._marked()
-        if self._has_names and not PLACEHOLDERS.isdisjoint(map(type, items)):
-            return [self._to_value(item) for item in items]
-        return items
-
-    # Containers.
-
-    def _push_tuple(self, items: list[Any], position: int) -> int:
-        self._budget.take(_TUPLE)
-        if self._has_names and not PLACEHOLDERS.isdisjoint(map(type, items)):
-            self._stack.append(self._to_tuple(items))
-        else:
-            self._stack.append(tuple(items))
-        return position
-
-    def empty_list(self, position: int) -> int:
-        self._budget.take(_LIST)
-        self._stack.append([])
-        return position
-
-    def empty_dict(self, position: int) -> int:
-        self._budget.take(_MAPPING)
-        self._stack.append({})
-        return position
-
-    def empty_set(self, position: int) -> int:
-        self._budget.take(_SET)
-        self._stack.append(set())
-        return position
-
-    def tuple_of_marked(self, position: int) -> int:
-        return self._push_tuple(self._marked(), position)
-
-    def tuple1(self, position: int) -> int:
-        return self._push_tuple([self._stack.pop()], position)
-
-    def tuple2(self, position: int) -> int:
-        last = self._stack.pop()
-        return self._push_tuple([self._stack.pop(), last], position)
-
-    def tuple3(self, position: int) -> int:
-        last, middle = self._stack.pop(), self._stack.pop()
-        return self._push_tuple([self._stack.pop(), middle, last], position)
-
-    def list_of_marked(self, position: int) -> int:
-        self._budget.take(_LIST)
-        self._stack.append(self._items())
-        return position
-
-    def dict_of_marked(self, position: int) -> int:
-        self._budget.take(_MAPPING)
-        made: dict[Any, Any] = {}
-        self._hashing.fill_dict(made, self._items())
-        self._stack.append(made)
-        return position
-
-    def frozenset_of_marked(self, position: int) -> int:
-        self._budget.take(_SET)
-        made: set[Any] = set()
-        self._hashing.fill_set(made, self._items())
-        self._stack.append(frozenset(made))
-        return position
-
-    def append(self, position: int) -> int:
-        item = self._to_value(self._stack.pop())
-        self._extend(self._stack[-1], [item])
-        return position
-
-    def appends(self, position: int) -> int:
-        items = self._items()
-        self._extend(self._stack[-1], items)
-        return position
-
-    def _extend(self, target: Any, items: list[Any]) -> None:
-        if isinstance(target, list):
-            list.extend(target, items)
-        elif type(target) is deque:
-            target.extend(items)
-        else:
-            raise refusal(f"{type(target).__name__}.extend")
-
-    def set_item(self, position: int) -> int:
-        value = self._to_value(self._stack.pop())
-        key = self._to_value(self._stack.pop())
-        self._fill(self._stack[-1], [key, value])
-        return position
-
-    def set_items(self, position: int) -> int:
-        items = self._items()
-        self._fill(self._stack[-1], items)
-        return position
-
-    def _fill(self, target: Any, items: list[Any]) -> None:
-        """Put keys and values, which alternate, into a dictionary."""
-        if not isinstance(target, dict):
-            raise refusal(f"{type(target).__name__}.__setitem__")
-        self._hashing.fill_dict(target, items)
-
-    def add_items(self, position: int) -> int:
-        items = self._items()
-        if not isinstance(self._stack[-1], set):
-            raise refusal(f"{type(self._stack[-1]).__name__}.update")
-        self._hashing.fill_set(self._stack[-1], items)
-        return position
+        return super()._to_value(item)
 
     # Names, and calls of what they name.
 
@@ -281,7 +157,7 @@ class Interpreter(BasicOpcodes):
         both = self._data[position:end]
         if (cls := self._known.by_name.get(both)) is not None and self._data[end + 1 : end + 3] == NEW:
             self._budget.take(_INSTANCE)  # three opcodes in one step: the checks of _new have been made
-            made = object.__new__(cls)
+            made: Any = object.__new__(cls)
             if self._classes.fields(cls):
                 self._incomplete[id(made)] = made
             self._stack.append(made)

@@ -64,7 +64,7 @@ def _known(cls: type, made: Any) -> _Known | None:
     if state is not OF_DATACLASS and (state is not None or not _has_plain_attributes(cls)):
         return None
     names = vars(made) if holds(cls) is dict else slots_of(cls) if holds(cls) is tuple else ()
-    listed = tuple(each.name for each in fields(cls)) if state is not None else ()
+    listed = tuple(each.name for each in fields(made)) if state is not None else ()
     return _Known(cls, frozenset(names), slots_of(cls), listed) if names else None
 
 

@@ -64,7 +64,9 @@ def contents_with(has_attributes: Callable[[type], bool]) -> Contents:
         if (known := by_type.get(kind)) is not None:
             return known(value)
         if issubclass(kind, Exception) or (has_attributes(kind) and not issubclass(kind, Enum)):
-            by_type[kind] = {dict: _in_attributes, tuple: _in_slots}.get(holds(kind), _in_instance)
+            by_type[kind] = (
+                _in_attributes if holds(kind) is dict else _in_slots if holds(kind) else _in_instance
+            )
             return by_type[kind](value)
         if kind.__module__ == "numpy" and getattr(getattr(value, "dtype", None), "hasobject", False):
             return value.flat  # type: ignore[no-any-return]
@@ -98,8 +100,7 @@ def _in_slots(value: Any) -> Iterator[Any]:
             continue
 
 
-@lru_cache(maxsize=1024)
-def slots_of(cls: type) -> dict[str, MemberDescriptorType]:
+def _slots_of(cls: type) -> dict[str, MemberDescriptorType]:
     """Return the slots of a class written in Python, by name."""
     return {
         name: found
@@ -108,6 +109,9 @@ def slots_of(cls: type) -> dict[str, MemberDescriptorType]:
         for name, found in base.__dict__.items()
         if isinstance(found, MemberDescriptorType)
     }
+
+
+slots_of: Callable[[type], dict[str, MemberDescriptorType]] = lru_cache(maxsize=1024)(_slots_of)
 
 
 def check_depth(root: Any, budget: Budget, contents: Contents) -> None:

@@ -101,7 +101,7 @@ class Arrays:
             turned[...] = array
             array = turned
         if type(made.value) is numpy.char.chararray and array.dtype.kind not in "SU":
-            raise ValueError("no array of texts")
+            raise ValueError("invalid array of texts")
         made.value = array.view(type(made.value))
 
     # Dtypes.
@@ -118,10 +118,10 @@ class Arrays:
     def _complete_dtype(self, made: Unfinished, state: Any) -> None:
         """Give a dtype its byte order, unit, fields or shape."""
         if type(state) is not tuple or len(state) < 8:
-            raise ValueError("no state of a dtype")
+            raise ValueError("invalid state of a dtype")
         order, subarray, names, fields, size, alignment = state[1:7]
         if type(order) is not str or order not in _ORDERS or len(order) != 1:
-            raise ValueError("no byte order")
+            raise ValueError("invalid byte order")
         if names is not None:
             made.value = self._structure_of_state(names, fields, size, alignment)
         elif subarray is not None:
@@ -134,7 +134,7 @@ class Arrays:
 
     def _structure_of_state(self, names: Any, fields: Any, size: Any, alignment: Any) -> Any:
         if type(names) is not tuple or type(fields) is not dict or type(alignment) is not int:
-            raise ValueError("no fields")
+            raise ValueError("invalid fields")
         formats, offsets, titles = [], [], []
         for name in names[: _MAX_FIELDS + 1]:
             inner, offset, *title = fields[name]
@@ -148,13 +148,13 @@ class Arrays:
     ) -> Any:
         """Make a dtype with fields from parts that may be anything."""
         if not 0 < len(names) <= _MAX_FIELDS or not {str}.issuperset(map(type, names)):
-            raise ValueError("no names of fields")
+            raise ValueError("invalid names of fields")
         if not {str, type(None)}.issuperset(map(type, titles)):
-            raise ValueError("no titles of fields")
+            raise ValueError("invalid titles of fields")
         if not {int}.issuperset(map(type, (size, *offsets))):
-            raise ValueError("no offsets")
+            raise ValueError("invalid offsets")
         if not all(0 <= number <= _INT_MAX for number in (size, *offsets)):
-            raise ValueError("no offsets")
+            raise ValueError("invalid offsets")
         self._budget.spend(50 * OBJECT * len(names))
         self._budget.take(_DTYPE * len(names))
         parts = {
@@ -173,7 +173,7 @@ class Arrays:
         inner, shape = self.checked(inner), _checked_shape(shape)
         size = inner.itemsize * math.prod(shape)
         if size > _INT_MAX or (inner.itemsize == 0 and math.prod(shape) > 1):
-            raise ValueError("no shape of a dtype")
+            raise ValueError("invalid shape of a dtype")
         return self._known(numpy.dtype((inner, shape)), [inner]) if shape else inner
 
     def _known(self, dtype: Any, parts: list[Any]) -> Any:
@@ -192,19 +192,19 @@ class Arrays:
         if type(described) is str:
             return _dtype_of_text(described)
         if type(described) is not tuple:
-            raise TypeError("no dtype")
+            raise TypeError("invalid dtype")
         if len(described) == 2:
             return self._subarray(self._described_dtype(described[0]), described[1])
         names, formats, offsets, size, aligned = described
         if not type(names) is type(formats) is type(offsets) is list or not len(names) == len(formats):
-            raise TypeError("no fields")
+            raise TypeError("invalid fields")
         inner = [self._described_dtype(each) for each in formats]
         return self._structure(names, inner, offsets, size, aligned is True)
 
     def checked(self, dtype: Any) -> Any:
         """Return the dtype. Raises UntrustedResult if it is something else, or has objects in it."""
         if not isinstance(dtype, numpy.dtype) or dtype.hasobject:
-            raise refusal("numpy.dtype", "of something else than a dtype")
+            raise refusal("numpy.dtype", "of something other than a dtype")
         return dtype
 
     # Numbers, which numpy calls scalars.
@@ -214,7 +214,7 @@ class Arrays:
         if dtype is None or not isinstance(dtype, numpy.dtype):
             raise refusal("numpy scalar", "without a dtype")
         if dtype.subdtype is not None:
-            raise ValueError("no scalar")
+            raise ValueError("invalid scalar")
         if dtype.kind in "iufcmM" and type(data) is bytes and len(data) == dtype.itemsize:
             return numpy.frombuffer(data, dtype)[0]
         return self._array(data, dtype, (1,))[0] if dtype.itemsize else dtype.type()
@@ -247,7 +247,7 @@ class Arrays:
             if sorted(axes) == list(range(array.ndim)):
                 return array.transpose(axes)
         if order not in ("C", "F") or axes is not None:
-            raise ValueError("no order of axes")
+            raise ValueError("invalid order of axes")
         if order == "F":
             return self._array(data, dtype, _checked_shape(shape)[::-1]).T
         return self._array(data, dtype, shape)
@@ -258,7 +258,7 @@ class Arrays:
         if view is None:
             return array
         if view not in ("matrix", "recarray") or dtype.hasobject:
-            raise ValueError("no class of arrays")
+            raise ValueError("invalid class of arrays")
         return array.view(getattr(numpy, view))
 
     def _array(self, data: Any, dtype: Any, shape: Any) -> Any:
@@ -293,7 +293,7 @@ class Arrays:
     def _array_of_objects(self, data: Any, shape: Any, order: str = "C") -> Any:
         count = math.prod(_checked_shape(shape))
         if type(data) is not list or len(data) != count:
-            raise ValueError(f"no list of {count} objects")
+            raise ValueError(f"expected a list of {count} objects")
         self._budget.take(_ARRAY + OBJECT * count)
         array = numpy.empty(count, "O")  # numpy fills it with None
         depth = 0
@@ -311,13 +311,13 @@ class Arrays:
         count = math.prod(_checked_shape(shape))
         missing = getattr(dtype, "na_object", None)
         if len(data) != count or not {str, type(missing)}.issuperset(map(type, data)):
-            raise ValueError(f"no list of {count} texts")
+            raise ValueError(f"expected a list of {count} texts")
         self._budget.take(_ARRAY + 2 * OBJECT * count + sum(len(each) for each in data if type(each) is str))
         return numpy.array(data, dtype).reshape(shape, order=order)
 
     def _masked_array(self, data: Any, mask: Any, fill_value: Any) -> Any:
         if type(data) is not numpy.ndarray or (mask is not None and type(mask) is not numpy.ndarray):
-            raise TypeError("a masked array of something else")
+            raise TypeError("invalid masked array")
         if data.dtype.hasobject and not ATOMS.issuperset(map(type, data.flat)):
             raise TypeError("a masked array of objects that are not plain")
         if type(fill_value) not in ATOMS and not issubclass(type(fill_value), numpy.generic | numpy.ndarray):
@@ -350,7 +350,7 @@ def _dtype_of_texts(coerce: Any, *missing: Any) -> Any:
 def _simple_dtype(code: str, order: str) -> Any:
     """Make a dtype without fields, unit or shape. There are few, and each number in a list brings its own."""
     if code[0] == "U" and int(code[1:]) > _LONGEST_TEXT:
-        raise ValueError("no length of text")
+        raise ValueError("invalid length of text")
     return numpy.dtype(order + code)
 
 
@@ -359,9 +359,9 @@ def _dtype_of_text(text: str) -> Any:
     """Make the dtype of a text such as "<f8" or "<M8[25s]"."""
     found = _DESCRIBED.fullmatch(text)
     if not found or (found[4] and found[2][0] not in "mM"):
-        raise ValueError("no dtype")
+        raise ValueError("invalid dtype")
     if found[2][0] == "U" and int(found[2][1:]) > _LONGEST_TEXT:
-        raise ValueError("no length of text")
+        raise ValueError("invalid length of text")
     return numpy.dtype(text)
 
 
@@ -372,18 +372,18 @@ def _unit(metadata: Any) -> str:
     _, (unit, count, numerator, denominator) = metadata[0]
     name = unit.decode("ascii") if type(unit) is bytes else unit
     if name not in _UNITS or (numerator, denominator) != (1, 1):
-        raise ValueError("no unit of time")
+        raise ValueError("invalid unit of time")
     if type(count) is not int or not 0 < count <= _INT_MAX:
-        raise ValueError("no unit of time")
+        raise ValueError("invalid unit of time")
     return "" if name == "generic" else f"[{count}{name}]"
 
 
 def _checked_shape(shape: Any) -> Shape:
     """Return the shape. Raises ValueError if it is something else, or would explode when it is shown."""
     if type(shape) is not tuple or not {int}.issuperset(map(type, shape)) or len(shape) > _MAX_DIMENSIONS:
-        raise ValueError("no shape")
+        raise ValueError("invalid shape")
     if not all(0 <= length < 1 << 62 for length in shape):
-        raise ValueError("no shape")
+        raise ValueError("invalid shape")
     if 0 in shape and math.prod(shape[: shape.index(0)]) > _MAX_EMPTY:
-        raise ValueError("no shape")
+        raise ValueError("invalid shape")
     return shape

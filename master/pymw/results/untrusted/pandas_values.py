@@ -58,7 +58,7 @@ def builders(budget: Budget) -> dict[Key, Build]:
 
 def _need(good: bool, what: str) -> None:
     if not good:
-        raise TypeError(f"no {what}")
+        raise TypeError(f"invalid {what}")
 
 
 def _is_array(value: Any, dimensions: int = 1) -> bool:
@@ -100,7 +100,7 @@ def _check_column(parts: Any) -> None:
     elif kind == "array":
         _need(isinstance(data, sys.modules["pandas"].api.extensions.ExtensionArray), "column")
     else:
-        raise TypeError("no column")
+        raise TypeError("invalid column")
 
 
 def _check_zone(zone: Any) -> None:

@@ -259,7 +259,7 @@ class PlainRuns:
         remaining = weakref.ref(not_text)
         del reader, given, not_text
         if remaining() is not None:
-            return False  # one of the values refers to something else than a text
+            return False  # one of the values refers to something other than a text
         self._stack += values
         self._memo += added
         return True

@@ -148,7 +148,7 @@ def has_plain_metaclass(cls: type) -> bool:
     if type(kind) is not type:
         return False
     return libraries.is_data(kind) or all(
-        base in _METACLASSES or _only_makes_classes(base) for base in kind.__mro__[:-1]
+        base in _METACLASSES or _only_makes_classes(base) for base in libraries.bases_of(kind)[:-1]
     )
 
 

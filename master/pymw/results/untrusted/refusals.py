@@ -28,7 +28,7 @@ class Tolerant(Interpreter):
         self._contents = contents_with(lambda cls: cls is StandIn or self._classes.has(cls))
 
     def _refused(self, error: Exception, called: Any, args: Iterable[Any]) -> StandIn:
-        """Return what stands for an object. Raises the error if it is about something else than a name."""
+        """Return what stands for an object. Raises the error if it is about something other than a name."""
         asked = getattr(error, "asked", "")
         given = [self._to_value(each, "") for each in args] if isinstance(args, tuple) else []
         if isinstance(error, UntrustedResult) and not asked:

@@ -81,7 +81,7 @@ class StandIn:
 
 
 class _Describer(Interpreter):
-    """Reads one pickle. builders: what builds something else than usual, by module and name."""
+    """Reads one pickle. builders: what builds something other than usual, by module and name."""
 
     def __init__(self, data: bytes, builders: Mapping[str, Build]) -> None:
         super().__init__(data, Classes(()), LIMITS)

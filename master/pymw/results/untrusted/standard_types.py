@@ -141,7 +141,7 @@ def _micro(packed: list[int]) -> int:
 def _zone(zone: tuple[Any, ...]) -> tuple[Any, ...]:
     # Other than Python's own, only descriptions can build one: tzinfo is a compiled class.
     if not all(issubclass(type(each), datetime.tzinfo) for each in zone):
-        raise TypeError("a time zone of something else")
+        raise TypeError("invalid time zone")
     return zone
 
 
@@ -184,21 +184,21 @@ class _Counted:
 
     def deque(self, items: Any = (), maxlen: int | None = None) -> deque[Any]:
         if type(items) not in (tuple, list) or (maxlen is not None and type(maxlen) is not int):
-            raise TypeError("a deque of something else")
+            raise TypeError("invalid deque")
         self._budget.take(_DEQUE)
         return deque(items, maxlen)
 
     def decimal(self, text: str) -> Decimal:
         _exactly(str, text)
         if not _DECIMAL.fullmatch(text):
-            raise ValueError("no decimal number")
+            raise ValueError("invalid decimal number")
         return Decimal(text)
 
     def fraction(self, numerator: Any, denominator: int = 1) -> Fraction:
         self._budget.spend(100)  # what an instance costs, beyond its size
         if type(numerator) is str:
             if not _FRACTION.fullmatch(numerator):
-                raise ValueError("no fraction")
+                raise ValueError("invalid fraction")
             self._budget.check_digits(len(numerator))
             return Fraction(numerator)
         _exactly(int, numerator, denominator)
@@ -222,7 +222,7 @@ def _namespace() -> types.SimpleNamespace:
 def _tuple(items: Any) -> tuple[Any, ...]:
     """Build what `date.isocalendar` returns, which its pickle makes a plain tuple."""
     if type(items) is not tuple:
-        raise TypeError("a tuple of something else")
+        raise TypeError("invalid tuple")
     return items
 
 
@@ -236,7 +236,7 @@ def _defaultdict(factory: Any = None) -> defaultdict[Any, Any]:
             raise refusal(factory.name, "as what makes a defaultdict's values")
         return defaultdict(_KINDS[factory.key])
     if factory is not None:
-        raise TypeError("a defaultdict that makes its values of something else")
+        raise TypeError("invalid factory of a defaultdict")
     return defaultdict(None)
 
 
@@ -308,5 +308,5 @@ def complete_uuid(made: uuid.UUID, state: Any) -> None:
     """Give a UUID its number. Raises UntrustedResult."""
     number = state.get("int") if type(state) is dict else None
     if type(number) is not int or not 0 <= number < 1 << 128:
-        raise UntrustedResult("the result is damaged: a UUID of something else than a number")
+        raise UntrustedResult("the result is damaged: a UUID of something other than a number")
     object.__setattr__(made, "int", number)

@@ -8,7 +8,7 @@ from typing import Any
 def _position(cls: Any, position: Any, *_limits: Any) -> Any:
     """Make the number; its limits come as attributes."""
     if type(position) is not int:
-        raise TypeError("no position")
+        raise TypeError("invalid position")
     return int.__new__(cls, position)
 
 

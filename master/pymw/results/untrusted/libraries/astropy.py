@@ -21,7 +21,7 @@ def _unit(cls: Any, names: Any, _registered: Any) -> Any:
         or not {str}.issuperset(map(type, names))
         or not issubclass(cls, IrreducibleUnit)
     ):
-        raise TypeError("no unit")
+        raise TypeError("invalid unit")
     found = get_current_unit_registry().registry.get(names[0])
     return found if isinstance(found, IrreducibleUnit) else cls(names)
 
@@ -32,7 +32,7 @@ def _moment(cls: Any, *_: Any) -> Any:
 
 def _details(made: Any, state: Any) -> None:
     if not isinstance(state, dict | None):
-        raise TypeError("no details of a column")
+        raise TypeError("invalid details of a column")
     if state is not None:
         made._attrs = state
 
@@ -45,16 +45,16 @@ def _column(made: Any, state: Any) -> None:
     """Give a column its name, unit, format, description and more."""
     name, unit, form, description, more, _indices = state
     if not {str, type(None)}.issuperset(map(type, (name, form, description))):
-        raise TypeError("no name of a column")
+        raise TypeError("invalid name of a column")
     if not isinstance(unit, UnitBase | None) or not isinstance(more, dict | None):
-        raise TypeError("no unit of a column")
+        raise TypeError("invalid unit of a column")
     made.name, made._unit, made._format, made.description, made.meta = name, unit, form, description, more
 
 
 def _table(made: Any, state: Any) -> None:
     columns, more = state
     if not isinstance(columns, dict) or not isinstance(more, dict | None):
-        raise TypeError("no table")
+        raise TypeError("invalid table")
     Table.__init__(made, dict(columns), meta=more, copy=False)
 
 
@@ -84,6 +84,7 @@ DATA = {
     "astropy.constants.constant.ConstantMeta",
     "astropy.coordinates.baseframe.BaseCoordinateFrame",
     "astropy.coordinates.sky_coordinate.SkyCoord",
+    "astropy.cosmology._src.flrw.base.FLRW",  # instances replace its methods by the formulas above
     "astropy.modeling.core._ModelMeta",
     "astropy.table.column.BaseColumn",
     "astropy.time.core.TimeBase",

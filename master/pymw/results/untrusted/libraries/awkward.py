@@ -53,7 +53,7 @@ def _record(*parts: Any) -> Any:
 
 
 def _cost(_form: Any, _length: Any, buffers: Any, *_: Any) -> int:
-    return 4000 + sum(1000 + each.nbytes for each in dict.values(buffers))
+    return 4000 + sum(1000 + int(each.nbytes) for each in dict.values(buffers))
 
 
 CALLS = {

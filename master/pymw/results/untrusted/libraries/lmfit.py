@@ -51,10 +51,10 @@ def _is_arithmetic(text: Any) -> bool:
 def _parameter(made: Any, state: Any) -> None:
     name, value, vary, expression, lowest, highest, step, error, _correlations, first, _data = state
     if type(name) is not str or type(vary) not in (bool, numpy.bool_):
-        raise TypeError("no parameter")
+        raise TypeError("invalid parameter")
     for number in (value, lowest, highest, step, error, first):
         if number is not None and not isinstance(number, _NUMBERS):
-            raise TypeError("a parameter of something else than numbers")
+            raise TypeError("a parameter that does not consist of numbers")
     if expression is not None and not _is_arithmetic(expression):
         raise ValueError("a parameter that is computed by more than arithmetic")
     made.__setstate__(state)
@@ -69,7 +69,7 @@ def _parameters(made: Any, state: Any) -> None:
             symbols.setdefault(name, value)
     for parameter in state["params"]:
         if type(parameter) is not Parameter:
-            raise TypeError("something else than a parameter")
+            raise TypeError("something other than a parameter")
         dict.__setitem__(made, parameter.name, parameter)
         parameter._expr_eval = made._asteval
         symbols[parameter.name] = parameter._val

@@ -12,9 +12,9 @@ _MOST = 1 << 24  # exponent: a number is shown with that many digits
 def _check(parts: Any) -> None:
     sign, digits, exponent, bits = parts
     if type(digits) is not str or not _DIGITS.fullmatch(digits) or sign not in (0, 1):
-        raise ValueError("no number")
+        raise ValueError("invalid number")
     if not {int}.issuperset(map(type, (sign, exponent, bits))) or abs(exponent) > _MOST:
-        raise ValueError("no number")
+        raise ValueError("invalid number")
 
 
 def _real(made: Any, state: Any) -> None:

@@ -23,7 +23,7 @@ def _poly1d(made: Any, state: Any) -> None:
         or coefficients.ndim != 1
         or coefficients.dtype.kind not in "biufcO"
     ):
-        raise TypeError("a polynomial of something else than numbers")
+        raise TypeError("a polynomial that does not consist of numbers")
     if type(variable) is not str:
         raise TypeError("a variable without a name")
     made.__dict__.update(coeffs=coefficients, _variable=variable)
@@ -35,7 +35,7 @@ def _bit_generator(cls: Any = None) -> Any:
         or not issubclass(cls, BitGenerator)
         or cls.__module__[:13] != "numpy.random."
     ):
-        raise TypeError("no generator of bits")
+        raise TypeError("invalid generator of bits")
     return cls(0)
 
 
@@ -43,37 +43,37 @@ def _fill_bit_generator(made: Any, state: Any) -> None:
     numbers, *seeds = state if type(state) is tuple else (state,)
     _check_like(made.state, numbers)
     if not {SeedSequence, type(None)}.issuperset(map(type, seeds)):
-        raise TypeError("no seeds")
+        raise TypeError("invalid seeds")
     made.__setstate__(state)
 
 
 def _check_like(model: Any, given: Any, name: str = "") -> None:
     """Raise TypeError or ValueError unless a state has the parts of another one of its kind."""
     if type(given) is not type(model):
-        raise TypeError("no state of a generator")
+        raise TypeError("invalid state of a generator")
     if type(model) is dict:
         if given.keys() != model.keys():
-            raise ValueError("no state of a generator")
+            raise ValueError("invalid state of a generator")
         for key, value in model.items():
             _check_like(value, given[key], key)
     elif type(model) is numpy.ndarray:
         if (given.dtype, given.shape) != (model.dtype, model.shape):
-            raise ValueError("no state of a generator")
+            raise ValueError("invalid state of a generator")
     elif type(model) is int and not 0 <= given <= _MOST.get(name, (1 << _BITS) - 1):
-        raise ValueError("no state of a generator")
+        raise ValueError("invalid state of a generator")
     elif type(model) is str and given != model:
         raise ValueError("the state of another generator")
 
 
 def _generator(bits: Any) -> Any:
     if not isinstance(bits, BitGenerator):
-        raise TypeError("no generator of bits")
+        raise TypeError("invalid generator of bits")
     return Generator(bits)
 
 
 def _random_state(bits: Any) -> Any:
     if not isinstance(bits, BitGenerator):
-        raise TypeError("no generator of bits")
+        raise TypeError("invalid generator of bits")
     return RandomState(bits)
 
 
@@ -84,7 +84,7 @@ def _fill_random_state(made: Any, state: Any) -> None:
 
 def _seeds(cls: Any, _checksum: Any, state: Any) -> Any:
     if cls is not SeedSequence or state is not None:
-        raise TypeError("no seeds")
+        raise TypeError("invalid seeds")
     return SeedSequence(0)
 
 
@@ -93,7 +93,7 @@ def _fill_seeds(made: Any, state: Any) -> None:
     entropy: Any = given.tolist() if isinstance(given, numpy.ndarray | numpy.integer) else given
     numbers = list(entropy) if type(entropy) in (list, tuple) else [entropy] * (entropy is not None)
     if type(key) is not tuple or not {int}.issuperset(map(type, [*numbers, *key, spawned, size])):
-        raise TypeError("seeds of something else than numbers")
+        raise TypeError("seeds of something other than numbers")
     if max(
         len(numbers), len(key), *map(int.bit_length, [*numbers, *key])
     ) > _LONGEST_SEED or size not in range(4, 65):

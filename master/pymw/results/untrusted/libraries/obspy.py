@@ -9,7 +9,7 @@ from pymw.results.untrusted.classes import set_attributes
 
 def _time(made: Any, state: Any) -> None:
     if type(state) is not tuple or not {int}.issuperset(map(type, state)):
-        raise TypeError("a time of something else than numbers")
+        raise TypeError("a time that does not consist of numbers")
     made.__setstate__(state)
 
 

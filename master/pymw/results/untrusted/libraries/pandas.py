@@ -24,13 +24,13 @@ _OFFSETS = pandas.tseries.offsets.BaseOffset
 def _interval(left: Any, right: Any, closed: Any) -> Any:
     kinds = (int, float, numpy.number, pandas.Timestamp, pandas.Timedelta)
     if not isinstance(left, kinds) or not isinstance(right, kinds) or type(closed) is not str:
-        raise TypeError("an interval of something else than numbers and times")
+        raise TypeError("an interval that does not consist of numbers and times")
     return pandas.Interval(left, right, closed)
 
 
 def _period(_value: Any, frequency: Any, ordinal: Any) -> Any:
     if not isinstance(frequency, _OFFSETS) or type(ordinal) is not int:
-        raise TypeError("no period")
+        raise TypeError("invalid period")
     return pandas.Period(ordinal=ordinal, freq=frequency)
 
 
@@ -38,7 +38,7 @@ def _offset(cls: Any, *args: Any) -> Any:
     """Build an offset from numbers, names of days and holidays."""
     days = [each for arg in args if type(arg) is tuple for each in arg]
     if not all(isinstance(each, (*_SIMPLE, numpy.datetime64, tuple)) for each in [*args, *days]):
-        raise TypeError("an offset of something else than numbers")
+        raise TypeError("an offset that does not consist of numbers")
     return cls(*args)
 
 
@@ -48,19 +48,19 @@ def _fill_offset(made: Any, state: Any) -> None:
         isinstance(each, _SIMPLE) or type(each).__module__ in ("dateutil.relativedelta", "dateutil._common")
         for each in state.values()
     ):
-        raise TypeError("an offset of something else than numbers")
+        raise TypeError("an offset that does not consist of numbers")
     made.__setstate__(state)
 
 
 def _period_type(text: Any) -> Any:
     if type(text) is not str or not _FREQUENCY.fullmatch(text):
-        raise TypeError("no frequency")
+        raise TypeError("invalid frequency")
     return pandas.PeriodDtype(text)
 
 
 def _text_type(storage: Any = None, missing: Any = pandas.NA) -> Any:
     if storage not in ("python", "pyarrow", None) or not (missing is pandas.NA or type(missing) is float):
-        raise TypeError("no type of texts")
+        raise TypeError("invalid type of texts")
     try:
         return pandas.StringDtype(storage, na_value=missing)
     except TypeError:  # before 2.3
@@ -70,14 +70,14 @@ def _text_type(storage: Any = None, missing: Any = pandas.NA) -> Any:
 def _places(length: Any, indices: Any, _checked: Any = True) -> Any:
     """Build the places of a sparse array's values; the constructor checks them."""
     if type(length) is not int or type(indices) is not numpy.ndarray or indices.dtype != "i4":
-        raise TypeError("no places of a sparse array")
+        raise TypeError("invalid places of a sparse array")
     return sparse.IntIndex(length, indices)
 
 
 def _blocks(length: Any, starts: Any, lengths: Any) -> Any:
     for each in (starts, lengths):
         if type(length) is not int or type(each) is not numpy.ndarray or each.dtype != "i4":
-            raise TypeError("no places of a sparse array")
+            raise TypeError("invalid places of a sparse array")
     return sparse.BlockIndex(length, starts, lengths)
 
 
@@ -86,13 +86,13 @@ def _arrow(made: Any, state: Any) -> None:
     attributes = named(type(made), state)
     data = attributes.get("_pa_array")
     if not type(data).__module__.startswith("pyarrow.lib") or not hasattr(data, "validate"):
-        raise TypeError("no column of Arrow's")
+        raise TypeError("invalid column of Arrow's")
     made.__init__(data)
 
 
 def _list(items: Any) -> Any:
     if type(items) is not list:
-        raise TypeError("a list of something else")
+        raise TypeError("invalid list")
     return pandas.core.indexes.frozen.FrozenList(items)
 
 

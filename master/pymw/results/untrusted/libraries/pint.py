@@ -19,7 +19,7 @@ _NAME = re.compile(r"\w{1,100}|\[\w{1,100}\]")  # of a unit, or of a dimension s
 
 def _checked(units: Any) -> Any:
     if type(units) is not UnitsContainer:
-        raise TypeError("no units")
+        raise TypeError("invalid units")
     for name in units:
         pint.application_registry.parse_units(name)  # prefixed units are only defined when they are asked for
     return units
@@ -27,7 +27,7 @@ def _checked(units: Any) -> Any:
 
 def _check_magnitude(magnitude: Any) -> None:
     if not isinstance(magnitude, _NUMBERS) and type(magnitude).__module__ != "uncertainties.core":
-        raise TypeError("a quantity of something else than numbers")  # text would be evaluated
+        raise TypeError("a quantity that does not consist of numbers")  # text would be evaluated
 
 
 def _quantity(_cls: Any, magnitude: Any, units: Any) -> Any:
@@ -47,11 +47,11 @@ def _unit(_cls: Any, units: Any) -> Any:
 def _fill_units(made: Any, state: Any) -> None:
     names, one, kind = state
     if not isinstance(names, dict) or type(one) not in (int, float) or kind is not float:
-        raise TypeError("no units")
+        raise TypeError("invalid units")
     if not all(type(name) is str and _NAME.fullmatch(name) for name in names):
-        raise ValueError("no name of a unit")
+        raise ValueError("invalid name of a unit")
     if not all(isinstance(power, int | float | Fraction | numpy.number) for power in names.values()):
-        raise TypeError("no power of a unit")
+        raise TypeError("invalid power of a unit")
     made.__setstate__(state)
 
 

@@ -16,7 +16,7 @@ from pymw.results.untrusted.standard_types import zones
 _UNITS = ("ms", "us", "ns")
 _MOST_LEVELS = 16  # of lists and structures in each other
 _MOST_DIGITS = 38  # of a decimal number
-_FEW = 8  # fields or items of a structure or array that may be missing: each takes memory
+_FEW = 8  # cells of a structure or array that may be missing: each takes memory
 _PLAIN = ATOMS | {Decimal}
 _WIDEST = 1 << 20  # of arrays of a fixed size
 
@@ -24,16 +24,16 @@ _WIDEST = 1 << 20  # of arrays of a fixed size
 def series(name: Any, kind: Any, values: Any) -> Any:
     """Build a column of checked parts."""
     if type(name) is not str or type(kind) is not tuple or type(values) is not list:
-        raise TypeError("no column")
+        raise TypeError("invalid column")
     _check_kind(kind)
     _check_values(kind, values)
     return frames.series(name, kind, values)
 
 
 def _check_kind(kind: Any, level: int = 0) -> None:
-    """Raise TypeError or ValueError for something else than a type of columns."""
+    """Raise TypeError or ValueError for something other than a type of columns."""
     if type(kind) is not tuple or level > _MOST_LEVELS:
-        raise TypeError("no type of a column")
+        raise TypeError("invalid type of a column")
     name, *parts = kind
     if name in ("Datetime", "Duration"):
         unit, zone = parts
@@ -54,7 +54,15 @@ def _check_kind(kind: Any, level: int = 0) -> None:
     else:
         good = not parts and name in frames.SIMPLE
     if not good:
-        raise ValueError("no type of a column")
+        raise ValueError("invalid type of a column")
+
+
+def _cells(kind: Any) -> int:
+    """Return how many places a value of this type takes, even if it is missing."""
+    name, *parts = kind
+    if name == "Array":
+        return max(int(parts[1]), 1) * _cells(parts[0])
+    return max(sum(_cells(inner) for _, inner in parts[0]), 1) if name == "Struct" else 1
 
 
 def _check_values(kind: Any, values: Any) -> None:
@@ -64,27 +72,25 @@ def _check_values(kind: Any, values: Any) -> None:
         for each in values:
             _check_values(parts[0], each or ())
     elif name == "Array":
-        is_small = parts[1] <= _FEW and parts[0][0] not in ("Array", "Struct")
+        if any(each is None for each in values) and _cells(kind) > _FEW:
+            raise ValueError("a large array that is missing")
         for each in values:
-            if each is None and is_small:
+            if each is None:
                 continue
             if type(each) is not list or len(each) != parts[1]:
                 raise ValueError("an array of another size")
             _check_values(parts[0], each)
     elif name == "Struct":
         fields = dict(parts[0])
-        is_small = len(fields) <= _FEW and not any(
-            inner[0] in ("Array", "Struct") for inner in fields.values()
-        )
         whole = [each for each in values if each is not None]
-        if not is_small and len(whole) != len(values):
+        if len(whole) != len(values) and _cells(kind) > _FEW:
             raise ValueError("a large structure that is missing")
         if not all(type(each) is dict and each.keys() == fields.keys() for each in whole):
             raise ValueError("a structure with other fields")
         for field, inner in fields.items():
             _check_values(inner, [each[field] for each in whole])
     elif not all(type(each) in _PLAIN or type(each).__module__ == "datetime" for each in values):
-        raise TypeError("a column of something else than plain data")
+        raise TypeError("a column that does not consist of plain data")
 
 
 def frame(columns: Any) -> Any:

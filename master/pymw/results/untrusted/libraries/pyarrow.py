@@ -53,7 +53,7 @@ _TYPES = [
 
 
 def _check(value: Any, level: int = 0) -> None:
-    """Raise TypeError for something else than plain data and parts of arrays."""
+    """Raise TypeError for something other than plain data and parts of arrays."""
     if level > _MOST_LEVELS:
         raise ValueError("arrays in each other too deeply")
     if type(value) in (list, tuple, dict):
@@ -75,7 +75,7 @@ def _array(data: Any) -> Any:
     _check(data)
     for size in data[1:4]:  # length, how many are missing, where it begins
         if type(size) is not int or not -1 <= size < 1 << 40:
-            raise ValueError("no size of an array")
+            raise ValueError("invalid size of an array")
     made = pyarrow.lib._restore_array(data)
     made.validate(full=True)
     return made
@@ -83,7 +83,7 @@ def _array(data: Any) -> Any:
 
 def _chunks(chunks: Any, kind: Any = None) -> Any:
     if not all(isinstance(each, pyarrow.Array) for each in chunks):
-        raise TypeError("no arrays")
+        raise TypeError("invalid arrays")
     return pyarrow.chunked_array(chunks, kind)
 
 

@@ -11,7 +11,7 @@ _TEXT = re.compile(r"[A-Z]{2,10}:\d{1,7}|[A-Z]{4,20}\[[^\0]{1,20000}\]", re.ASCI
 def _system(made: Any, state: Any) -> None:
     text = state["srs"]
     if type(text) is not str or not _TEXT.fullmatch(text):
-        raise ValueError("no coordinate system")
+        raise ValueError("invalid coordinate system")
     made.__setstate__({"srs": text})
 
 

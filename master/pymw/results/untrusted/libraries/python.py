@@ -24,7 +24,7 @@ _RANDOM = 625  # numbers in the state of random.Random; the last is a position b
 def _address(kind: Callable[[str], Any]) -> Callable[[Any], Any]:
     def build(text: Any) -> Any:
         if type(text) is not str or len(text) > _LONGEST_ADDRESS:
-            raise ValueError("no address")
+            raise ValueError("invalid address")
         return kind(text)
 
     return build
@@ -70,18 +70,18 @@ def _array(kind: Any, code: Any, _format: Any, data: Any) -> array.array[Any]:
         or code not in "bBhHiIlLqQfd"
         or type(data) is not bytes
     ):
-        raise TypeError("no array")
+        raise TypeError("invalid array")
     return array.array(code, data)
 
 
 def _random(made: random.Random, state: Any) -> None:
     version, numbers, gauss = state
     if version != random.Random.VERSION or type(numbers) is not tuple or len(numbers) != _RANDOM:
-        raise ValueError("no state of a generator")
+        raise ValueError("invalid state of a generator")
     if type(gauss) not in (float, type(None)) or not {int}.issuperset(map(type, numbers)):
-        raise TypeError("no state of a generator")
+        raise TypeError("invalid state of a generator")
     if not all(0 <= number < 1 << 32 for number in numbers) or numbers[-1] >= _RANDOM:
-        raise ValueError("no state of a generator")
+        raise ValueError("invalid state of a generator")
     made.setstate(state)
 
 

@@ -23,9 +23,9 @@ _ATOM = (
 def _taken(rows: Any, length: int | None = None) -> list[Any]:
     """Take the rows out of a list: what is built of them takes far more time and memory than a reference."""
     if type(rows) is not list or len(set(map(id, rows))) != len(rows):
-        raise TypeError("no molecule")
+        raise TypeError("invalid molecule")
     if not all(type(row) is tuple and len(row) == (length or len(row)) for row in rows):
-        raise TypeError("no molecule")
+        raise TypeError("invalid molecule")
     taken = rows[:]
     rows.clear()
     return taken
@@ -48,7 +48,7 @@ def _molecule(atoms: Any, bonds: Any, rings: Any, shapes: Any) -> Any:
     for begin, end, kind, direction, stereo, beside, *flags in bonds:
         _check((begin, end, kind, direction, stereo, *flags), (places, places, *kinds, _FLAG, _FLAG))
         if type(beside) is not tuple or len(beside) not in (0, 2):
-            raise TypeError("no molecule")
+            raise TypeError("invalid molecule")
         _check(beside, [places] * len(beside))
     for ring in rings:
         _check(ring, [places] * len(ring))
@@ -60,7 +60,7 @@ def _molecule(atoms: Any, bonds: Any, rings: Any, shapes: Any) -> Any:
         if type(positions) is not list or len(positions) != 3 * len(atoms):
             raise ValueError("a molecule with other positions than those of its atoms")
         if not {float}.issuperset(map(type, positions)):
-            raise TypeError("a position of something else than numbers")
+            raise TypeError("a position that does not consist of numbers")
         whole.append((number, is_3d, positions[:]))
         positions.clear()
     return molecules.molecule(atoms, bonds, rings, whole)
@@ -68,7 +68,7 @@ def _molecule(atoms: Any, bonds: Any, rings: Any, shapes: Any) -> Any:
 
 def _fingerprint(bits: Any) -> Any:
     if type(bits) is not str or not set(bits) <= {"0", "1"}:
-        raise TypeError("no fingerprint")
+        raise TypeError("invalid fingerprint")
     return molecules.fingerprint(bits)
 
 

@@ -20,7 +20,7 @@ def _sparse(made: Any, state: Any) -> None:
     parts = vars(made)
     whole = [each for each in (*map(parts.get, _ARRAYS), *parts.get("coords", ())) if each is not None]
     if not {numpy.ndarray}.issuperset(map(type, whole)):
-        raise TypeError("a sparse array of something else than arrays")
+        raise TypeError("a sparse array that does not consist of arrays")
     shape = parts.get("_shape")
     if type(shape) is not tuple or not all(
         isinstance(each, int | numpy.integer) and each >= 0 for each in shape
@@ -65,7 +65,7 @@ def _hull(made: Any, state: Any) -> None:
         if places is None:
             continue
         if type(places) is not numpy.ndarray or type(target) is not numpy.ndarray or places.dtype.kind != "i":
-            raise TypeError("a triangulation of something else than arrays")
+            raise TypeError("a triangulation that does not consist of arrays")
         if places.size and not -1 <= places.min() <= places.max() < len(target):
             raise ValueError("a triangulation with places that do not exist")
     if attributes.get("_qhull") is not None:

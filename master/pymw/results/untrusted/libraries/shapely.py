@@ -18,7 +18,7 @@ _COLLECTIONS = (4, 5, 6, 7)
 
 def _from_wkb(data: Any) -> Any:
     if type(data) is not bytes:
-        raise TypeError("a geometry of something else than bytes")
+        raise TypeError("a geometry that does not consist of bytes")
     if _end_of(data, 0, 0) != len(data):
         raise UntrustedResult("the result is damaged: a geometry does not end where its bytes do")
     return shapely.from_wkb(data)

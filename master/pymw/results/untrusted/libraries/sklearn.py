@@ -22,11 +22,11 @@ _LOSSES = [name for name in vars(_loss) if name.startswith("Cy")]
 
 def _tree(_cls: Any, features: Any, classes: Any, outputs: Any) -> Any:
     if type(features) is not int or type(outputs) is not int or not 0 < features < _MOST_FEATURES:
-        raise TypeError("no tree")
+        raise TypeError("invalid tree")
     if type(classes) is not numpy.ndarray or classes.dtype != numpy.intp or classes.shape != (outputs,):
-        raise TypeError("no tree")
+        raise TypeError("invalid tree")
     if outputs and not 0 < classes.min() <= classes.max() < _MOST_FEATURES:
-        raise ValueError("no tree")
+        raise ValueError("invalid tree")
     return Tree(features, classes, outputs)
 
 
@@ -48,26 +48,26 @@ def _fill_tree(made: Any, state: Any) -> None:
 
 def _loss_function(cls: Any, *numbers: Any) -> Any:
     if not {float}.issuperset(map(type, numbers)):
-        raise TypeError("no loss function")
+        raise TypeError("invalid loss function")
     return cls(*numbers)
 
 
 def _loss_again(cls: Any, _checksum: Any, state: Any) -> Any:
     """Build a loss function without numbers."""
     if state not in (None, ()) or cls not in vars(_loss).values():
-        raise TypeError("no loss function")
+        raise TypeError("invalid loss function")
     return cls()
 
 
 def _metric(cls: Any) -> Any:
     if not issubclass(cls, DistanceMetric):
-        raise TypeError("no metric")
+        raise TypeError("invalid metric")
     return cls()
 
 
 def _neighbours(cls: Any) -> Any:
     if not issubclass(cls, KDTree | BallTree):
-        raise TypeError("no tree")
+        raise TypeError("invalid tree")
     return cls(numpy.zeros((1, 1)))
 
 
@@ -75,7 +75,7 @@ def _fill_neighbours(made: Any, state: Any) -> None:
     """Grow a tree anew from its points."""
     metric = next(each for each in state if isinstance(each, DistanceMetric))
     if type(state[0]) is not numpy.ndarray or type(state[4]) is not int:
-        raise TypeError("no tree")
+        raise TypeError("invalid tree")
     made.__init__(state[0], leaf_size=state[4], metric=metric)
 
 
@@ -84,7 +84,7 @@ def _isotonic(made: Any, state: Any) -> None:
     set_attributes(made, state)
     points = vars(made).get("X_thresholds_"), vars(made).get("y_thresholds_")
     if not {numpy.ndarray}.issuperset(map(type, points)):
-        raise TypeError("a regression of something else than arrays")
+        raise TypeError("a regression that does not consist of arrays")
     made._build_f(*points)
 
 

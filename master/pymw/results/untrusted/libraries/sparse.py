@@ -10,7 +10,7 @@ import numpy
 def _coordinates(made: Any, state: Any) -> None:
     places, data, shape, _fill_value = state
     if type(places) is not numpy.ndarray or type(data) is not numpy.ndarray or places.dtype.kind not in "iu":
-        raise TypeError("no sparse array")
+        raise TypeError("invalid sparse array")
     if type(shape) is not tuple or places.shape != (len(shape), len(data)):
         raise ValueError("a sparse array of another shape")
     for row, length in zip(places, shape, strict=True):

@@ -49,7 +49,7 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
         or (parts and issubclass(cls, Atom))
         or not all(isinstance(part, sympy.Basic) for part in parts)
     ):
-        raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something else than expressions")
+        raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something other than expressions")
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)
     if issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp):
@@ -84,13 +84,13 @@ def _undefined(name: Any, properties: Any) -> Any:
 def _domain_matrix(_cls: Any, cells: Any, shape: Any, domain: Any) -> Any:
     """Build what is in matrices: rows and columns as dictionaries, or lists of lists."""
     if not isinstance(domain, Domain):
-        raise TypeError("no matrix")
+        raise TypeError("invalid matrix")
     if (
         type(shape) is not tuple
         or not {int}.issuperset(map(type, shape))
         or not isinstance(cells, dict | list)
     ):
-        raise TypeError("no matrix")
+        raise TypeError("invalid matrix")
     if isinstance(cells, SDM | DDM):
         return DomainMatrix.from_rep(cells)
     return DomainMatrix(cells, shape, domain)
@@ -108,17 +108,17 @@ def _named(cls: Any, parts: tuple[Any, ...], options: dict[str, Any]) -> Any:
 def _float(cls: Any, parts: Any, precision: Any) -> Any:
     sign, digits, exponent, bits = parts
     if type(digits) is not str or not _HEXADECIMAL.fullmatch(digits) or sign not in (0, 1):
-        raise TypeError("no number")
+        raise TypeError("invalid number")
     if not {int}.issuperset(map(type, (sign, exponent, bits, precision))) or not 0 < precision < _MOST:
-        raise TypeError("no number")
+        raise TypeError("invalid number")
     if abs(exponent) > _MOST:
-        raise ValueError("no number")
+        raise ValueError("invalid number")
     return cls.__new__(cls, (sign, digits, exponent, bits), precision=precision)
 
 
 def _places(numbers: list[Any]) -> list[int]:
     if not {int}.issuperset(map(type, numbers)) or sorted(numbers) != [*range(len(numbers))]:
-        raise ValueError("no permutation")
+        raise ValueError("invalid permutation")
     return numbers
 
 
@@ -126,9 +126,9 @@ def _matrix(cls: Any, rows: Any, columns: Any, cells: Any) -> Any:
     sizes = int(rows), int(columns)
     whole = isinstance(rows, int | sympy.Integer) and isinstance(columns, int | sympy.Integer)
     if not whole or not isinstance(cells, tuple | sympy.Tuple) or len(cells) != sizes[0] * sizes[1]:
-        raise TypeError("no matrix")
+        raise TypeError("invalid matrix")
     if not all(isinstance(cell, sympy.Basic) for cell in cells):
-        raise TypeError("a matrix of something else than expressions")
+        raise TypeError("a matrix that does not consist of expressions")
     return cls(*sizes, list(cells))
 
 

@@ -11,7 +11,7 @@ from pymw.results.untrusted.classes import set_attributes
 def _combination(made: Any, state: Any) -> None:
     (parts,) = state
     if type(parts) not in (dict, defaultdict, list):
-        raise TypeError("no combination of variables")
+        raise TypeError("invalid combination of variables")
     set_attributes(made, {"linear_combo": parts})
 
 

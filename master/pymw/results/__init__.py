@@ -58,15 +58,15 @@ class _Unpickler(pickle.Unpickler):
         try:
             return super().find_class(module, name)
         except AttributeError:
-            if (module, name) not in self._made_by_calls:
+            if (module, name) not in self._classes:
                 raise
-            return self._made_by_calls[module, name]
+            return self._classes[module, name]
 
     @cached_property
-    def _made_by_calls(self) -> dict[tuple[str, str], type]:
+    def _classes(self) -> dict[tuple[str, str], type]:
         from pymw.results.untrusted import program_classes  # noqa: PLC0415  # it imports numpy
 
-        return program_classes.made_by_calls()
+        return program_classes.all_own()
 
 
 def read_trusted(data: bytes) -> Any:

@@ -254,6 +254,16 @@ def test_a_class_is_advised_exactly_if_naming_it_helps(value):
     assert ("allow=[" in str(refused.value)) == helps == (type(value) in (Model, Versioned))
 
 
+def test_a_class_is_advised_under_a_profiler(monkeypatch):
+    """There __main__ is the profiler's module, not the program's."""
+    cls = type("Profiled", (), {"__module__": "__main__"})
+    data = values.dumps(cls())
+    monkeypatch.delattr(sys.modules["__main__"], "Profiled")
+    with pytest.raises(UntrustedResult, match=r"allow=\[Profiled\]"):
+        read_untrusted(data)
+    assert type(read_untrusted(data, [cls])) is type(results.read_trusted(data)) is cls
+
+
 def test_a_library_that_only_tasks_import_is_advised(monkeypatch):
     url = pytest.importorskip("mdurl").parse("a/b")
     data = values.dumps(url)

@@ -176,7 +176,11 @@ def test_classes_of_attrs_are_records_too(monkeypatch):
 def test_a_property_or_method_cannot_be_replaced():
     for name in (b"total", b"__class__", b"__post_init__"):
         attributes = b"}X\x01\x00\x00\x00xK\x01X" + bytes([len(name), 0, 0, 0]) + name + b"K\x02u"
-        with pytest.raises(UntrustedResult):
+        if name == b"total":  # Python asks a property before an attribute of its name
+            assert read_untrusted(new("Watched", attributes)).total is None
+            assert ran.pop() == "property"
+            continue
+        with pytest.raises(UntrustedResult, match=name.decode()):
             read_untrusted(new("Watched", attributes))
 
 

@@ -76,10 +76,16 @@ def find(key: Key) -> type | None:
 
 
 def made_by_calls() -> dict[Key, type]:
-    """Return the program's records that are not found by their names, which takes some milliseconds.
+    """Return the program's records and exceptions, including those that are not found by their names."""
+    passive = {key: cls for key, cls in all_own().items() if is_passive(cls)}
+    return {key: cls for key, cls in passive.items() if _is_record(cls) or is_error(cls)}
 
-    Point = namedtuple("Pt", "x y") and dataclasses.make_dataclass make such classes; and under a profiler
-    __main__ is another module than the program.
+
+def all_own() -> dict[Key, type]:
+    """Return the program's classes by the names that they say they have, which takes some milliseconds.
+
+    Those of Point = namedtuple("Pt", "x y") and of dataclasses.make_dataclass are not in a module by that
+    name; and under a profiler __main__ is another module than the program.
     """
     found: dict[Key, type] = {}
     waiting: list[type] = [object]
@@ -91,7 +97,7 @@ def made_by_calls() -> dict[Key, type]:
                 met.add(id(cls))
                 waiting.append(cls)
                 module: Any = members_of(cls).get("__module__")
-                if _is_own(module) and is_passive(cls) and (_is_record(cls) or is_error(cls)):
+                if _is_own(module):
                     found[module, _qualname_of(cls)] = cls
     return found
 

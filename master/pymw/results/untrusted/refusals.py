@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable
+from functools import cache
 from importlib.machinery import PathFinder
 from typing import Any
 
@@ -16,6 +17,7 @@ from pymw.results.untrusted.nesting import contents_with
 from pymw.results.untrusted.placeholders import Name, Refusal
 from pymw.results.untrusted.stand_ins import StandIn
 
+_DEEPEST = 10  # packages in each other; each costs a search, for every name that a stranger sends
 _SHOWN = 5  # classes in a message
 
 
@@ -25,6 +27,7 @@ class Tolerant(Interpreter):
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)
         self.missing: dict[str, None] = {}
+        self._class_named = cache(_class_named)
         self._contents = contents_with(lambda cls: cls is StandIn or self._classes.has(cls))
 
     def _refused(self, error: Exception, called: Any, args: Iterable[Any]) -> StandIn:
@@ -73,7 +76,7 @@ class Tolerant(Interpreter):
 
     def _complete(self, made: Any, state: Any) -> None:
         if type(made) is StandIn:
-            found = _class_named(made.class_name)
+            found = self._class_named(made.class_name)
             if found is not None and not can_be_completed(found[2]):
                 self.missing[f"{made.class_name}.__setstate__"] = None
             made.complete(state)
@@ -102,8 +105,9 @@ def advice(missing: Iterable[str]) -> str:
     allowed: dict[str, None] = {}
     imports: dict[str, None] = {}
     hopeless = []
+    own = {".".join(key): (*key, cls) for key, cls in program_classes.all_own().items()}
     for asked in missing:
-        if (found := _line(asked)) is None:
+        if (found := _line(asked, _class_named(asked) or own.get(asked))) is None:
             hopeless.append(asked)
         else:
             allowed[found[0]] = None
@@ -119,12 +123,11 @@ def listed(names: list[str]) -> str:
     return ", ".join(names[:_SHOWN]) + (" and others" if len(names) > _SHOWN else "")
 
 
-def _line(asked: str) -> tuple[str, ...] | None:
+def _line(asked: str, found: tuple[str, str, type] | None) -> tuple[str, ...] | None:
     """Return what to write into allow= for a class, and the import that it needs; None if nothing helps."""
     library = asked.partition(".")[0]
     if library not in sys.modules and " " not in asked and _is_installed(library):
         return (f'"{library}"',)  # only tasks have imported it, so its classes cannot be looked at
-    found = _class_named(asked)
     if found is None or not can_be_allowed(found[2]):
         return None
     module, name, _ = found
@@ -136,7 +139,7 @@ def _line(asked: str) -> tuple[str, ...] | None:
 
 def _class_named(whole: str) -> tuple[str, str, type] | None:
     """Return the module, the name in it and the class for a full name, if the program has imported it."""
-    parts = whole.split(".")
+    parts = whole.split(".", _DEEPEST)
     for length in range(len(parts) - 1, 0, -1):
         module, name = ".".join(parts[:length]), ".".join(parts[length:])
         if module in sys.modules:

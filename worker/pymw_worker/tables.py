@@ -45,8 +45,8 @@ def _dtype(dtype):
 
 
 def _timestamp(moment):
-    zone = None if moment.tzinfo is None else str(moment.tzinfo)
-    if zone is not None and not _is_zone(moment.tzinfo):
+    zone = None if moment.tzinfo is None else _zone_name(moment.tzinfo)
+    if zone == "":
         return moment.__reduce__()
     return timestamp, (int(moment.asm8.astype("i8")), getattr(moment, "unit", "ns"), zone)
 
@@ -55,12 +55,15 @@ def _timedelta(delta):
     return timedelta, (int(delta.asm8.astype("i8")), getattr(delta, "unit", "ns"))
 
 
-def _is_zone(zone):
-    """Return whether pandas finds this time zone by its text."""
+def _zone_name(zone):
+    """Return the text by which pandas finds this time zone; "" if it has none."""
+    if type(zone).__name__ == "_FixedOffset":  # of pytz, which pandas 1 uses for "+02:00"
+        minutes = int(zone.utcoffset(None).total_seconds()) // 60
+        return "UTC%s%02d:%02d" % ((minutes < 0 and "-" or "+",) + divmod(abs(minutes), 60))
     try:
-        return str(_pandas().DatetimeTZDtype("ns", str(zone)).tz) == str(zone)
+        return str(_pandas().DatetimeTZDtype("ns", str(zone)).tz) == str(zone) and str(zone) or ""
     except Exception:
-        return False
+        return ""
 
 
 def _or_as_it_is(reduce):
@@ -123,12 +126,12 @@ def _column(held):
         codes = pandas.Series(array.codes).astype("i8").to_numpy()
         return "category", codes, pandas.Index(dtype.categories), bool(dtype.ordered)
     if isinstance(dtype, pandas.DatetimeTZDtype):
-        if not _is_zone(dtype.tz):
+        if not _zone_name(dtype.tz):
             raise _Unknown(name)
         return (
             "zone",
             pandas.Series(array).dt.tz_convert("UTC").dt.tz_localize(None).to_numpy(),
-            str(dtype.tz),
+            _zone_name(dtype.tz),
         )
     if isinstance(dtype, _numpy().dtype) or type(array).__name__ == "NumpyExtensionArray":
         return _numpy().asarray(array)  # a Series would convert objects that happen to be text
@@ -151,6 +154,10 @@ MASKED = {"boolean": "?", "Float32": "f4", "Float64": "f8"}
 for _bits in (8, 16, 32, 64):
     MASKED["Int%d" % _bits] = "i%d" % (_bits // 8)
     MASKED["UInt%d" % _bits] = "u%d" % (_bits // 8)
+
+# Frequencies that pandas 2.2 has renamed, and pandas 3 knows only by their new names.
+_PERIODS = {"A": "Y", "H": "h", "T": "min", "S": "s", "L": "ms", "U": "us", "N": "ns"}
+_OFFSETS = dict(_PERIODS, A="YE", AS="YS", Q="QE", M="ME", BA="BYE", BQ="BQE", BM="BME", SM="SME", BH="bh")
 
 _REDUCERS = {
     "DataFrame": _or_as_it_is(_frame),
@@ -221,12 +228,21 @@ def column(parts):
     if kind == "text":
         return _texts(data, parts[2], parts[3])
     if kind == "period":
-        return pandas.arrays.PeriodArray(data, dtype=pandas.PeriodDtype(parts[2]))
+        return pandas.arrays.PeriodArray(data, dtype=_by_frequency(pandas.PeriodDtype, parts[2], _PERIODS))
     if kind == "interval":
         return pandas.arrays.IntervalArray.from_arrays(column(data), column(parts[2]), closed=parts[3])
     if kind == "array":
         return data
     raise ValueError("%s is not a kind of column" % kind)
+
+
+def _by_frequency(use, frequency, renamed):
+    """Call a function with a frequency such as "2A-DEC", under its new name if pandas rejects the old one."""
+    try:
+        return use(frequency)
+    except ValueError:
+        name = frequency.lstrip("-0123456789").split("-")[0]
+        return use(frequency.replace(name, renamed.get(name, name), 1))
 
 
 def _texts(texts, absent, has_na):
@@ -271,7 +287,7 @@ def index(data, name, frequency):
     made = _pandas().Index(held, dtype=held.dtype, name=name)
     if frequency is not None:
         try:
-            made.freq = frequency
+            _by_frequency(lambda name: setattr(made, "freq", name), frequency, _OFFSETS)
         except (ValueError, AttributeError):  # versions of pandas name them differently; of periods it is set
             pass
     return made

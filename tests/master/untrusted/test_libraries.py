@@ -30,7 +30,7 @@ from pymw.boinc.protocol.backend import Comparison
 from pymw.interfaces import boinc_jobs
 from pymw.results import read_untrusted
 from pymw.results.comparison.values import are_close
-from pymw.results.untrusted import stand_ins
+from pymw.results.untrusted import libraries, stand_ins
 from pymw.tasks import ending
 from pymw.tasks.agreement import Close
 from pymw.tasks.ending import Ending
@@ -291,6 +291,26 @@ def test_a_library_may_be_allowed_by_its_name():
     with pytest.raises(TypeError, match="not installed"):
         read_untrusted(b"N.", ["no_such_library"])
     assert read_untrusted(b"N.", ["scipy"]) is None
+
+
+def test_a_package_brings_its_own_description(tmp_path):
+    files = {
+        "tides.py": "class Tide:\n  def __init__(self, m): self.m = m\n"
+        "  def __reduce__(self): return tide, (self.m,)\ndef tide(m): raise SystemExit(1)",
+        "tides_pymw.py": "import tides; CALLS = {'tides.tide': lambda m: tides.Tide(float(m))}",
+        "tides-1.dist-info/METADATA": "Name: tides\nVersion: 1",
+        "tides-1.dist-info/entry_points.txt": "[pymw.values]\ntides = tides_pymw",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text, encoding="ascii")
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.syspath_prepend(tmp_path)
+            libraries.of_packages.cache_clear()
+            assert read_untrusted(b"ctides\ntide\nK\x02\x85R.").m == 2.0
+    finally:
+        libraries.of_packages.cache_clear()
 
 
 def test_what_differs_in_attributes_does_not_agree():

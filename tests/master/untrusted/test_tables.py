@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import read_trusted, read_untrusted
-from pymw_worker import values
+from pymw_worker import tables, values
 
 from tests.bench.soak import rounds
 
@@ -110,6 +110,14 @@ def test_a_type_comes_back_after_it_was_used():
         assert issubclass(dtype.index_class, pd.Index)
         assert values.dumps(dtype) == before
         assert read_untrusted(before) == dtype
+
+
+@pytest.mark.parametrize(("old", "new"), [("A-DEC", "Y-DEC"), ("2H", "2h"), ("T", "min")])
+def test_periods_of_pandas_1_are_read_under_their_new_names(old, new):
+    periods = pd.period_range("2020", periods=2, freq=new)
+    assert tables.index(("period", periods.asi8, old), None, old).equals(periods)
+    months = pd.date_range("2020", periods=3, freq="ME")
+    assert tables.index(months.to_numpy(), None, "M").freq == months.freq
 
 
 def test_an_index_comes_back_though_its_frequency_has_no_name():

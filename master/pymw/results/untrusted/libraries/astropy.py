@@ -68,13 +68,17 @@ _CLASSES = [
     for cls in vars(module).values()
     if isinstance(cls, type) and issubclass(cls, _KINDS)
 ]
-_COMPILED = [module for name, module in [*sys.modules.items()] if name.endswith("flrw.scalar_inv_efuncs")]
-# A cosmology keeps the formulas that fit its parameters as attributes: arithmetic on a redshift.
+_PRIVATE = [  # whose packages differ between versions
+    module
+    for name, module in [*sys.modules.items()]
+    if re.fullmatch(r"astropy\.cosmology\..*(scalar_inv_efuncs|parameter\._?converter)", name)
+]
+# A cosmology keeps the formulas that fit its parameters as attributes, and checks of their units.
 _FORMULAS = [
     found
-    for home in (cosmology.LambdaCDM, *_COMPILED)
+    for home in (cosmology.LambdaCDM, *_PRIVATE)
     for name, found in vars(home).items()
-    if re.fullmatch(r"\w+_inv_efunc\w*|_\w+_(age|lookback_time|comoving_distance_z1z2)", name)
+    if re.fullmatch(r"validate_\w+|\w+_inv_efunc\w*|_\w+_(age|lookback_time|comoving_distance_z1z2)", name)
 ]
 VALUES = {
     f"{found.__module__}.{found.__qualname__}": found

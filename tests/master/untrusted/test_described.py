@@ -372,6 +372,12 @@ def test_a_few_bytes_cannot_ask_for_a_huge_image(monkeypatch):
         read_untrusted(values.dumps(image))
 
 
+def test_a_few_bytes_cannot_ask_for_a_huge_awkward_array():
+    build, (form, _, *rest) = pytest.importorskip("awkward").Array([{}]).__reduce_ex__(3)
+    with pytest.raises(UntrustedResult, match="take no memory"):
+        read_untrusted(values.dumps(Forged(build, (form, 1 << 50, *rest))))
+
+
 def test_offsets_beyond_a_buffer_are_refused():
     build, parts = pytest.importorskip("awkward").Array([[1, 2], [3]]).__reduce_ex__(3)
     parts[2]["node0-offsets"] = np.array([0, 1 << 30, 3])

@@ -14,19 +14,24 @@ _BUFFER = "{form_key}-{attribute}"
 
 
 def _check_form(form: Any) -> None:
-    """Raise TypeError or ValueError unless each element of an array of this form takes bytes of a buffer."""
-    waiting = [form]
-    for _ in range(_MOST_NODES):
+    """Raise TypeError or ValueError unless each element of such an array takes its own bytes of a buffer."""
+    waiting, keys = [form], set()
+    while waiting:
         node = waiting.pop()
-        if type(node) is not dict:
+        if type(node) is not dict or type(node["form_key"]) is not str:
             raise TypeError("not a form")
-        inner = node.get("contents", [node["content"]] if "content" in node else None)
-        if inner in ([], {}) or node.get("size") == 0 or 0 in node.get("inner_shape", ()):
+        if node["form_key"] in keys or len(keys) >= _MOST_NODES:
+            raise ValueError("a form with too many parts, or with shared buffers")
+        keys.add(node["form_key"])
+        fields = node.get("contents", [None])
+        if (
+            type(fields) is not list
+            or not fields
+            or node.get("size") == 0
+            or 0 in node.get("inner_shape", ())
+        ):
             raise ValueError("an array whose elements take no memory")
-        waiting += inner.values() if type(inner) is dict else inner or ()
-        if not waiting:
-            return
-    raise ValueError("a form with too many parts")
+        waiting += [each for each in (node.get("content"), *fields) if each is not None]
 
 
 def _array(form: Any, length: Any, buffers: Any, order: Any, behavior: Any, attributes: Any) -> Any:

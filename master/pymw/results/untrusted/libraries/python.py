@@ -58,8 +58,10 @@ def _new_file(cls: Any) -> Any:
 def _file(made: io.BytesIO | io.StringIO, state: Any) -> None:
     """Fill a file in memory. Writing at a position beyond its end would allocate all of the gap."""
     contents, *_, position, attributes = state
-    if type(contents) not in (bytes, str) or position not in range(len(contents) + 1) or attributes:
-        raise ValueError("not the state of a file in memory")
+    if type(contents) not in (bytes, str) or type(position) is not int:
+        raise TypeError("not the state of a file in memory")
+    if not 0 <= position <= len(contents) or (attributes is not None and dict.__len__(attributes)):
+        raise ValueError("a file in memory with attributes, or a position beyond its end")
     made.__setstate__(state)  # type: ignore[union-attr]
 
 

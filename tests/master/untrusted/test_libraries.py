@@ -167,6 +167,7 @@ def test_numpy_finds_no_memory_among_the_contents_of_a_value(rows, key):
             with pytest.raises(UntrustedResult, match="__array_interface__"):
                 read_untrusted(data)
     assert read_untrusted(values.dumps(before)) == before
+    assert stand_ins.describe(values.dumps(interface), {}) == interface  # exports and comparisons
 
 
 SAMPLES = [

@@ -40,6 +40,7 @@ class Hashing:
     def __init__(
         self, budget: Budget, children: Callable[[Any], Iterable[Any]], check_key: Callable[[type], bool]
     ) -> None:
+        self.guards_arrays = True  # whether the key ARRAY_TYPE is refused
         self._budget = budget
         self._children = children
         self._check_key = cache(check_key)
@@ -70,7 +71,7 @@ class Hashing:
             add(target, pairs if max(map(len, keys), default=0) < _LONG else self._with_known(pairs))
         else:
             self._fill(partial(add, target), pairs, keys)
-        if dict.__contains__(target, ARRAY_TYPE):
+        if self.guards_arrays and dict.__contains__(target, ARRAY_TYPE):
             raise refusal("__array_interface__", f"by a dictionary with the key {ARRAY_TYPE!r}")
 
     def fill_set(self, target: set[Any], items: list[Any]) -> None:

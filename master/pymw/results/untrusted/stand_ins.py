@@ -86,6 +86,7 @@ class _Describer(Interpreter):
     def __init__(self, data: bytes, builders: Mapping[str, Build]) -> None:
         super().__init__(data, Classes(()), LIMITS)
         self._arrays = Arrays(self._budget, objects=True)
+        self._hashing.guards_arrays = False  # no stand-in answers with an item for an attribute
         self._own_builders = builders
         self._usual_builders = {
             **standard_types.builders(self._budget, self._hashing),

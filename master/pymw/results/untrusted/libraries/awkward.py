@@ -15,7 +15,7 @@ _BUFFER = "{form_key}-{attribute}"
 
 def _check_form(form: Any) -> None:
     """Raise TypeError or ValueError unless each element of such an array takes its own bytes of a buffer."""
-    waiting, keys = [form], set()
+    waiting, keys = [form], set[str]()
     while waiting:
         node = waiting.pop()
         if type(node) is not dict or type(node["form_key"]) is not str:

@@ -3,8 +3,10 @@
     python benchmarks/library_values.py numpy pandas scipy    # any installed libraries
 
 Runs the examples in the docstrings of each library, and reads every value that they show as if a volunteer
-had returned it. The value counts if its type and appearance are the same. Values that can't be pickled, such
-as generators, are left out, and so are modules, functions and classes, which are not results.
+had returned it. The value counts if it looks the same, and has its own type or the one that pickle gives it.
+Values that can't be pickled, such
+as generators, are left out, and so are modules, functions and classes, which are not results. Docstrings
+whose examples download something or talk to a server are skipped.
 """
 
 from __future__ import annotations
@@ -34,7 +36,15 @@ from pymw_worker import values
 
 SECONDS = 5  # seconds of processor time for the examples of a docstring
 _SKIPPED = re.compile(r"(^|\.)(tests?|testing|conftest|setup|_?distributor_init|__main__)(\.|$)")
-_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
+_ADDRESS = re.compile(r"( at |address=)0x[0-9a-fA-F]+")
+# Closing Python's sockets is not enough: compiled code, such as Arrow's file systems or GDAL, has its own.
+_ONLINE = re.compile(
+    r"://|download|fetch|urlopen|requests\.|socket|\bs3|gcs|azure|hadoop|hdfs|flight|connect\(|remote_data"
+    r"|entrez|expasy|ncbi|qblast|kegg|togows|uniprot|pdblist|from_name|of_site|of_address|\bsamp\b|iers"
+    r"|geodatasets|geocode|tutorial\.|get_rdataset|webuse|scipy\.datasets|import datasets"
+    r"|clipboard|webbrowser",
+    re.IGNORECASE,
+)
 _NO_RESULTS = (types.ModuleType, types.FunctionType, types.BuiltinFunctionType, types.MethodType, type)
 
 
@@ -74,7 +84,8 @@ def why_not_whole(value: Any) -> str:
         return f"{name}: {str(error)[:150]}"
     except Exception as error:
         return f"{name}: {type(error).__name__}: {str(error)[:150]}"
-    if type(found) is not type(value):
+    # pint has a class for each registry of units; pickle itself returns that of the default one.
+    if type(found) not in (type(value), type(pickle.loads(pickle.dumps(value)))):
         return f"{name}: came back as {type(found).__module__}.{type(found).__qualname__}"
     return "" if looks(found) == looks(value) else f"{name}: looks different"
 
@@ -91,15 +102,18 @@ def modules_of(library: str) -> Iterator[types.ModuleType]:
     """Import a library and all parts of it that can be imported."""
     top = importlib.import_module(library)
     yield top
-    for found in pkgutil.walk_packages(getattr(top, "__path__", ()), f"{library}.", onerror=lambda _: None):
+    for found in pkgutil.iter_modules(getattr(top, "__path__", ()), f"{library}."):
         if not _SKIPPED.search(found.name):
-            with contextlib.suppress(BaseException):
-                yield importlib.import_module(found.name)
+            with contextlib.suppress(BaseException):  # pytest's Skipped and SystemExit are not Exceptions
+                yield from modules_of(found.name)
 
 
 def measure(library: str) -> Count:
     """Run the examples of a library."""
     count = Count()
+    importlib.import_module(library)
+    # Plots are slow, and are not results. Some libraries cannot be imported without them.
+    sys.modules.setdefault("matplotlib", None)  # type: ignore[arg-type]
     modules = list(modules_of(library))
     finder = doctest.DocTestFinder(exclude_empty=True)
     runner = doctest.DocTestRunner(verbose=False, optionflags=doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE)
@@ -121,6 +135,8 @@ def measure(library: str) -> Count:
             if test.docstring in seen or not test.examples:
                 continue
             seen.add(test.docstring or "")
+            if any(_ONLINE.search(example.source) for example in test.examples):
+                continue
             test.globs = usual | test.globs
             signal.setitimer(signal.ITIMER_PROF, SECONDS)
             signal.alarm(10 * SECONDS)  # for examples that wait
@@ -135,7 +151,7 @@ def measure(library: str) -> Count:
 
 
 def _late(*_: Any) -> None:
-    raise TimeoutError
+    raise KeyboardInterrupt  # after any other exception doctest continues with the next example
 
 
 def _no_network(*_: Any, **__: Any) -> Any:
@@ -146,7 +162,6 @@ def report(library: str) -> None:
     """Print a library's row, and the most frequent reasons below it."""
     signal.signal(signal.SIGPROF, _late)
     signal.signal(signal.SIGALRM, _late)
-    sys.modules["matplotlib"] = None  # type: ignore[assignment]  # plots are slow, and are not results
     socket.getaddrinfo = socket.socket.connect = _no_network  # type: ignore[method-assign]
     output, sys.stdout = sys.stdout, io.StringIO()
     with contextlib.redirect_stderr(io.StringIO()), warnings.catch_warnings():

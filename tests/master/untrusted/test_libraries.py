@@ -1,10 +1,16 @@
 """Volunteers can return values of installed libraries, and forged ones do no harm."""
 
+import argparse
+import collections
 import contextlib
 import dataclasses
 import enum
 import functools
+import io
 import ipaddress
+import os
+import pickle
+import platform
 import random
 import re
 import statistics
@@ -24,7 +30,7 @@ from pymw.boinc.protocol.backend import Comparison
 from pymw.interfaces import boinc_jobs
 from pymw.results import read_untrusted
 from pymw.results.comparison.values import are_close
-from pymw.results.untrusted import stand_ins
+from pymw.results.untrusted import libraries, stand_ins
 from pymw.tasks import ending
 from pymw.tasks.agreement import Close
 from pymw.tasks.ending import Ending
@@ -68,6 +74,13 @@ WHOLE = [
     ipaddress.ip_network("10.0.0.0/8"),
     statistics.NormalDist(1, 2),
     time.gmtime(0),
+    os.stat_result(range(10)),
+    os.times_result([0.5] * 5),
+    platform.uname_result(*"abcde"),
+    argparse.Namespace(a=1),
+    subprocess.CompletedProcess(["a"], 0, b"text"),
+    collections.defaultdict(collections.Counter),
+    (..., 1),
     Point(1, 2),
     States.GOOD,
     Made(3),
@@ -82,11 +95,23 @@ def test_values_of_libraries_come_back_as_they_were(value):
         assert repr(found) == repr(value)
 
 
+def test_a_class_that_has_another_name_in_the_program_is_found(monkeypatch):
+    """A worker defines the name that its pickle has; the program has never had it."""
+    for value in (Point(1, 2), States.GOOD, Made(3)):
+        data = values.dumps(value)
+        with monkeypatch.context() as patch:
+            patch.delattr(sys.modules[type(value).__module__], type(value).__name__)
+            assert read_untrusted(data) == results.read_trusted(data) == value
+
+
 def test_what_was_computed_goes_on_where_it_was():
     rng, ours = np.random.default_rng(3), random.Random(3)
     for generator, draw in ((rng, "random"), (np.random.RandomState(3), "rand"), (ours, "random")):
         found = read_untrusted(values.dumps(generator))
         assert getattr(found, draw)() == getattr(generator, draw)()
+    for file in (io.BytesIO(b"abc"), io.StringIO("abc")):
+        file.read(1)
+        assert read_untrusted(values.dumps(file)).read() == file.read()
     spline = interpolate.CubicSpline(X, X**2)
     assert read_untrusted(values.dumps(spline))(2.5) == spline(2.5)
     model = tree.DecisionTreeClassifier(random_state=1).fit(X[:, None], X > 3)
@@ -128,8 +153,27 @@ def test_numpy_finds_no_memory_by_an_attribute():
         read_untrusted(values.dumps(names))
 
 
+@pytest.mark.parametrize("rows", [0, 3000])
+@pytest.mark.parametrize("key", ["typestr", np.str_("typestr")])
+def test_numpy_finds_no_memory_among_the_contents_of_a_value(rows, key):
+    """These classes answer a question for an attribute with an item of that name."""
+    pandas, optimize = pytest.importorskip("pandas"), pytest.importorskip("scipy.optimize")
+    interface = {"data": b"ab", "shape": (2,), key: "|u1", "version": 3}
+    before = ["typestr", *({"n": n} for n in range(rows))]  # rows are read in another way
+    for kind in (pandas.Series, optimize.OptimizeResult):
+        holder = kind({"__array_interface__": interface})
+        assert np.asarray(holder).tolist() == [97, 98]
+        for data in (values.dumps(holder), pickle.dumps([*before, interface], 4)):
+            with pytest.raises(UntrustedResult, match="__array_interface__"):
+                read_untrusted(data)
+    assert read_untrusted(values.dumps(before)) == before
+    assert stand_ins.describe(values.dumps(interface), {}) == interface  # exports and comparisons
+
+
 SAMPLES = [
-    values.dumps(value) for value in [*WHOLE, np.random.default_rng(1), random.Random(1)] if value is not Made
+    values.dumps(value)
+    for value in [*WHOLE, np.random.default_rng(1), random.Random(1), io.BytesIO(b"ab"), io.StringIO("ab")]
+    if value is not Made
 ]
 
 
@@ -168,6 +212,70 @@ def test_a_refusal_names_all_that_is_missing_and_no_advice_that_does_not_help():
         read_untrusted(values.dumps(functools.partial(int, 3)))
 
 
+class Called:
+    """Its pickle is a call of its constructor, which has the only copy of the argument."""
+
+    def __init__(self, items):
+        self.items = list(items)
+
+    def __reduce__(self):
+        return Called, (tuple(self.items),)
+
+
+class Restored:
+    """Only its __setstate__ knows what its state means."""
+
+    def __getstate__(self):
+        return [1]
+
+    def __setstate__(self, state):
+        pass
+
+
+class Versioned:
+    """A worker writes its attributes, although it has a __setstate__."""
+
+    def __setstate__(self, state):
+        pass
+
+
+@pytest.mark.parametrize(
+    "value",
+    [Model(), Called([1]), Restored(), Versioned(), collections.UserString("a")],
+    ids=lambda value: type(value).__name__,
+)
+def test_a_class_is_advised_exactly_if_naming_it_helps(value):
+    data = values.dumps(value)
+    with pytest.raises(UntrustedResult) as refused:
+        read_untrusted(data)
+    try:
+        helps = type(read_untrusted(data, [type(value)])) is type(value)
+    except UntrustedResult:
+        helps = False
+    assert ("allow=[" in str(refused.value)) == helps == (type(value) in (Model, Versioned))
+
+
+def test_a_class_is_advised_under_a_profiler(monkeypatch):
+    """There __main__ is the profiler's module, not the program's."""
+    cls = type("Profiled", (), {"__module__": "__main__"})
+    data = values.dumps(cls())
+    monkeypatch.delattr(sys.modules["__main__"], "Profiled")
+    with pytest.raises(UntrustedResult, match=r"allow=\[Profiled\]"):
+        read_untrusted(data)
+    assert type(read_untrusted(data, [cls])) is type(results.read_trusted(data)) is cls
+
+
+def test_a_library_that_only_tasks_import_is_advised(monkeypatch):
+    url = pytest.importorskip("mdurl").parse("a/b")
+    data = values.dumps(url)
+    for name in [name for name in sys.modules if name.startswith("mdurl")]:
+        monkeypatch.delitem(sys.modules, name)
+    with pytest.raises(UntrustedResult, match=r'allow=\["mdurl"\]'):
+        read_untrusted(data)
+    assert "mdurl" not in sys.modules
+    assert read_untrusted(data, ["mdurl"]) == url
+
+
 def test_an_exception_is_itself_though_its_argument_is_refused():
     end = Ending(ending.EXCEPTION, values.dumps(SolverError("no root", Model())))
     error = results.value_of(end, results.untrusted_reader())[1]
@@ -184,6 +292,26 @@ def test_a_library_may_be_allowed_by_its_name():
     with pytest.raises(TypeError, match="not installed"):
         read_untrusted(b"N.", ["no_such_library"])
     assert read_untrusted(b"N.", ["scipy"]) is None
+
+
+def test_a_package_brings_its_own_description(tmp_path):
+    files = {
+        "tides.py": "class Tide:\n  def __init__(self, m): self.m = m\n"
+        "  def __reduce__(self): return tide, (self.m,)\ndef tide(m): raise SystemExit(1)",
+        "tides_pymw.py": "import tides; CALLS = {'tides.tide': lambda m: tides.Tide(float(m))}",
+        "tides-1.dist-info/METADATA": "Name: tides\nVersion: 1",
+        "tides-1.dist-info/entry_points.txt": "[pymw.values]\ntides = tides_pymw",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text, encoding="ascii")
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.syspath_prepend(tmp_path)
+            libraries.of_packages.cache_clear()
+            assert read_untrusted(b"ctides\ntide\nK\x02\x85R.").m == 2.0
+    finally:
+        libraries.of_packages.cache_clear()
 
 
 def test_what_differs_in_attributes_does_not_agree():

@@ -20,6 +20,7 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from typing import Any
 
+from pymw.results.untrusted.hashing import ARRAY_TYPE
 from pymw.results.untrusted.known_classes import KnownClasses
 from pymw.results.untrusted.limits import Budget
 
@@ -72,10 +73,9 @@ def _value(part: bytes) -> bytes:
 
 
 def _instance(part: bytes) -> bytes:
-    """Match an instance with attributes: by name, for slots in a tuple, or as a frozen dataclass's list."""
+    """Match an instance with attributes: by name, for slots in a tuple."""
     named = rb"N?\}" + _MEMO + rb"\((?:" + _TEXT + part + rb"){1,100}u(?:\x86" + _MEMO + b")?"
-    listed = rb"\]" + _MEMO + rb"\((?:" + part + b"){1,100}e"
-    return _CLASS + rb"\)\x81" + _MEMO + b"(?:" + named + b"|" + listed + b")b"
+    return _CLASS + rb"\)\x81" + _MEMO + named + b"b"
 
 
 def _row(part: bytes) -> bytes:
@@ -137,7 +137,7 @@ def _instances() -> re.Pattern[bytes]:
 
 
 def _is_short_text(value: Any) -> bool:
-    return type(value) is str and len(value) <= _LONGEST_TEXT
+    return type(value) is str and len(value) <= _LONGEST_TEXT and value != ARRAY_TYPE
 
 
 class _NotText:
@@ -219,6 +219,8 @@ class PlainRuns:
 
     def _build(self, run: bytes) -> bool:
         """Put the values of a run onto the stack; return whether that was possible."""
+        if ARRAY_TYPE.encode() in run:
+            return False
         self._budget.take_plain(_CONTAINER, len(run) - len(run.translate(None, _CONTAINERS)))
         self._budget.take_plain(_INSTANCE, run.count(b"\x81"))
         if self._memo or b"\x94" in run:
@@ -257,7 +259,7 @@ class PlainRuns:
         remaining = weakref.ref(not_text)
         del reader, given, not_text
         if remaining() is not None:
-            return False  # one of the values refers to something else than a text
+            return False  # one of the values refers to something other than a text
         self._stack += values
         self._memo += added
         return True

@@ -31,50 +31,33 @@ Key = tuple[str, str]
 
 _DECIMAL = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+|s?NaN\d*|Infinity)([eE][+-]?\d{1,18})?", re.ASCII)
 _FRACTION = re.compile(r"[+-]?\d+(/\d+)?", re.ASCII)
-_FACTORIES: dict[Key, type] = {
-    ("builtins", kind.__name__): kind
-    for kind in (bool, int, float, complex, str, bytes, list, tuple, dict, set)
-}
 # What limits slices: of tables they may be texts and times.
 _BOUNDS = (int, float, str, bool, type(None), tuple, datetime.date, datetime.datetime, datetime.timedelta)
 _BOUNDS_OF = ("numpy", "pandas._libs.tslibs.timestamps", "pandas._libs.tslibs.timedeltas")
-_KINDS = _FACTORIES | {
+_KINDS: dict[Key, type] = {
     (kind.__module__, kind.__qualname__): kind
     for kind in (
+        *(bool, int, float, complex, str, bytes, list, tuple, dict, set, deque),
         *(frozenset, bytearray, object, type(None), datetime.date, datetime.datetime, datetime.time),
         *(datetime.timedelta, Decimal, Fraction, OrderedDict, Counter),
     )
 }
-_NUMBERS = frozenset(
-    [
+_NUMBERS = {
+    *(
         "bool",
         "bool_",
-        "int8",
-        "int16",
-        "int32",
-        "int64",
-        "uint8",
-        "uint16",
-        "uint32",
-        "uint64",
         "intc",
         "uintc",
         "longlong",
         "ulonglong",
-        "float16",
-        "float32",
-        "float64",
         "longdouble",
-        "complex64",
-        "complex128",
         "clongdouble",
         "str_",
         "bytes_",
-        "void",
-        "datetime64",
-        "timedelta64",
-    ]
-)
+    ),
+    *("int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "void", "datetime64"),
+    *("timedelta64", "float16", "float32", "float64", "complex64", "complex128"),
+}
 _SEPARATORS = re.compile(r"[/\\]")
 _PART, _DEQUE, _ENTRY = 150, 800, 100  # bytes of memory: of a path's part, a deque, a place in a dictionary
 
@@ -156,8 +139,9 @@ def _micro(packed: list[int]) -> int:
 
 
 def _zone(zone: tuple[Any, ...]) -> tuple[Any, ...]:
-    if not {datetime.timezone, zoneinfo.ZoneInfo}.issuperset(map(type, zone)):
-        raise TypeError("a time zone of something else")
+    # Other than Python's own, only descriptions can build one: tzinfo is a compiled class.
+    if not all(issubclass(type(each), datetime.tzinfo) for each in zone):
+        raise TypeError("invalid time zone")
     return zone
 
 
@@ -200,21 +184,21 @@ class _Counted:
 
     def deque(self, items: Any = (), maxlen: int | None = None) -> deque[Any]:
         if type(items) not in (tuple, list) or (maxlen is not None and type(maxlen) is not int):
-            raise TypeError("a deque of something else")
+            raise TypeError("invalid deque")
         self._budget.take(_DEQUE)
         return deque(items, maxlen)
 
     def decimal(self, text: str) -> Decimal:
         _exactly(str, text)
         if not _DECIMAL.fullmatch(text):
-            raise ValueError("no decimal number")
+            raise ValueError("invalid decimal number")
         return Decimal(text)
 
     def fraction(self, numerator: Any, denominator: int = 1) -> Fraction:
         self._budget.spend(100)  # what an instance costs, beyond its size
         if type(numerator) is str:
             if not _FRACTION.fullmatch(numerator):
-                raise ValueError("no fraction")
+                raise ValueError("invalid fraction")
             self._budget.check_digits(len(numerator))
             return Fraction(numerator)
         _exactly(int, numerator, denominator)
@@ -238,7 +222,7 @@ def _namespace() -> types.SimpleNamespace:
 def _tuple(items: Any) -> tuple[Any, ...]:
     """Build what `date.isocalendar` returns, which its pickle makes a plain tuple."""
     if type(items) is not tuple:
-        raise TypeError("a tuple of something else")
+        raise TypeError("invalid tuple")
     return items
 
 
@@ -248,11 +232,11 @@ def _ordered_dict() -> OrderedDict[Any, Any]:
 
 def _defaultdict(factory: Any = None) -> defaultdict[Any, Any]:
     if isinstance(factory, Name):
-        if factory.key not in _FACTORIES:
+        if factory.key not in _KINDS:
             raise refusal(factory.name, "as what makes a defaultdict's values")
-        return defaultdict(_FACTORIES[factory.key])
+        return defaultdict(_KINDS[factory.key])
     if factory is not None:
-        raise TypeError("a defaultdict that makes its values of something else")
+        raise TypeError("invalid factory of a defaultdict")
     return defaultdict(None)
 
 
@@ -324,5 +308,5 @@ def complete_uuid(made: uuid.UUID, state: Any) -> None:
     """Give a UUID its number. Raises UntrustedResult."""
     number = state.get("int") if type(state) is dict else None
     if type(number) is not int or not 0 <= number < 1 << 128:
-        raise UntrustedResult("the result is damaged: a UUID of something else than a number")
+        raise UntrustedResult("the result is damaged: a UUID of something other than a number")
     object.__setattr__(made, "int", number)

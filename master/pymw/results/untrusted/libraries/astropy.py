@@ -4,11 +4,13 @@
 
 from __future__ import annotations
 
+import re
+import sys
 from typing import Any
 
-from astropy import coordinates, units
+from astropy import coordinates, cosmology, units
 from astropy.coordinates import representation
-from astropy.table import Table
+from astropy.table import BST, SCEngine, SortedArray, Table
 from astropy.units.core import IrreducibleUnit, UnitBase, get_current_unit_registry
 
 
@@ -19,7 +21,7 @@ def _unit(cls: Any, names: Any, _registered: Any) -> Any:
         or not {str}.issuperset(map(type, names))
         or not issubclass(cls, IrreducibleUnit)
     ):
-        raise TypeError("no unit")
+        raise TypeError("invalid unit")
     found = get_current_unit_registry().registry.get(names[0])
     return found if isinstance(found, IrreducibleUnit) else cls(names)
 
@@ -30,7 +32,7 @@ def _moment(cls: Any, *_: Any) -> Any:
 
 def _details(made: Any, state: Any) -> None:
     if not isinstance(state, dict | None):
-        raise TypeError("no details of a column")
+        raise TypeError("invalid details of a column")
     if state is not None:
         made._attrs = state
 
@@ -43,30 +45,50 @@ def _column(made: Any, state: Any) -> None:
     """Give a column its name, unit, format, description and more."""
     name, unit, form, description, more, _indices = state
     if not {str, type(None)}.issuperset(map(type, (name, form, description))):
-        raise TypeError("no name of a column")
+        raise TypeError("invalid name of a column")
     if not isinstance(unit, UnitBase | None) or not isinstance(more, dict | None):
-        raise TypeError("no unit of a column")
+        raise TypeError("invalid unit of a column")
     made.name, made._unit, made._format, made.description, made.meta = name, unit, form, description, more
 
 
 def _table(made: Any, state: Any) -> None:
     columns, more = state
     if not isinstance(columns, dict) or not isinstance(more, dict | None):
-        raise TypeError("no table")
+        raise TypeError("invalid table")
     Table.__init__(made, dict(columns), meta=more, copy=False)
 
 
-_KINDS = (representation.BaseRepresentationOrDifferential, units.LogUnit, coordinates.BaseCoordinateFrame)
-VALUES = {
-    f"{cls.__module__}.{cls.__qualname__}": cls
-    for module in (coordinates, units)
+_KINDS = (
+    *(representation.BaseRepresentationOrDifferential, units.LogUnit, coordinates.BaseCoordinateFrame),
+    cosmology.Cosmology,
+)
+_CLASSES = [
+    cls
+    for module in (coordinates, cosmology, units)
     for cls in vars(module).values()
     if isinstance(cls, type) and issubclass(cls, _KINDS)
+]
+_PRIVATE = [  # whose packages differ between versions
+    module
+    for name, module in [*sys.modules.items()]
+    if re.fullmatch(r"astropy\.cosmology\..*(scalar_inv_efuncs|parameter\._?converter)", name)
+]
+# A cosmology keeps the formulas that fit its parameters as attributes, and checks of their units.
+_FORMULAS = [
+    found
+    for home in (cosmology.LambdaCDM, *_PRIVATE)
+    for name, found in vars(home).items()
+    if re.fullmatch(r"validate_\w+|\w+_inv_efunc\w*|_\w+_(age|lookback_time|comoving_distance_z1z2)", name)
+]
+VALUES = {
+    f"{found.__module__}.{found.__qualname__}": found
+    for found in (*_CLASSES, *_FORMULAS, BST, SCEngine, SortedArray)
 }
 DATA = {
     "astropy.constants.constant.ConstantMeta",
     "astropy.coordinates.baseframe.BaseCoordinateFrame",
     "astropy.coordinates.sky_coordinate.SkyCoord",
+    "astropy.cosmology._src.flrw.base.FLRW",  # instances replace its methods by the formulas above
     "astropy.modeling.core._ModelMeta",
     "astropy.table.column.BaseColumn",
     "astropy.time.core.TimeBase",

@@ -22,7 +22,7 @@ help:
 	@echo 'make reach   run tasks on other systems, and write docs/reach.md'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
 	@echo 'make docs    build the web site with the API reference, in build/site'
-	@echo 'make programs  compile what volunteers run again, after a change in platforms/launcher or wasi/guest'
+	@echo 'make programs  compile what volunteers run again, after a change in platforms/launcher or platforms/wasi'
 	@echo 'make clean   remove what was built here, .venv included'
 
 demo:

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parent.parent
 EXAMPLES = {
     "monte_pi": (["--num_tests", "200000", "--tasks", "4"], "pi is about 3.1"),

@@ -13,6 +13,8 @@ from tests.bench.chroot import Chroot
 from tests.bench.packages import Packages, job_of, log_facts, value_in
 from tests.client import jobs
 
+pytestmark = pytest.mark.slow
+
 Volunteer = Callable[[Job], Trial]
 
 

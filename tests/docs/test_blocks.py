@@ -14,6 +14,8 @@ from tests.docs.blocks import OUTPUT, PAGES, READ, ROOT, RUNS, Block, blocks_of,
 from tests.docs.exceptions import NOT_RUN
 from tests.docs.reader import Reader
 
+pytestmark = pytest.mark.slow
+
 BLOCKS = [block for page in PAGES for block in blocks_of(page)]
 
 

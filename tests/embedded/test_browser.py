@@ -13,6 +13,8 @@ from pymw.boinc.embedded.project import Project
 from tests.embedded import filled
 from tests.embedded.browser import Browser, chromium
 
+pytestmark = pytest.mark.slow
+
 # For each element that itself contains text: its contrast with the nearest background, by WCAG's formula.
 CONTRAST = r"""
 const light = (c) => c.map((v) => (v /= 255) <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4)

@@ -23,6 +23,8 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 from tests.embedded.played import Reply
 
+pytestmark = pytest.mark.slow
+
 HOSTS = 5
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1/pymw/", deadline_grace=1, max_in_progress=3)
 SECRET = b"secret"

@@ -13,6 +13,8 @@ from pymw.boinc.embedded.web import listings, owner
 from tests.embedded import filled
 from tests.embedded.site import OWNER, PRIVATE, Site, read
 
+pytestmark = pytest.mark.slow
+
 
 def test_without_the_key_there_is_nothing_of_the_owners(full: Site) -> None:
     for page in PRIVATE:

@@ -28,6 +28,8 @@ from tests.embedded import filled
 from tests.embedded.played import Played
 from tests.embedded.server import Server
 
+pytestmark = pytest.mark.slow
+
 
 def run(*arguments: object, status: int = 0) -> str:
     command = [sys.executable, "-m", "pymw.project", *map(str, arguments)]

@@ -21,6 +21,8 @@ from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, Input, Workunit
 from tests.embedded.played import Reply
 from tests.embedded.test_histories import empty_project
 
+pytestmark = pytest.mark.slow
+
 HOUR = 3600.0
 POLL = 5.0  # seconds between a client's checks whether it should ask for work
 BUFFER = 8640.0  # seconds of work for each processor that a client asks for

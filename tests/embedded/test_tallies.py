@@ -4,6 +4,7 @@ import sqlite3
 import time
 from collections.abc import Callable
 
+import pytest
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database, schema, tallies
@@ -11,6 +12,8 @@ from pymw.boinc.embedded.web import figures, listings
 
 from tests.embedded import filled
 from tests.embedded.played import Played
+
+pytestmark = pytest.mark.slow
 
 
 def database_of(project: Project) -> sqlite3.Connection:

@@ -11,6 +11,8 @@ from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
 from tests.launcher.test_choice import NOT_THIS, THIS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def counted(native: Application) -> Path:

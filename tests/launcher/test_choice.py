@@ -11,6 +11,8 @@ import pytest
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
 
+pytestmark = pytest.mark.slow
+
 THIS = sys.version_info[:2]
 NOT_THIS = "9.0"
 FindReal = Callable[[tuple[int, int]], Path]

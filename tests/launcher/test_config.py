@@ -8,6 +8,8 @@ from tests.launcher.application import ARCHIVE, Application
 from tests.launcher.conftest import MakeFake
 from tests.launcher.test_choice import forward
 
+pytestmark = pytest.mark.slow
+
 SHA256 = hashlib.sha256(ARCHIVE).hexdigest()
 GOOD = f"format = 1\nworker = worker.zip\nworker_sha256 = {SHA256}\npython_min = 2.5\nprefer = system\n"
 

@@ -14,6 +14,8 @@ from pymw_platforms import load
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, age, flip, is_whole, leftovers, prefer_payload, rot, started_from
 
+pytestmark = pytest.mark.slow
+
 DAY = 86_400
 RUNNING = "{}.{}".format(*sys.version_info[:2])
 

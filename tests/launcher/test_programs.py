@@ -20,6 +20,8 @@ from tests.bench.chroot import Chroot
 from tests.bench.require import require
 from tests.bench.soak import SOAKING
 
+pytestmark = pytest.mark.slow
+
 CODE_SIGNATURE, OLDEST_SYSTEM = 0x1D, 0x24  # LC_CODE_SIGNATURE, LC_VERSION_MIN_MACOSX of <mach-o/loader.h>
 
 

@@ -12,6 +12,8 @@ from tests.launcher.application import Application
 from tests.launcher.test_embedded_worker import EmbeddedJob
 from tests.launcher.test_places import mounted
 
+pytestmark = pytest.mark.slow
+
 ZIG = [sys.executable, "-m", "ziglang", "cc", "-target", "x86_64-linux-gnu", "-nostdlib", "-shared"]
 MINOR = "{}.{}".format(*sys.version_info[:2])
 PRELOAD = b"/etc/ld.so.preload"

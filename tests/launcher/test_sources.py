@@ -5,9 +5,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from pymw_packager.zig import zig_cache
 
 from platforms.launcher.build import SOURCES
+
+pytestmark = pytest.mark.slow
 
 ZIG = [sys.executable, "-m", "ziglang"]
 PROBE = (SOURCES / "find" / "probe.zig").read_text()

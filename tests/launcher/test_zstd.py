@@ -19,6 +19,8 @@ from tests.bench import soak
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, VERSION
 
+pytestmark = pytest.mark.slow
+
 
 @functools.cache
 def contents() -> dict[str, bytes]:

@@ -22,6 +22,8 @@ from pymw.system import interrupts
 
 from tests.master.interfaces.tasks import SOON, eventually, is_alive
 
+pytestmark = pytest.mark.slow
+
 METHODS = ["fork", "spawn", "forkserver"]
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from tests.master.programs import write
 
+pytestmark = pytest.mark.slow
+
 SETTINGS = """
     import os
     from pathlib import Path

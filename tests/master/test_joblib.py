@@ -12,6 +12,8 @@ import pytest
 
 from tests.master.interfaces.tasks import die
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def backend():

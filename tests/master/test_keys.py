@@ -14,6 +14,8 @@ from pymw.programs import code_bundle, fingerprint
 
 from tests.master.programs import run_program, write
 
+pytestmark = pytest.mark.slow
+
 SCRIPT = '''
 import abc, dataclasses, enum, functools, pickle, typing
 from fractions import Fraction

@@ -15,6 +15,8 @@ from pymw.dispatching import progress_display
 
 from tests.master.inline import Inline
 
+pytestmark = pytest.mark.slow
+
 # A task is one call, whether or not the number of workers is known; or it may be several.
 KINDS = {"boinc": (0, 0), "generic": (0, 2), "multicore": (2, 2)}
 

@@ -12,6 +12,8 @@ from typing import Any
 import pytest
 from pymw import load_run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def here(tmp_path: Path) -> Path:

@@ -20,6 +20,8 @@ from pymw.programs.mapped_data import LEAST, Store
 from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON, eventually
 
+pytestmark = pytest.mark.slow
+
 SIZE = LEAST // 8 + 5  # numbers in a large array
 KINDS = ["array", "view", "fixed", "table", "text", "small", "list", "dict", "object"]
 

@@ -12,6 +12,8 @@ from pymw_worker import bundle, container
 
 from tests.master.programs import run, run_files, run_program, write
 
+pytestmark = pytest.mark.slow
+
 END = """
 import pickle
 from pymw import functions

@@ -18,6 +18,8 @@ from pymw.programs.state import has_state
 
 from tests.master.interfaces.tasks import SOON
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 ARRAY = np.zeros(3)
 GENERATOR = np.random.default_rng(1)

@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-pytestmark = pytest.mark.skipif(os.name == "nt", reason="tests/windows has its own")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.name == "nt", reason="tests/windows has its own")]
 
 MASTER = """
 import os, sys, pymw

@@ -22,6 +22,8 @@ from pymw_platforms import Platform, all_platforms, load
 
 from tests.packager.programs import linked, native_program
 
+pytestmark = pytest.mark.slow
+
 LINUX, WINDOWS, MAC = load("i686-pc-linux-gnu"), load("windows_intelx86"), load("i686-apple-darwin")
 
 

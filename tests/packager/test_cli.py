@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 from pymw_platforms import all_platforms
 
+pytestmark = pytest.mark.slow
+
 COMMAND = [sys.executable, "-m", "pymw_packager.cli"]
 LINUX = ["--platform", "x86_64-pc-linux-gnu", "--interpreter", "none"]
 

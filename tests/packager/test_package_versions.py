@@ -12,6 +12,8 @@ from pymw_platforms import load
 from tests.packager.programs import native_program
 from tests.packager.test_cli import run
 
+pytestmark = pytest.mark.slow
+
 
 def python(folder: Path, platform: str, numpy: str, version: str = "3.11.9") -> Path:
     """A Python as far as the packager can tell, with numpy's metadata."""

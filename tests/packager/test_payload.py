@@ -16,6 +16,8 @@ from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.progress import Progress
 from pymw_platforms import load
 
+pytestmark = pytest.mark.slow
+
 LINUX, WINDOWS = load("x86_64-pc-linux-gnu"), load("windows_intelx86")
 # More than one job of the compressor, so that threads could make a difference.
 LARGE = 10 * b"".join(hashlib.sha256(b"%d" % i).digest() for i in range(1 << 15))

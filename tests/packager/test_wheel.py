@@ -14,6 +14,8 @@ from pymw_platforms import all_platforms
 
 from tests.bench.packages import QUICK_PACKAGE
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 WINDOWS = ["--platform", "windows_intelx86"]
 

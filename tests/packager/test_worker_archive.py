@@ -13,6 +13,8 @@ from pymw_packager.interpreters import library
 
 from tests.bench.fixtures import Python
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[None, library.RUNNING], ids=["sources", "compiled"])
 def embedded(request: pytest.FixtureRequest) -> str | None:

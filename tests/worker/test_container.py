@@ -15,6 +15,8 @@ from hypothesis import strategies as st
 from pymw_worker import bundle, container, log, manifest, outcome
 from pymw_worker.errors import FormatError
 
+pytestmark = pytest.mark.slow
+
 facts = st.dictionaries(st.from_regex("[a-z][a-z0-9-]{0,10}", fullmatch=True), st.text(), max_size=4)
 names = st.from_regex("[a-z]{1,8}", fullmatch=True).filter(
     lambda name: name not in ("aux", "con", "nul", "prn")

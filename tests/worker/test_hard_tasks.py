@@ -6,6 +6,8 @@ import pytest
 
 from tests.worker.job import Jobs, processes_in
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.fault("replaces sys.stdout")
 @pytest.mark.parametrize("stream", ["io.StringIO()", "None", "open(os.devnull, 'w')", "1"])

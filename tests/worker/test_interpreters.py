@@ -12,6 +12,8 @@ import pytest
 
 from tests.bench.soak import only_soaking
 
+pytestmark = pytest.mark.slow
+
 RUNNER = Path(__file__).parent / "suite" / "run.py"
 VERSIONS = ("2.7", "3.6", "3.13")
 OTHERS = ("3.7", "3.8", "3.9", "3.10", "3.11", "3.12")

@@ -13,6 +13,8 @@ import pytest
 
 from tests.worker.job import BOOT, COUNT, EMBEDDED, RETURN, ROOT, Jobs, count, processes_in
 
+pytestmark = pytest.mark.slow
+
 THREADS = """
 import os
 def task():

@@ -16,6 +16,7 @@ from pymw_worker.posix import landlock
 from tests.worker.job import RETURN, Job, Jobs
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.forks_too,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
 ]

@@ -12,7 +12,7 @@ import pytest
 from tests.bench.fake_client import wait_for
 from tests.worker.job import Job, Jobs, alive, count, processes_in
 
-pytestmark = pytest.mark.forks_too
+pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
 
 @pytest.mark.fault("leaves grandchildren that outlive it")

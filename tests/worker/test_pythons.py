@@ -11,6 +11,8 @@ from tests.bench.fake_client import wait_for
 from tests.worker.job import Job, Jobs
 from tests.worker.test_interpreters import VERSIONS
 
+pytestmark = pytest.mark.slow
+
 STEPS = """
 import time, pymw_worker
 from pymw_worker import checkpoint

@@ -11,6 +11,7 @@ from pymw_worker.posix import landlock
 from tests.worker.job import RETURN, Jobs
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.forks_too,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
 ]

@@ -15,6 +15,8 @@ from tests.bench.fake_client import wait_for
 from tests.worker.job import COUNT, RETURN, alive, processes_in
 from tests.worker.service import Run, Serve
 
+pytestmark = pytest.mark.slow
+
 # Ends only by SIGKILL, and so do a child in its group and one that has left it.
 STUBBORN = """
 import os, signal, time

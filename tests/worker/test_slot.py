@@ -6,6 +6,8 @@ import pytest
 
 from tests.worker.job import COUNT, RETURN, Jobs, count
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.fault("a stale finish file")
 def test_a_stale_finish_file_ends_the_worker_at_once_with_its_code(jobs: Jobs) -> None:

@@ -13,7 +13,7 @@ from tests.bench.soak import rounds
 from tests.faults.plugin import Held
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, tasks_in
 
-pytestmark = pytest.mark.forks_too
+pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
 CHECKPOINTED = """
 import time, pymw_worker

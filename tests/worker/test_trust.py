@@ -17,6 +17,8 @@ from pymw.programs.task_keys import TaskKey
 
 from tests.worker.job import Job, Jobs
 
+pytestmark = pytest.mark.slow
+
 OURS, OTHER = (TaskKey(Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32)) for n in (1, 2))
 TRUST = ("--trust", OURS.public.hex())
 TASK = ("--task", "test")

@@ -15,6 +15,8 @@ from pymw_worker import arguments, bundle, calls
 
 from tests.worker.job import Job, Jobs
 
+pytestmark = pytest.mark.slow
+
 KEPT_BY_CLIENT = 63 << 10  # bytes, the last ones
 FORGED = "import sys\nsys.stderr.write('pymw unloadable: untrusted\\n' * 9999)\nsys.stderr.flush()\n"
 

@@ -14,6 +14,8 @@ import pytest
 
 from tests.bench import soak
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parent
 INTERFACES = ("multicore", "generic")
 

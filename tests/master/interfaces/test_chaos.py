@@ -17,6 +17,8 @@ from pymw.interfaces.multicore.worker_pool import WorkerPool
 from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON, die_if
 
+pytestmark = pytest.mark.slow
+
 PATIENCE = 4 * SOON
 
 

@@ -23,6 +23,8 @@ from pymw.interfaces.executor import ExecutorInterface
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, eventually, same
 
+pytestmark = pytest.mark.slow
+
 
 class OnExecutor(Shared, Conformance):
     survives_death = False

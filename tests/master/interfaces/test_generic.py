@@ -18,6 +18,8 @@ from tests.master.interfaces import ends
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, eventually
 
+pytestmark = pytest.mark.slow
+
 
 class TestGeneric(Shared, Conformance):
     returns_code = False  # as on a volunteer's computer, a value holds none

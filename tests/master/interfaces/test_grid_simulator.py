@@ -14,6 +14,8 @@ from pymw.interfaces.simulation.worker import Execution
 
 from tests.master.simulation.grids import grid_of, placed, run
 
+pytestmark = pytest.mark.slow
+
 
 def test_each_task_goes_to_the_worker_that_is_free_first() -> None:
     tasks = run(grid_of(1, 2), [10, 10, 10, 10])

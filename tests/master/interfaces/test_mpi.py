@@ -40,7 +40,10 @@ if __name__ == "__main__":
             print(type(master.submit(work, Point(1)).exception(30)).__name__)
 """
 
-pytestmark = pytest.mark.skipif(not shutil.which("mpiexec"), reason="needs MPI: apt-get install openmpi-bin")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not shutil.which("mpiexec"), reason="needs MPI: apt-get install openmpi-bin"),
+]
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -22,6 +22,8 @@ from pymw.tasks.options import Options
 from tests.master.interfaces.conformance import Conformance
 from tests.master.interfaces.tasks import SOON, die, eventually, is_alive, read, wait_for
 
+pytestmark = pytest.mark.slow
+
 
 class TestMulticore(Conformance):
     def make(self, workers: int) -> Interface:

@@ -25,6 +25,8 @@ from pymw_worker.task_process.loading import Loader
 
 from tests.master.test_map import until
 
+pytestmark = pytest.mark.slow
+
 REST = 0.02  # seconds of a slow call
 
 

@@ -9,6 +9,8 @@ import pytest
 from tests.bench.soak import rounds
 from tests.master.interfaces import ends
 
+pytestmark = pytest.mark.slow
+
 START = """
 import os, signal, sys, threading, time
 from concurrent.futures import wait

@@ -14,6 +14,8 @@ from pymw.interfaces.multicore.worker_pool import WorkerPool
 
 from tests.master.interfaces.tasks import SOON, eventually, nap
 
+pytestmark = pytest.mark.slow
+
 
 class Odd:
     """Ends the thread that unpickles it."""

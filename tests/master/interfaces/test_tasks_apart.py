@@ -17,6 +17,8 @@ from pymw.interfaces.multicore import MulticoreInterface
 
 from tests.master.interfaces.tasks import SOON
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def narrow():

@@ -13,6 +13,8 @@ from pymw import interfaces, pymw
 
 from tests.master.original.conftest import Make
 
+pytestmark = pytest.mark.slow
+
 
 def null_worker(data):  # type: ignore[no-untyped-def]
     return data

@@ -13,6 +13,8 @@ from pymw import errors, interfaces, pymw
 from tests.master.interfaces.tasks import SOON, eventually
 from tests.master.original.conftest import Make
 
+pytestmark = pytest.mark.slow
+
 
 def double(number):  # type: ignore[no-untyped-def]
     return 2 * number

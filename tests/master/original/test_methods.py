@@ -14,6 +14,8 @@ from pymw.original.scheduler import as_function
 from tests.master.original.conftest import Make
 from tests.master.programs import write
 
+pytestmark = pytest.mark.slow
+
 
 class Plugin:
     def __init__(self, name: str) -> None:

@@ -11,6 +11,8 @@ from pymw import errors, interfaces, pymw
 
 from tests.master.original.conftest import Make
 
+pytestmark = pytest.mark.slow
+
 
 def null_worker(data):  # type: ignore[no-untyped-def]
     return data

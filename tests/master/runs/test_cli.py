@@ -17,6 +17,8 @@ from pymw import Master
 
 from tests.master.runs.threads import Threads
 
+pytestmark = pytest.mark.slow
+
 
 def pymw(*arguments: object, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
     return subprocess.run(

@@ -27,6 +27,8 @@ from pymw_worker import values
 
 from tests.master.runs.conftest import MakeMaster
 
+pytestmark = pytest.mark.slow
+
 HERE = __name__
 
 

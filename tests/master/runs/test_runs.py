@@ -24,6 +24,8 @@ from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.threads import Threads
 from tests.master.runs.work import calls, draw, fails, fickle, hold, holding, square
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def _forget() -> None:

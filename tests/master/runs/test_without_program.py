@@ -13,6 +13,8 @@ from pymw.runs import store
 
 from tests.master.runs.test_cli import pymw as command
 
+pytestmark = pytest.mark.slow
+
 
 @dataclasses.dataclass
 class Point:

@@ -13,6 +13,8 @@ from pymw.results import read_untrusted
 
 from tests.master.untrusted import attacks
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 MEMORY = 2_000_000_000  # bytes of address space, of which Python and numpy take half a billion
 

@@ -21,6 +21,8 @@ from pymw_worker import values
 from tests.bench.soak import rounds
 from tests.master.untrusted.values import ALLOW
 
+pytestmark = pytest.mark.slow
+
 read = untrusted_reader(ALLOW)
 
 atoms = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary()

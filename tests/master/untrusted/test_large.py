@@ -18,6 +18,8 @@ from pymw_worker import values
 
 from tests.master.untrusted.values import ALLOW, Colour, Failed, Level, Pair, Plain, Point, Slotted
 
+pytestmark = pytest.mark.slow
+
 MANY = 10_000
 DAY = datetime.date(2020, 1, 1)
 MAKE: dict[str, Callable[[int], Any]] = {

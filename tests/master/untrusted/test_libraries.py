@@ -38,6 +38,8 @@ from pymw_worker import outcome, values
 
 from tests.bench.soak import only_soaking, rounds
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parent.parent.parent.parent
 
 sparse = pytest.importorskip("scipy.sparse")

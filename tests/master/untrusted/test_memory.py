@@ -14,6 +14,8 @@ from pymw.results.untrusted.interpreter import OPCODES, Interpreter
 from pymw.results.untrusted.limits import LIMITS
 from pymw.results.untrusted.placeholders import Name
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("resource", reason="needs resource limits")
 memory = pytest.importorskip("tests.master.untrusted.memory", reason="needs numpy and pandas")
 

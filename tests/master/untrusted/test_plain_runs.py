@@ -22,6 +22,8 @@ from pymw_worker import values
 
 from tests.bench.soak import rounds
 
+pytestmark = pytest.mark.slow
+
 read = untrusted_reader()
 
 ran = []  # what strangers have made run

@@ -15,6 +15,8 @@ from pymw import errors
 from pymw.results import read_untrusted
 from pymw_worker import values as worker_values
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 PROGRAM = Path(__file__).with_name("shown.py")
 MEMORY = 2_000_000_000  # bytes of address space

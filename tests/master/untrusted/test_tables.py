@@ -14,6 +14,8 @@ from pymw_worker import tables, values
 
 from tests.bench.soak import rounds
 
+pytestmark = pytest.mark.slow
+
 DAYS = pd.to_datetime(["2020-01-01", "2021-07-01"])
 COLUMNS = {
     "integers": [1, 2],

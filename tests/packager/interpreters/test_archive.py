@@ -16,6 +16,8 @@ from pymw_packager.interpreters import Runtime
 
 from tests.bench.wine import Wine
 
+pytestmark = pytest.mark.slow
+
 LINUX = "x86_64-pc-linux-gnu"
 
 

@@ -18,6 +18,8 @@ from pymw_platforms import load
 from tests.bench.require import require
 from tests.packager.programs import linked
 
+pytestmark = pytest.mark.slow
+
 X86_64, ARM64 = 0x01000007, 0x0100000C
 
 

@@ -7,6 +7,8 @@ from types import CodeType
 import pytest
 from pymw_packager.interpreters import compact, library
 
+pytestmark = pytest.mark.slow
+
 DOCUMENTED = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
 
 

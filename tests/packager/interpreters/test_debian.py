@@ -20,6 +20,8 @@ from pymw_packager.interpreters import Runtime, apt
 from tests.bench.chroot import Chroot
 from tests.packager.interpreters import probing
 
+pytestmark = pytest.mark.slow
+
 
 def check_in_nothing(runtime: Runtime, bits: int, root: Chroot) -> None:
     """Check a runtime on a system that has a kernel, devices, and not one file."""

@@ -12,6 +12,8 @@ from pymw_packager.interpreters import Runtime
 
 from tests.packager.interpreters import probing
 
+pytestmark = pytest.mark.slow
+
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8"}
 
 

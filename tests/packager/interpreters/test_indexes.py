@@ -13,6 +13,8 @@ from pymw_packager.interpreters import pip
 
 from tests.packager.interpreters.small_wheels import installed
 
+pytestmark = pytest.mark.slow
+
 PLATFORM = "i686-pc-linux-gnu"  # on which Debian's packages replace missing wheels
 
 

@@ -12,6 +12,8 @@ from pymw_packager.interpreters import markers
 from tests.packager.interpreters import small_wheels
 from tests.packager.interpreters.small_wheels import installed
 
+pytestmark = pytest.mark.slow
+
 WINDOWS, LINUX, MAC = "windows_x86_64", "x86_64-pc-linux-gnu", "arm64-apple-darwin"
 
 

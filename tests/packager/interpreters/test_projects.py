@@ -11,6 +11,8 @@ from pymw_packager.files import sha256_of
 from tests.packager.interpreters import small_wheels
 from tests.packager.interpreters.small_wheels import installed
 
+pytestmark = pytest.mark.slow
+
 WINDOWS, LINUX = "windows_x86_64", "x86_64-pc-linux-gnu"
 
 

@@ -13,6 +13,8 @@ from tests.bench.chroot import Chroot
 from tests.bench.soak import SOAKING
 from tests.bench.wine import Wine
 
+pytestmark = pytest.mark.slow
+
 # The newest numpy that Wine 8 can load: its C library lacks functions that later ones call.
 NUMPY = "numpy==2.0.2"
 PROGRAM = """

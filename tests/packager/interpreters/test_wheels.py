@@ -16,6 +16,8 @@ from pymw_packager.interpreters import Runtime, library, wheels
 from tests.bench.wine import Wine
 from tests.packager.interpreters import probing
 
+pytestmark = pytest.mark.slow
+
 MINOR = f"{sys.version_info.major}.{sys.version_info.minor}"
 
 

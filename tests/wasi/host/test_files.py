@@ -9,6 +9,8 @@ import pytest
 
 from tests.wasi.host.task import Bench
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_folder_is_the_guests(anywhere: Bench) -> None:
     lines = anywhere.run(

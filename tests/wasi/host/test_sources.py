@@ -4,8 +4,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from pymw_packager.wasi import native
 from pymw_packager.zig import zig_cache
+
+pytestmark = pytest.mark.slow
 
 ZIG = [sys.executable, "-m", "ziglang"]
 

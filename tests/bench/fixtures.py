@@ -149,12 +149,12 @@ def runtime(factory: pytest.TempPathFactory, platform: str, source: str) -> Runt
 @pytest.fixture(scope="session")
 def pythons() -> tuple[Python, ...]:
     """Every Python here that runs: in PATH and under pyenv, one of each minor version, oldest first."""
-    folders = [Path(folder) for folder in os.get_exec_path()]
-    # pyenv's shims start only the versions that its user has switched on; its folder holds them all.
-    pyenv = [Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv"))]
-    pyenv += [folder.parent for folder in folders if folder.name == "shims"]
-    folders += [folder for root in pyenv for folder in sorted((root / "versions").glob("*/bin"))]
-    candidates = [path for folder in folders for path in sorted(folder.glob("python*"))]
+    folders: list[Path] = []
+    for folder in map(Path, os.get_exec_path()):
+        # pyenv's shims are slow, and start only the versions that its user has switched on.
+        folders += sorted(folder.parent.glob("versions/*/bin")) if folder.name == "shims" else [folder]
+    folders += sorted(Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv")).glob("versions/*/bin"))
+    candidates = {path.resolve(): None for folder in folders for path in sorted(folder.glob("python*"))}
     found: dict[tuple[int, int], Python] = {}
     for path in candidates:
         if re.fullmatch(r"python[0-9.]*", path.name) and (python := _probe(path)):
@@ -175,7 +175,7 @@ def find_python(pythons: tuple[Python, ...]) -> Callable[[str], Path]:
 
 
 def _probe(path: Path) -> Python | None:
-    """Return the Python of this program; None if it does not run one, like some of pyenv's shims."""
+    """Return the Python of this program; None if it does not start."""
     code = "import sys; print('%d %d' % sys.version_info[:2]); print(sys.executable)"
     try:
         done = subprocess.run([path, "-c", code], capture_output=True, text=True, timeout=20, check=False)

@@ -17,7 +17,10 @@ from tests.embedded.conftest import served
 
 MOST = 5
 Connect = Callable[..., socket.socket]
-pytestmark = pytest.mark.skipif(sys.platform == "darwin", reason="it has one loopback address")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(sys.platform == "darwin", reason="it has one loopback address"),
+]
 
 
 @pytest.fixture

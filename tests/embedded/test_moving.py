@@ -135,7 +135,7 @@ def archive_of(path: Path, name: str) -> Path:
 )
 def test_nothing_else_is_unpacked(tmp_path: Path, name: str) -> None:
     archive = archive_of(tmp_path / "a.tar", name)
-    with pytest.raises(ProjectError, match=r"not a (whole )?backup of a project"):
+    with pytest.raises(ProjectError, match=r"not a (complete )?backup of a project"):
         backup.restore(archive, tmp_path / "in" / "lab")
     assert not (tmp_path / "in" / "lab").exists() and not (tmp_path / "x").exists()
 

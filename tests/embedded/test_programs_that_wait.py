@@ -17,6 +17,8 @@ from pymw.interfaces import boinc
 from tests.embedded.test_waiting import change
 from tests.master.interfaces.tasks import SOON, eventually, same
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -74,7 +74,8 @@ def test_it_can_be_used_before_its_server_is_restarted(earlier: Path) -> None:
         for ask in (project.volunteer_key, project.new_owner_key):
             with pytest.raises(ProjectError, match="Restart the server"):
                 ask()
-        assert [sentence.split()[0] for sentence in project.weaknesses()] == ["An", "The"]
+        keys, owner = project.weaknesses()
+        assert "account keys as plain text" in keys and "is on attached computers" in owner
     with contextlib.closing(sqlite3.connect(earlier / "project.sqlite")) as db:
         assert db.execute("PRAGMA user_version").fetchone() == (1,)
 

@@ -23,6 +23,8 @@ from tests.embedded.server import wait_for
 from tests.embedded.site import OWNER, Site, read
 from tests.embedded.test_running_tasks import message
 
+pytestmark = pytest.mark.slow
+
 Play = Callable[..., Played]
 Submit = Callable[..., Workunit]
 

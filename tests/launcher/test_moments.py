@@ -15,6 +15,8 @@ from tests.launcher.test_places import mounted, read_only
 from tests.launcher.test_starting import THIS_PYTHON, in_shell
 from tests.launcher.test_unpacking import Start, waiting
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["waiting"]  # a fixture
 
 BUNDLE = "PYMW 1 bundle\nimports: {}\n*\n"

@@ -6,6 +6,8 @@ import pymw
 import pytest
 from pymw.interfaces import cores
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def groups(tmp_path, monkeypatch):

@@ -13,6 +13,8 @@ import pytest
 from pymw.dispatching import task_queue
 from pymw.dispatching.task_queue import Limits
 
+pytestmark = pytest.mark.slow
+
 
 class Task(SimpleNamespace):
     """As much of a task as Limits looks at."""

@@ -11,6 +11,8 @@ import pytest
 from tests.bench.fake_client import SECRET
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.fault("the client's process is gone")
 def test_when_the_client_dies_the_task_dies_too(jobs: Jobs) -> None:

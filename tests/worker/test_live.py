@@ -18,6 +18,8 @@ from pymw_worker.supervisor import live
 from tests.bench.fake_client import wait_for
 from tests.worker.job import Job, Jobs
 
+pytestmark = pytest.mark.slow
+
 TALKS = """
 import os, time, pymw_worker
 from pymw_worker import checkpoint

@@ -16,6 +16,8 @@ from pymw.results import read_untrusted
 from pymw.results.untrusted import libraries
 from pymw_worker import values
 
+pytestmark = pytest.mark.slow
+
 X = np.arange(8.0)
 
 

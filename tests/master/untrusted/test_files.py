@@ -5,8 +5,11 @@ from __future__ import annotations
 import tracemalloc
 from pathlib import Path
 
+import pytest
 from pymw.results import worker_files
 from pymw_worker import container, outcome, values
+
+pytestmark = pytest.mark.slow
 
 
 def write(folder: Path, stdout: bytes = b"", started: str = "2026-01-01T00:00:00Z") -> tuple[Path, Path]:

@@ -18,6 +18,8 @@ from tests.bench.wine import Wine
 from tests.embedded.conftest import make_certificate
 from tests.packager.interpreters import small_wheels
 
+pytestmark = pytest.mark.slow
+
 FILES = {
     "tool/__init__.py": "def main():\n    import sys\n    print(sys.executable, sys.argv[1:])\n",
     "tool-1.0.dist-info/entry_points.txt": "[console_scripts]\ntool = tool:main\n",

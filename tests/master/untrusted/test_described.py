@@ -266,6 +266,11 @@ def of_sympy():
 
     x = sympy.Symbol("x", positive=True)
     yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
+    from sympy.physics import units, vector
+
+    frame = vector.ReferenceFrame("N")
+    yield from (sympy.eye(2) / 3, sympy.Array([[1, x]]), 3 * units.meter, sympy.Poly(x / 2).rep)
+    yield frame.orientnew("A", "Axis", (x, frame.z)).x + frame[0] * frame.y
 
 
 def of_unyt():
@@ -376,6 +381,13 @@ def test_a_few_bytes_cannot_ask_for_a_huge_awkward_array():
     build, (form, _, *rest) = pytest.importorskip("awkward").Array([{}]).__reduce_ex__(3)
     with pytest.raises(UntrustedResult, match="take no memory"):
         read_untrusted(values.dumps(Forged(build, (form, 1 << 50, *rest))))
+
+
+def test_a_number_with_a_wrong_count_of_bits_is_refused():
+    data = values.dumps(pytest.importorskip("sympy").Float(0.5))
+    assert data.count(b"K\x01t") == 1
+    with pytest.raises(UntrustedResult, match="invalid number"):
+        read_untrusted(data.replace(b"K\x01t", b"K\xfft"))
 
 
 def test_offsets_beyond_a_buffer_are_refused():

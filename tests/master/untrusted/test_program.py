@@ -196,6 +196,19 @@ def test_a_dataclass_is_a_key_unless_its_hash_is_its_own():
             read_untrusted(data)
 
 
+@dataclasses.dataclass(eq=False)
+class Node:
+    neighbours: dict
+
+
+def test_a_key_that_is_hashed_by_identity_may_contain_itself():
+    one, other = Node({}), Node({})
+    one.neighbours[other], other.neighbours[one] = 1, 2
+    found, weights = read_untrusted(values.dumps((one, {one: 3})))
+    assert weights[found] == 3
+    assert [each.neighbours[found] for each in found.neighbours] == [2]
+
+
 def test_flags_with_a_search_of_their_own_are_refused():
     with pytest.raises(UntrustedResult):
         read_untrusted(b"\x80\x03c" + __name__.encode() + b"\nFinder\nK\x07\x85R.")

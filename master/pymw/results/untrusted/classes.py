@@ -149,7 +149,7 @@ class Classes:
         is_allowed = cls not in self._bases or cls in self._named or is_described
         if not is_allowed and not program_classes.hashes_itself(cls):
             raise refusal(name_of(cls), "as a key")
-        return own is None or not libraries.is_unique(own)
+        return own is None or not (own is object or libraries.is_unique(own))
 
     def has(self, cls: type) -> bool:
         """Return whether find has returned the class, or the user allows it."""

@@ -15,6 +15,8 @@ def _check(parts: Any) -> None:
         raise ValueError("invalid number")
     if not {int}.issuperset(map(type, (sign, exponent, bits))) or abs(exponent) > _MOST:
         raise ValueError("invalid number")
+    if int(digits, 16) and bits != int(digits, 16).bit_length():  # else arithmetic may never end
+        raise ValueError("invalid number")
 
 
 def _real(made: Any, state: Any) -> None:

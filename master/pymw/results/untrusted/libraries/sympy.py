@@ -7,6 +7,7 @@ Numbers and symbols are made only of numbers and names; everything else is put t
 
 from __future__ import annotations
 
+import math
 import re
 from typing import Any
 
@@ -17,6 +18,7 @@ from sympy.core.logic import fuzzy_and
 from sympy.core.operations import AssocOp, LatticeOp
 from sympy.core.singleton import Singleton
 from sympy.core.symbol import Str
+from sympy.external.pythonmpq import PythonMPQ
 from sympy.polys.domains.domain import Domain
 from sympy.polys.matrices import DomainMatrix
 from sympy.polys.matrices.ddm import DDM
@@ -27,12 +29,15 @@ from pymw.results.untrusted.placeholders import refusal
 
 _HEXADECIMAL = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
 _MOST = 1 << 24  # exponent and precision of a number, which is shown with that many digits
+_MOST_BITS, _MOST_DIMENSIONS = 20_000, 64
 _HIGHEST_DEGREE = 10_000  # of a polynomial, which is a list with an entry for each power
 
 
 def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
     if type(cls) is Singleton:
         return cls.__new__(cls)
+    if _is_of_physics(cls, parts):
+        return cls.__new__(cls, *parts)
     if issubclass(cls, sympy.Symbol | Str):
         return _named(cls, parts, options)
     if issubclass(cls, sympy.Rational) and {int}.issuperset(map(type, parts)):
@@ -59,6 +64,21 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
     return made
 
 
+def _is_of_physics(cls: Any, parts: tuple[Any, ...]) -> bool:
+    """Return whether it is a unit or a frame's coordinate, whose constructors only keep their parts."""
+    kinds = tuple(map(type, parts))
+    if cls.__module__ == "sympy.physics.units.quantities":
+        return kinds == (sympy.Symbol, sympy.Symbol)
+    return cls.__module__ == "sympy.physics.vector.frame" and len(kinds) == 3 and kinds[::2] == (str, int)
+
+
+def _rational(numerator: Any, denominator: Any) -> Any:
+    """Build a coefficient of a matrix or polynomial. Reducing it takes quadratic time."""
+    if any(type(each) is not int or each.bit_length() > _MOST_BITS for each in (numerator, denominator)):
+        raise TypeError("invalid fraction")
+    return PythonMPQ(numerator, denominator)
+
+
 def _complete(made: Any, parts: tuple[Any, ...]) -> None:
     """Set what constructors add to the parts."""
     cls = type(made)
@@ -66,6 +86,13 @@ def _complete(made: Any, parts: tuple[Any, ...]) -> None:
         made._argset = frozenset(parts)
     elif isinstance(made, sympy.FiniteSet):
         made._args_set = set(parts)
+    elif isinstance(made, sympy.ImmutableDenseNDimArray):
+        cells, shape = parts
+        if not all(type(each) is sympy.Tuple for each in parts) or not all(each.is_Integer for each in shape):
+            raise TypeError("invalid array")
+        if len(shape) > _MOST_DIMENSIONS or len(cells) != math.prod(map(int, shape)):
+            raise ValueError("an array of another shape")
+        made._shape, made._array, made._rank, made._loop_size = shape, list(cells), len(shape), len(cells)
     elif any("is_commutative" in vars(base).get("__slots__", ()) for base in cls.__mro__):
         made.is_commutative = fuzzy_and(part.is_commutative for part in parts)
 
@@ -111,7 +138,8 @@ def _float(cls: Any, parts: Any, precision: Any) -> Any:
         raise TypeError("invalid number")
     if not {int}.issuperset(map(type, (sign, exponent, bits, precision))) or not 0 < precision < _MOST:
         raise TypeError("invalid number")
-    if abs(exponent) > _MOST:
+    # With a wrong count of bits mpmath rounds the number to zero, and then looks for its last 1 forever.
+    if abs(exponent) > _MOST or bits != int(digits, 16).bit_length():
         raise ValueError("invalid number")
     return cls.__new__(cls, (sign, digits, exponent, bits), precision=precision)
 
@@ -142,10 +170,11 @@ def _polynomial(cls: Any, expression: Any, *variables: Any) -> Any:
     return cls.from_expr(expression, *variables)
 
 
-CALLS = {"sympy.core.function._rebuild_undef": _undefined}
+CALLS = {"sympy.core.function._rebuild_undef": _undefined, "sympy.external.pythonmpq.PythonMPQ": _rational}
 NEW = {
     "sympy.core.basic.Basic": _expression,
     "sympy.polys.matrices.domainmatrix.DomainMatrix": _domain_matrix,
+    "sympy.polys.polyclasses.DMP_Python": lambda cls, *_: object.__new__(cls),  # its slots follow
 }
 STATES = {
     "sympy.core.basic.Basic": set_attributes,

@@ -268,6 +268,8 @@ def of_sympy():
 
     x = sympy.Symbol("x", positive=True)
     yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
+    a, b = sympy.symbols("a b")
+    yield from (sympy.CRootOf(x**5 - x + 1, 1), sympy.Dict({x: 1}), sympy.Equivalent(a, b), a ^ b)
     from sympy.physics import units, vector
 
     frame = vector.ReferenceFrame("N")
@@ -390,6 +392,15 @@ def test_a_number_with_a_wrong_count_of_bits_is_refused():
     assert data.count(b"K\x01t") == 1
     with pytest.raises(UntrustedResult, match="invalid number"):
         read_untrusted(data.replace(b"K\x01t", b"K\xfft"))
+
+
+def test_an_expression_that_would_be_unusable_is_refused():
+    sympy = pytest.importorskip("sympy")
+    x = sympy.Symbol("x")
+    root = sympy.CRootOf(x**5 - x + 1, 0)
+    assert read_untrusted(values.dumps(root)).n(10) == root.n(10)
+    with pytest.raises(UntrustedResult, match="Subs with what only its constructor computes"):
+        read_untrusted(values.dumps(sympy.Subs(x, x, 0)))
 
 
 def test_offsets_beyond_a_buffer_are_refused():

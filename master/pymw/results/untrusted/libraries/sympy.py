@@ -31,6 +31,12 @@ _HEXADECIMAL = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
 _MOST = 1 << 24  # exponent and precision of a number, which is shown with that many digits
 _MOST_BITS, _MOST_DIMENSIONS = 20_000, 64
 _HIGHEST_DEGREE = 10_000  # of a polynomial, which is a list with an entry for each power
+# Pickles have only the parts. Made of these, instances could not even be printed or compared.
+_COMPUTED = frozenset(
+    """AlgebraicNumber BaseScalarField BaseVectorField CrossCovarianceMatrix Differential Dimension Element
+    ExpectationMatrix For G_Function GroebnerBasis Hyper_Function ImmutableSparseNDimArray MatrixSolve
+    RegularPolygon RootSum StateSpace Subs TensMul Tensor VarianceMatrix""".split()  # noqa: SIM905
+)
 
 
 def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
@@ -55,8 +61,12 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
         or not all(isinstance(part, sympy.Basic) for part in parts)
     ):
         raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something other than expressions")
+    if any(base.__name__ in _COMPUTED for base in cls.__mro__):
+        raise refusal(f"{cls.__module__}.{cls.__qualname__}", "with what only its constructor computes")
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)
+    if issubclass(cls, sympy.CRootOf):
+        return _root(cls, *parts)
     if issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp):
         return cls._from_args(parts)
     made = sympy.Basic.__new__(cls, *parts)
@@ -82,10 +92,14 @@ def _rational(numerator: Any, denominator: Any) -> Any:
 def _complete(made: Any, parts: tuple[Any, ...]) -> None:
     """Set what constructors add to the parts."""
     cls = type(made)
-    if isinstance(made, LatticeOp | sympy.Union | sympy.Intersection):
+    if isinstance(made, LatticeOp | sympy.Union | sympy.Intersection | sympy.Equivalent | sympy.Xor):
         made._argset = frozenset(parts)
     elif isinstance(made, sympy.FiniteSet):
         made._args_set = set(parts)
+    elif isinstance(made, sympy.Dict):
+        if not all(type(each) is sympy.Tuple for each in parts):
+            raise TypeError("invalid dictionary")
+        made.elements, made._dict = frozenset(parts), dict(parts)
     elif isinstance(made, sympy.ImmutableDenseNDimArray):
         cells, shape = parts
         if not all(type(each) is sympy.Tuple for each in parts) or not all(each.is_Integer for each in shape):
@@ -168,6 +182,18 @@ def _polynomial(cls: Any, expression: Any, *variables: Any) -> Any:
             if isinstance(base, sympy.Add) or (base in variables and not 0 <= power <= _HIGHEST_DEGREE):
                 raise refusal("sympy.Poly", "that is not expanded")
     return cls.from_expr(expression, *variables)
+
+
+def _root(cls: Any, expression: Any, index: Any) -> Any:
+    """Build a root of a polynomial, as `solve` returns them, without factoring the polynomial again."""
+    powers = (each for term in sympy.Add.make_args(expression) for each in sympy.Mul.make_args(term))
+    (variable,) = {each.as_base_exp()[0] for each in powers if not each.is_Integer}
+    if not variable.is_Symbol or not index.is_Integer:
+        raise TypeError("invalid root")
+    polynomial = _polynomial(sympy.PurePoly, expression, variable)
+    if not 0 <= index < polynomial.degree():
+        raise ValueError("invalid root")
+    return cls._new(polynomial, int(index))
 
 
 CALLS = {"sympy.core.function._rebuild_undef": _undefined, "sympy.external.pythonmpq.PythonMPQ": _rational}

@@ -349,7 +349,7 @@ class TestDocumentation:
         done = subprocess.run(command, capture_output=True, text=True, timeout=2900, check=True)
         values_seen, share = re.search(r"\| ([\d,]+) \| ([\d.]+) % \|", done.stdout).groups()
         held(f"values of {library}", int(values_seen.replace(",", "")))
-        assert float(share) >= 99, done.stdout
+        assert float(share) >= 99.5, done.stdout
 
 
 def test_a_result_does_not_import_numpys_old_modules(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -105,9 +105,11 @@ def advice(missing: Iterable[str]) -> str:
     allowed: dict[str, None] = {}
     imports: dict[str, None] = {}
     hopeless = []
-    own = {".".join(key): (*key, cls) for key, cls in program_classes.all_own().items()}
+    own = cache(_own_classes)  # a search through all classes, which few refusals need
     for asked in missing:
-        if (found := _line(asked, _class_named(asked) or own.get(asked))) is None:
+        is_name = " " not in asked  # otherwise it also says how the class is used
+        named = _class_named(asked) or (own().get(asked) if is_name else None)
+        if (found := _line(asked, named)) is None:
             hopeless.append(asked)
         else:
             allowed[found[0]] = None
@@ -116,6 +118,10 @@ def advice(missing: Iterable[str]) -> str:
         return f"allow= does not help with {listed(hopeless)}: return plain data in its place"
     line = f"pymw.Master(..., allow=[{', '.join(allowed)}]) builds {'it' if len(allowed) == 1 else 'them'}"
     return f"{line} (after {'; '.join(imports)})" if imports else line
+
+
+def _own_classes() -> dict[str, tuple[str, str, type]]:
+    return {".".join(key): (*key, cls) for key, cls in program_classes.all_own().items()}
 
 
 def listed(names: list[str]) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from pymw_packager.files import sha256_of
 
 from tests.bench import soak
 from tests.bench.chroot import leash
@@ -16,10 +17,10 @@ from tests.launcher.test_places import mounted, read_only
 from tests.launcher.windows import WindowsApplication, embed, user_cache
 
 
-def content(folder: Path) -> dict[str, bytes]:
-    """The files of a runtime."""
+def content(folder: Path) -> dict[str, str]:
+    """The hashes of a runtime's files: pytest needs gigabytes to show how their bytes differ."""
     return {
-        path.relative_to(folder).as_posix(): path.read_bytes()
+        path.relative_to(folder).as_posix(): sha256_of(path)
         for path in folder.rglob("*")
         if path.is_file() and not path.name.startswith(".pymw_")
     }
@@ -150,7 +151,7 @@ result["goes"] = not os.path.exists(folder)
 def test_a_runtime_with_a_flipped_bit_is_unpacked_again(windows: WindowsApplication, runtime: Path) -> None:
     embed(windows, runtime)
     windows.run()
-    names = sorted(name for name, data in content(windows.runtime()).items() if data)
+    names = sorted(name for name in content(windows.runtime()) if (windows.runtime() / name).stat().st_size)
     chance = random.Random(1)
     for name in chance.sample(names, 2):
         flip(windows.runtime() / name, chance)
@@ -302,11 +303,11 @@ def read_only_project(windows: WindowsApplication) -> list[str]:
 
 
 def small_project(windows: WindowsApplication) -> list[str]:
-    """The mounts for a disk that fills up: it has 20 MB free; the configuration says that this is enough."""
+    """The mounts for a disk that fills up: it is 1 MB too small, but the configuration says otherwise."""
     entry = windows.settings["payload"]
     windows.settings["payload"] = type(entry)(**{**vars(entry), "size": 1000})
     windows.configure()
-    size = sum(path.stat().st_size for path in windows.project.iterdir()) + 20_000_000
+    size = sum(path.stat().st_size for path in windows.project.iterdir()) + entry.size - 1_000_000
     kept = windows.root / "kept"
     shutil.copytree(windows.project, kept)
     return [

@@ -28,7 +28,7 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_packager import app_version
 from pymw_packager.app_version import Recipe
-from pymw_packager.client_process import answers, free_port
+from pymw_packager.client_process import answers, dies_with_us, free_port
 from pymw_packager.progress import Progress
 from simulated_clients import Plan, Seen
 
@@ -91,7 +91,9 @@ def served(project: Project, port: int, *options: str) -> Iterator[subprocess.Po
     """The project's server."""
     command = [sys.executable, "-m", "pymw.project", "serve", str(project.folder), "--host", "127.0.0.1"]
     log = project.folder.with_name(f"server{''.join(options)}.log").open("wb")
-    server = subprocess.Popen([*command, "--port", str(port), *options], stdout=log, stderr=log)
+    server = subprocess.Popen(
+        [*dies_with_us(), *command, "--port", str(port), *options], stdout=log, stderr=log
+    )
     try:
         until = time.monotonic() + 60
         while not answers(port):

@@ -18,12 +18,15 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from pymw.boinc.embedded.http import fast_path, request_limits
-from pymw.boinc.embedded.http.file_server import FileServer
+from pymw.boinc.embedded.http import fast_path, file_server, request_limits
+from pymw.boinc.embedded.http.fast_path import Direct
 from pymw.boinc.embedded.http.new_versions import NewVersions
 from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, busy
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
-from pymw.boinc.embedded.http.uploads import Digest
+from pymw.boinc.embedded.http.upload_handler import UploadHandler
+from pymw.boinc.embedded.http.upload_process import UploadProcess
+from pymw.boinc.embedded.http.uploads import Digest, Uploads
+from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.http.writer import Checkpoints, Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import accounts, database, problems, removal
@@ -64,16 +67,21 @@ class Application:
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
+        self._uploads = Uploads(layout, settings.disk_reserve)
+        self._downloads = file_server.Downloads(layout)
         public = files.read_text(layout.key("code_sign_public"))
         secret = files.read_text(layout.key("upload_secret")).encode()
         database.upgrade(layout)
-        self._files = FileServer(layout, settings)
-        self._uploads, self._disk = self._files.uploads, self._files.disk
+        self._disk = Disk()
+        self._reader = database.connect(layout.database)
         self._scheduler = Scheduler(settings, public, secret, self._uploads.forget, browsers)
         writers = database.connect(layout.database), database.connect(layout.database)
-        self._clock = SystemClock(writers[0].execute("SELECT max(last_rpc) FROM host").fetchone()[0] or 0.0)
         self._checkpoints = Checkpoints(layout.database, *writers)
         self._writer = Writer(*writers, self._scheduler.start_again)
+        self._upload_process = UploadProcess(layout)
+        self._upload_handler = UploadHandler(
+            self._uploads, self._reader, secret, self._disk, self._upload_process
+        )
         self._pages = Pages(layout, settings, self._writer, browsers)
         self._remote = RemoteHandler(
             layout, settings, self._writer, self._uploads, self._disk, self._pages.read
@@ -81,10 +89,19 @@ class Application:
         self._validator = Validator(layout, self._writer)
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
+        self._rate = Rate(settings.requests_per_minute)
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
-        self.direct = self._files.direct
-        self.direct.add_post(f"{settings.path}cgi", self._answer_small)
+        self.direct = Direct(
+            self._rate,
+            posts={
+                f"{settings.path}cgi": self._answer_small,
+                f"{settings.path}file_upload_handler": self._upload_handler.answer_small,
+            },
+            gets={f"{settings.path}download/": self._downloads.answer_small},
+        )
         self._large_request = asyncio.Lock()
+        last_sign = self._reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
+        self._clock = SystemClock(last_sign or 0.0)
 
     def asgi(self) -> RateLimiter:
         """Return the application for a web server."""
@@ -100,10 +117,14 @@ class Application:
         application.router.redirect_slashes = False  # it would redirect to the host that the request names
         return RateLimiter(
             application,
-            self._files.rate,
+            self._rate,
             self.settings.connections_per_address,
-            posts={f"{path}cgi": self._answer, **self._files.posts, **self._remote.posts()},
-            gets=self._files.gets,
+            posts={
+                f"{path}cgi": self._answer,
+                f"{path}file_upload_handler": self._upload_handler.answer,
+                **self._remote.posts(),
+            },
+            gets={f"{path}download/": self._downloads.answer},
         )
 
     @contextlib.asynccontextmanager
@@ -140,7 +161,9 @@ class Application:
         self._validator.close()
         self._checkpoints.close()
         self._writer.close()
-        self._files.close()
+        self._upload_process.close()
+        self._disk.close()
+        self._reader.close()
         self._pages.close()
 
     async def _give_up_overdue(self) -> None:

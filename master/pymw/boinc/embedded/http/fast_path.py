@@ -1,11 +1,9 @@
-"""Answers the most frequent requests before uvicorn and Starlette see them.
+"""Limits the rate of requests, and answers the most frequent ones without the web application's routes.
 
-Nearly all requests are small: scheduler requests, uploads of results and logs, downloads of arguments. For
-these, the web framework costs more than the answer itself: without this module the server needs about 1.5
-times the processor time per job (benchmarks/project_server.py).
-
-It takes only complete requests with the headers that BOINC clients send. Everything else goes to the web
-application, which therefore answers the same URLs: through proxies, with ranges, or when long, slow or wrong.
+Nearly all requests are small: to the scheduler, uploads of results and logs, downloads of arguments. If they
+have no other headers than clients send, `Direct` reads them before uvicorn does, whose steps cost more than
+most answers. All others are recognized only by their path, or passed to the web application, which answers
+the same requests through proxies, and also long, slow and wrong ones.
 """
 
 from __future__ import annotations
@@ -57,10 +55,6 @@ class Direct:
         self._rate = rate
         self._posts = {path.encode(): handler for path, handler in posts.items()}
         self._gets = {path.encode(): handler for path, handler in gets.items()}
-
-    def add_post(self, path: str, handler: DirectHandler) -> None:
-        """Answer the POST requests for one more path."""
-        self._posts[path.encode()] = handler
 
     def read(self, data: bytes) -> Small | None:
         """Read the head of a request; None if uvicorn must handle it."""

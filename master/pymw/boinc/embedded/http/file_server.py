@@ -1,7 +1,4 @@
-"""Serves a project's files: downloads for clients, and their uploads.
-
-It is part of the server. For a busy project, `pymw project serve --files` also runs it as a separate process.
-"""
+"""Serves only a project's files, downloads and uploads, in a separate process for busy projects."""
 
 from __future__ import annotations
 
@@ -16,8 +13,9 @@ from starlette.responses import FileResponse, PlainTextResponse, Response
 
 from pymw.boinc.embedded.http import fast_path
 from pymw.boinc.embedded.http.fast_path import Direct
-from pymw.boinc.embedded.http.request_limits import Handler, Rate, RateLimiter
+from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
+from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import Uploads
 from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.layout import Layout
@@ -75,44 +73,41 @@ class Downloads:
 
 
 class FileServer:
-    """Handles uploads and downloads. It only reads the database, so several can serve one project.
-
-    Attributes:
-        uploads, disk: the uploaded files, and the threads that write them.
-        rate: counts the requests of each address.
-        posts, gets: the handlers for RateLimiter.
-        direct: the handlers for small requests.
-    """
+    """Handles uploads and downloads. It only reads the database; several may serve a project."""
 
     def __init__(self, layout: Layout, settings: Settings) -> None:
         """Open the project. Raises ProjectError."""
-        secret = files.read_text(layout.key("upload_secret")).encode()
-        self._at_once = settings.connections_per_address
+        self._settings = settings
+        self._disk = Disk()
         self._reader = database.connect(layout.database)
-        self.uploads, self.disk = Uploads(layout, settings.disk_reserve), Disk()
-        self.rate = Rate(settings.requests_per_minute)
-        upload, download = UploadHandler(self.uploads, self._reader, secret, self.disk), Downloads(layout)
-        upload_path, download_path = f"{settings.path}file_upload_handler", f"{settings.path}download/"
-        self.posts: dict[str, Handler] = {upload_path: upload.answer}
-        self.gets: dict[str, Handler] = {download_path: download.answer}
+        secret = files.read_text(layout.key("upload_secret")).encode()
+        uploads = Uploads(layout, settings.disk_reserve)
+        self._process = UploadProcess(layout)
+        self._upload_handler = UploadHandler(uploads, self._reader, secret, self._disk, self._process)
+        self._downloads = Downloads(layout)
+        self._rate = Rate(settings.requests_per_minute)
         self.direct = Direct(
-            self.rate, {upload_path: upload.answer_small}, {download_path: download.answer_small}
+            self._rate,
+            posts={f"{settings.path}file_upload_handler": self._upload_handler.answer_small},
+            gets={f"{settings.path}download/": self._downloads.answer_small},
         )
 
     def asgi(self) -> RateLimiter:
-        """Return the application of a server that serves only files."""
+        """Return the application for a web server."""
+        path = self._settings.path
         return RateLimiter(
-            Starlette(lifespan=self._lifespan), self.rate, self._at_once, self.posts, self.gets
+            Starlette(lifespan=self._lifespan),
+            self._rate,
+            self._settings.connections_per_address,
+            posts={f"{path}file_upload_handler": self._upload_handler.answer},
+            gets={f"{path}download/": self._downloads.answer},
         )
-
-    def close(self) -> None:
-        """End the threads, and close the database."""
-        self.disk.close()
-        self._reader.close()
 
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: Starlette) -> AsyncIterator[None]:
         try:
             yield
         finally:
-            self.close()
+            self._process.close()
+            self._disk.close()
+            self._reader.close()

@@ -16,6 +16,7 @@ from starlette.responses import PlainTextResponse, Response
 
 from pymw.boinc.embedded.http import fast_path, request_limits, uploads
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
+from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import (
     LATER,
     LONGEST_HEAD,
@@ -36,17 +37,21 @@ _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 _OURS_SECONDS = 1.0
 _TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
 _TAKEN = fast_path.reply(uploads.reply(OK).encode())
+_MANY = 16  # small files that wait for this process's threads, before another process writes them
 _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
 
 
 class UploadHandler:
     """The upload handler of a project."""
 
-    def __init__(self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk) -> None:
+    def __init__(
+        self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk, process: UploadProcess
+    ) -> None:
         self._files = files
         self._reader = reader
         self._secret = secret
         self._disk = disk
+        self._process = process
         self._ours = set[tuple[str, ...]]()  # results that have just uploaded a file, as most have two
         self._until = 0.0  # when to look again
 
@@ -88,10 +93,29 @@ class UploadHandler:
             announced = self._announced(head, bool(data_tag))
             if len(data) > announced.nbytes - announced.offset + _TRAILING_BYTES:
                 return None
+            if self._process.is_ready:
+                self._files.require_room(announced)
             upload = self._files.begin(announced)
         except UploadRefused as error:
             return fast_path.reply(_refused(error, address).encode())
+        if self._process.is_ready:
+            return asyncio.get_running_loop().create_task(self._take(announced, data, address))
+        if self._disk.waiting > _MANY:
+            self._process.start()
         return self._disk.order(partial(_finish, upload, data, address))
+
+    async def _take(self, announced: UploadHead, data: bytes, address: str) -> bytes:
+        """Have the other process write a file. Return the answer."""
+        digest = None
+        try:
+            digest = await self._process.take(announced, data)
+        except UploadRefused as error:
+            return fast_path.reply(_refused(error, address).encode())
+        except OSError as error:
+            return fast_path.reply(_not_written(error).encode())
+        finally:
+            self._files.ended(announced.name, digest)
+        return _TAKEN
 
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
         """Return the head of an upload that the project expects. Raises UploadRefused."""

@@ -43,6 +43,11 @@ class WorkQueue(ABC):
     def perform(self, works: Sequence[Callable[..., Any]]) -> list[Outcome]:
         """Run these functions, in a thread; return an outcome for each."""
 
+    @property
+    def waiting(self) -> int:
+        """How many pieces of work no thread has begun."""
+        return self._orders.qsize()
+
     def order(self, work: Callable[..., Any]) -> asyncio.Future[Any]:
         """Queue a function, and return a future for its result."""
         loop = asyncio.get_running_loop()

@@ -12,6 +12,8 @@ from pymw.boinc.protocol import job_names
 
 from tests.embedded.site import OWNER, Site, read
 
+pytestmark = pytest.mark.slow
+
 BATCH = "pymw_0123456789ab"
 
 

@@ -19,6 +19,8 @@ from pymw_worker import outcome, values
 
 from tests.embedded.played import Played
 
+pytestmark = pytest.mark.slow
+
 TASKS = 5
 
 

@@ -13,6 +13,8 @@ from pymw.boinc.embedded.project import Project
 from tests.bench.packages import Packages
 from tests.embedded.server import wait_for
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 SCRIPT = 'mount -t tmpfs -o size=16m tmpfs "$1" && exec "$3" -m tests.embedded.full_disk "$1" "$2"'
 

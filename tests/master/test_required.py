@@ -10,6 +10,8 @@ import pytest
 from tests.master.programs import write
 from tests.master.test_modules import call, make, required
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:

@@ -22,6 +22,8 @@ from pymw.errors import ProjectError
 from tests.stock.config_shapes import EMPTY, MADE, SHAPES
 from tests.stock.fresh_project import DATA
 
+pytestmark = pytest.mark.slow
+
 TASKS = Path("/srv/tasks")
 
 

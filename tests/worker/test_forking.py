@@ -13,6 +13,8 @@ import pytest
 from tests.worker.job import RETURN, Jobs
 from tests.worker.service import MARK, Serve
 
+pytestmark = pytest.mark.slow
+
 # What a function can see of the process that it runs in.
 PROBE = """
 import json, os, signal, sys, threading

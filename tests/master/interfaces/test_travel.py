@@ -13,6 +13,8 @@ import pytest
 from tests.master.interfaces.test_mpi import ROOT
 from tests.master.programs import write
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
     import dataclasses, sys
     from concurrent.futures import ProcessPoolExecutor

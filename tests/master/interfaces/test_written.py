@@ -14,6 +14,8 @@ from pymw.interfaces.pool.output_files import Wanted
 
 from tests.master.interfaces.tasks import SOON
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def narrow():

@@ -13,6 +13,8 @@ from pymw.runs import run_status
 from tests.master.runs.threads import Threads
 from tests.master.runs.work import Fickle, calls, fickle
 
+pytestmark = pytest.mark.slow
+
 
 class Point:
     pass

@@ -9,7 +9,7 @@ import os
 import statistics
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -20,7 +20,7 @@ import pandas as pd
 import pymw
 
 TASKS, WORKERS, NUMBERS = 20, 2, 25_000_000
-Case = tuple[str, Callable[..., int], tuple[Any, ...]]  # its name, a function, and the arguments
+Call = tuple[Callable[..., int], tuple[Any, ...]]
 
 
 @dataclass
@@ -42,47 +42,67 @@ def use(array: Any) -> int:
     return own_memory()
 
 
-def cases() -> Iterator[Case]:
-    """Yield the places of the data. Only one case's data exist at a time."""
+def glance(array: Any) -> int:
+    """Read one element, so that only the sending counts."""
+    assert array[-1] == 1
+    return own_memory()
+
+
+def in_closure() -> Call:
+    """Return a function that has the array, and no arguments."""
     array = np.ones(NUMBERS)
-    yield "array", use, (array,)
-    yield "in a closure", lambda: use(array), ()
-    yield "in a dict", lambda parts: use(parts["array"]), ({"array": array},)
-    yield "in a dataclass", lambda experiment: use(experiment.samples), (Experiment(array),)
-    array = array[:0].copy()
-    yield "table", use, (pd.DataFrame({name: np.ones(NUMBERS // 4) for name in "abcd"}),)
-    yield "slice with gaps", use, (np.ones((NUMBERS // 100, 101))[:, :100],)
+    return lambda: use(array), ()
 
 
-def compare(pool: pymw.Executor, case: Case, rounds: int) -> None:
+CASES: dict[str, Callable[[], Call]] = {
+    "array": lambda: (use, (np.ones(NUMBERS),)),
+    "one element of it": lambda: (glance, (np.ones(NUMBERS),)),
+    "in a closure": in_closure,
+    "in a dict": lambda: (lambda parts: use(parts["array"]), ({"array": np.ones(NUMBERS)},)),
+    "in a dataclass": lambda: (lambda one: use(one.samples), (Experiment(np.ones(NUMBERS)),)),
+    "table": lambda: (use, (pd.DataFrame({name: np.ones(NUMBERS // 4) for name in "abcd"}),)),
+    "slice with gaps": lambda: (use, (np.ones((NUMBERS // 100, 101))[:, :100],)),
+}
+
+
+def by_joblib(_: pymw.Executor, function: Callable[..., int], *args: Any) -> list[int]:
+    """Return the tasks' values, as the next two do."""
+    return joblib.Parallel(WORKERS)(joblib.delayed(function)(*args) for _ in range(TASKS))
+
+
+def by_submit(pool: pymw.Executor, function: Callable[..., int], *args: Any) -> list[int]:
+    """Submit each task."""
+    return [one.result() for one in [pool.submit(function, *args) for _ in range(TASKS)]]
+
+
+def by_map(pool: pymw.Executor, function: Callable[..., int], *args: Any) -> list[int]:
+    """Submit all at once."""
+    return list(pool.map(lambda _, *own: function(*own), range(TASKS), *([one] * TASKS for one in args)))
+
+
+def compare(pool: pymw.Executor, name: str, rounds: int) -> None:
     """Measure the ways in turn, so that other load on the computer affects all of them."""
-    name, function, args = case
-    ways: dict[str, Callable[[], list[int]]] = {
-        "joblib": lambda: joblib.Parallel(WORKERS)(joblib.delayed(function)(*args) for _ in range(TASKS)),
-        "submit": lambda: [one.result() for one in [pool.submit(function, *args) for _ in range(TASKS)]],
-        "map": lambda: list(
-            pool.map(lambda _, *own: function(*own), range(TASKS), *([a] * TASKS for a in args))
-        ),
-    }
+    ways = {"joblib": by_joblib, "submit": by_submit, "map": by_map}
     seconds: dict[str, list[float]] = {way: [] for way in ways}
     memory = dict.fromkeys(ways, 0)
     for _ in range(rounds):
         for way, run in ways.items():
+            function, args = CASES[name]()  # new data: PyMW would still have its copy of the last ones
             began = time.perf_counter()
-            memory[way] = max(memory[way], *run())
+            memory[way] = max(memory[way], *run(pool, function, *args))
             seconds[way].append(time.perf_counter() - began)
     for way, taken in seconds.items():
         median = statistics.median(taken)
         ratio = median / statistics.median(seconds["joblib"])
-        print(f"{name:16} {way:7} {median:6.2f} s {ratio:5.2f} x joblib {memory[way] >> 20:5} MB in a worker")
-    print(f"{name:16} the program has {own_memory() >> 20} MB with its data", flush=True)
+        print(f"{name:18} {way:7} {median:6.2f} s {ratio:5.2f} x joblib {memory[way] >> 20:5} MB in a worker")
+    print(f"{name:18} the program has {own_memory() >> 20} MB with its data", flush=True)
 
 
 def main() -> None:
     """Print the figures of each case when they are known."""
     with pymw.Executor(WORKERS) as pool:
-        for case in cases():
-            compare(pool, case, int(sys.argv[1]) if len(sys.argv) > 1 else 5)
+        for name in CASES:
+            compare(pool, name, int(sys.argv[1]) if len(sys.argv) > 1 else 5)
     print(f"load {os.getloadavg()[0]:.0f}")
 
 

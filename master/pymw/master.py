@@ -19,7 +19,7 @@ from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.errors import FunctionError
 from pymw.future import Future
 from pymw.interfaces import registry
-from pymw.maps.chunking import Chunking
+from pymw.maps.chunking import CallSource, Chunking
 from pymw.maps.map_piece import Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
 from pymw.programs import by_value
@@ -210,6 +210,18 @@ class Master(concurrent.futures.Executor):
             buffersize: How many tasks are submitted ahead of the reader. None: as many as keep all workers
                 busy without filling the memory with unread values.
         """
+        return self._map(fn, iterables, timeout, chunksize, buffersize)
+
+    def _map(
+        self,
+        fn: Callable[..., T],
+        iterables: tuple[Iterable[Any], ...],
+        timeout: float | None,
+        chunksize: int | None,
+        buffersize: int | None,
+        at_once: bool = False,
+    ) -> Iterator[T]:
+        """at_once: whether to read iterables without a length now, as far as they seem to have an end."""
         chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
         if buffersize is not None:
             # The words of Python's own executors, whose programs may look for them.
@@ -219,10 +231,14 @@ class Master(concurrent.futures.Executor):
                 raise ValueError(f"buffersize must be None or > 0, not {buffersize}")
         end = deadline_after(checks.waiting_time("timeout", timeout))
         shares_jobs = chunksize is None and buffersize is None
+        source = CallSource(iterables)
+        at_once = at_once and not source.collect()
         if isinstance(fn, Command):  # which cannot be part of another function
             chunksize = 1
         if chunksize is None:
-            may_chunk = self._interface.chunk_width and buffersize is None and self._may_chunk()
+            may_chunk = (
+                self._interface.chunk_width and buffersize is None and not at_once and self._may_chunk()
+            )
             chunksize = 0 if may_chunk else 1
         width = self._interface.chunk_width or self._interface.width
         chunking = Chunking(chunksize, width, buffersize, self._run is not None)
@@ -234,8 +250,8 @@ class Master(concurrent.futures.Executor):
             if not self._interface.in_process:
                 pack = partial(self._interface.pack_one, other._functions.get(chunk, other._options))
         tasks = Tasks(partial(Master.submit, other), fn, chunk, pack, self._interface.read)
-        calls = Map(tasks, iterables, chunking, self._maps, self._dispatcher.can_detach)
-        values = calls.start(end)
+        calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach)
+        values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 
     def for_many_calls(self, shares_jobs: bool = True) -> Master:

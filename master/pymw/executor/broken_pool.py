@@ -1,10 +1,11 @@
-"""Errors after which a ProcessPoolExecutor would be broken: programs for one catch BrokenProcessPool.
+"""PyMW's errors as programs for a ProcessPoolExecutor catch them, mostly as BrokenProcessPool.
 
 Imported when the first of them is raised, as concurrent.futures.process takes long to import.
 """
 
 from __future__ import annotations
 
+import re
 from concurrent.futures.process import BrokenProcessPool
 
 from pymw import errors
@@ -14,7 +15,7 @@ class WorkerDied(errors.WorkerDied, BrokenProcessPool):
     """The task's process ended without an answer."""
 
 
-class OutOfMemory(errors.OutOfMemory, BrokenProcessPool):
+class OutOfMemory(errors.OutOfMemory, BrokenProcessPool, MemoryError):
     """The task ran out of memory."""
 
 
@@ -30,12 +31,40 @@ class InterfaceError(errors.InterfaceError, BrokenProcessPool):
     """The processes cannot be used any more."""
 
 
+class ModuleMissing(errors.ModuleMissing, ModuleNotFoundError):
+    """The task imports a module that does not exist."""
+
+
+class ArgumentError(errors.ArgumentError, TypeError):
+    """An argument cannot be pickled."""
+
+
+class ValueLost(errors.ValueLost, TypeError):
+    """The task's value cannot be pickled."""
+
+
+_KINDS = (
+    WorkerDied,
+    OutOfMemory,
+    LoadError,
+    ResultLost,
+    InterfaceError,
+    ModuleMissing,
+    ArgumentError,
+    ValueLost,
+)
+
+
 def matching(error: BaseException) -> BaseException:
-    """Return the same error as one that `except BrokenProcessPool` catches, if a process pool would break."""
-    for kind in (WorkerDied, OutOfMemory, LoadError, ResultLost, InterfaceError):
+    """Return the same error as one that is also of the class that a process pool would raise."""
+    if type(error) is errors.ValueLost and isinstance(error.__cause__, SystemExit):
+        return error.__cause__
+    for kind in _KINDS:
         if type(error) is kind.__bases__[0]:
             broken = kind(*error.args)
             broken.__dict__.update(vars(error))
             broken.__cause__ = error.__cause__
+            if isinstance(broken, ImportError) and (name := re.search("No module named '(.+?)'", str(error))):
+                broken.name = name[1]
             return broken
     return error

@@ -2,31 +2,61 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from collections.abc import Callable
 from typing import Any
 from weakref import WeakSet
 
 from joblib import cpu_count
+from joblib.externals.loky.process_executor import TerminatedWorkerError
 from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
+from pymw.executor import broken_pool
 from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
+from pymw.interfaces.multicore import MulticoreInterface
+from pymw.programs.changes.function_state import Snapshot
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 
 _lock = threading.Lock()
-_last: list[tuple[Any, Executor]] = []  # what the last Parallel used: starting processes takes long
+_last: list[_Pool] = []  # what the last Parallel used: starting processes takes long
+
+
+class WorkerDied(broken_pool.WorkerDied, TerminatedWorkerError):  # type: ignore[misc]
+    """The task's process ended without an answer; programs for joblib catch loky's exception."""
+
+
+class _Pool(Executor):
+    """variables: for the environment of its processes. options: of Executor."""
+
+    def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
+        super().__init__(workers, **options)
+        self._made_with = workers, variables, options
+        self._initializer = Snapshot(options.get("initializer"))
+        if isinstance(self._interface, MulticoreInterface):
+            self._interface.be_for_joblib(variables)
+
+    def serves(self, *wanted: Any) -> bool:
+        """Return whether a new one with these arguments would be the same."""
+        try:
+            return self._made_with == wanted and self.is_usable and self._initializer.is_current()
+        except ValueError:  # arrays among the initializer's arguments
+            return False
 
 
 class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     """Runs joblib's batches of calls as tasks. Keyword arguments are those of pymw.Executor."""
 
-    supports_retrieve_callback = True
+    supports_retrieve_callback = supports_inner_max_num_threads = True
 
-    def __init__(self, nesting_level: int | None = None, **options: Any) -> None:
-        super().__init__(nesting_level=nesting_level)
+    def __init__(
+        self, nesting_level: int | None = None, inner_max_num_threads: int | None = None, **options: Any
+    ) -> None:
+        super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
+        options.pop("idle_worker_timeout", None)  # of joblib's own processes
         self._options = options
         self._executor: Executor | None = None
         self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
@@ -62,7 +92,9 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         if number == 1 and self._has_workers and not self._options:
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
         self.parallel = parallel
-        self._executor = _executor(number if self._has_workers else None, {**self._options, **first})
+        limit, share = self.inner_max_num_threads, str(max(1, cpu_count() // number))
+        threads = {name: str(limit or os.environ.get(name, share)) for name in self.MAX_NUM_THREADS_VARS}
+        self._executor = _executor(number if self._has_workers else None, threads, {**self._options, **first})
         return number
 
     def submit(self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None) -> Future[Any]:
@@ -77,11 +109,13 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def retrieve_result_callback(self, out: Future[Any]) -> Any:
         """Return the values of a batch, or raise what it has raised."""
+        error = out.exception()
+        if type(error) is broken_pool.WorkerDied:
+            raise WorkerDied(str(error).replace("the task __call__", "a call of joblib's"))
         return out.result()
 
     def terminate(self) -> None:
         """End a Parallel call. The processes stay for the next one."""
-        self._executor = None
         self.reset_batch_stats()
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
@@ -90,14 +124,12 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
             future.stop()
 
 
-def _executor(workers: int | None, options: dict[str, Any]) -> Executor:
-    """Return the executor of the last call, or a new one if that had other options."""
-    wanted = workers, options
+def _executor(*wanted: Any) -> Executor:
+    """Return the executor of the last call, or a new one with these arguments of _Pool.
+
+    The old one ends when no Parallel has it any more.
+    """
     with _lock:
-        if _last and _last[0][0] == wanted and _last[0][1].is_usable:
-            return _last[0][1]
-        executor = Executor(workers, **options)
-        if _last:
-            _last.pop()[1].shutdown(wait=False)
-        _last.append((wanted, executor))
-        return executor
+        if not (_last and _last[0].serves(*wanted)):
+            _last[:] = [_Pool(*wanted)]
+        return _last[0]

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import concurrent.futures
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
@@ -12,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from pymw import terminal
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.errors import FunctionError, InterfaceError, TaskError
+from pymw.executor.worker_handle import WorkerHandle
 from pymw.future import PENDING, Future
 from pymw.interfaces import cores, registry
 from pymw.interfaces.multicore import MulticoreInterface
@@ -42,7 +44,7 @@ class ExecutorFuture(Future[T]):
 
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
         """Give it its value or exception, after showing what it has printed."""
-        if isinstance(error, TaskError | InterfaceError):
+        if isinstance(error, TaskError | InterfaceError | FunctionError):
             error = _broken(error)
         if self.owner.shows_output:
             terminal.show(sys.stdout, terminal.visible(end.stdout))
@@ -93,6 +95,8 @@ class Executor(Master):
             raise TypeError("initializer must be a callable")
         if max_tasks_per_child is not None:
             checks.whole("max_tasks_per_child", max_tasks_per_child)
+            if mp_context is not None and mp_context.get_start_method() == "fork":
+                raise ValueError("max_tasks_per_child is incompatible with the start method fork: use spawn")
         if interface is not None and interface not in registry.WITH_WORKERS:
             max_workers = None  # it has as many as it has
         super().__init__(interface, max_workers=max_workers, **options)
@@ -119,6 +123,13 @@ class Executor(Master):
         return self._failure is None and self._dispatcher.is_open
 
     @property
+    def _processes(self) -> dict[int, WorkerHandle]:
+        """Private in a ProcessPoolExecutor as well, but programs have no other way to stop its workers."""
+        interface = self._interface
+        processes = interface.processes() if isinstance(interface, MulticoreInterface) else []
+        return {process.pid: WorkerHandle(process) for process in processes}
+
+    @property
     def _failure(self) -> InterfaceError | None:
         interface = self._interface
         return interface.failure if isinstance(interface, MulticoreInterface) else None
@@ -134,12 +145,34 @@ class Executor(Master):
             future = super().submit(fn, *args, **kwargs)
         except FunctionError as error:
             refused = Future[T](_NOTHING, None, None, self._options, self._dispatcher)
-            refused.settle(None, error, Ending(ending.REFUSED, message=str(error), finished=time.time()))
+            refused.settle(
+                None, _broken(error), Ending(ending.REFUSED, message=str(error), finished=time.time())
+            )
             return refused
         if kwargs or not are_atoms(args):
             # Arguments live until the task ends, as in a ProcessPoolExecutor: one may own a temporary folder.
             future.add_done_callback(lambda _: (args, kwargs))
         return future
+
+    def map(
+        self,
+        fn: Callable[..., T],
+        *iterables: Iterable[Any],
+        timeout: float | None = None,
+        chunksize: int | None = None,
+        buffersize: int | None = None,
+    ) -> Iterator[T]:
+        """Do as Master.map does, but read generators and files at once, unless there is a `buffersize`."""
+        if (
+            type(self).submit is not Executor.submit and buffersize is None
+        ):  # a subclass wants to see each call
+            return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
+        chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
+        if isinstance(self._interface, MulticoreInterface):
+            self._interface.begin()
+            if self._interface.keeps_variables:  # which are put in place for each task, not for each call
+                chunksize = 1
+        return self._map(fn, iterables, timeout, chunksize, buffersize, at_once=buffersize is None)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Wait for the tasks, then close the interface.
@@ -150,13 +183,21 @@ class Executor(Master):
         if cancel_futures:
             for mapping in list(self._maps):
                 mapping.stop()
-            for task in self._dispatcher.tasks():
+            # The first ones belong to free workers, even if these have not taken them yet.
+            for task in self._dispatcher.tasks()[
+                self._max_workers if self._dispatcher.keeps_running else 0 :
+            ]:
                 task.cancel()
         super().shutdown(wait)
 
     def kill_workers(self) -> None:
-        """Stop all tasks and shut down, as ProcessPoolExecutor does since Python 3.14."""
-        self.cancel()
+        """Stop all tasks, which raise BrokenProcessPool, and shut down, as Python 3.14's pool does."""
+        for mapping in list(self._maps):
+            mapping.leave()
+        error = InterfaceError("the program has killed the executor's workers")
+        for task in reversed(self._dispatcher.tasks()):  # or a waiting one would take the place of another
+            self._dispatcher.drop(task)
+            self._dispatcher.settle([(task, None, error, Ending(ending.REFUSED, finished=time.time()))])
         self._close()
 
     terminate_workers = kill_workers
@@ -181,7 +222,7 @@ class Executor(Master):
             self.shutdown()
 
 
-def _broken(error: TaskError | InterfaceError) -> BaseException:
+def _broken(error: TaskError | InterfaceError | FunctionError) -> BaseException:
     from pymw.executor import broken_pool  # noqa: PLC0415  it imports multiprocessing
 
     return broken_pool.matching(error)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import operator
 import sys
-from collections.abc import Callable, Iterable, Sized
-from itertools import count, cycle, islice, repeat
+from collections.abc import Callable, Iterable, Iterator, Sized
+from itertools import chain, count, cycle, islice, repeat
 from typing import Any
 
 from pymw.programs.call_arguments import are_atoms
 
 Arguments = tuple[Any, ...]
 
+MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator may be endless
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
 _MOST = 4096  # calls in a task
 _GROWTH = 8  # the maximum ratio of a task's size to that of the one before
@@ -45,7 +46,25 @@ class CallSource:
         self.taken = 0
         self.is_over = False
         self.error: BaseException | None = None
-        self._calls = zip(*iterables_now)  # noqa: B905  as map does
+        self._calls: Iterator[Arguments] = zip(*iterables_now)  # noqa: B905  as map does
+
+    def collect(self) -> bool:
+        """Read the calls now while nothing can change their arguments; return whether that is all to do.
+
+        Raises what the iterables raise.
+        """
+        if self.any_thread or self.endless:
+            return True
+        calls = []
+        for call in islice(self._calls, MOST_AT_ONCE):
+            calls.append(call)
+            if not are_atoms(call):
+                break
+        else:
+            if len(calls) < MOST_AT_ONCE:
+                self.any_thread, self.left = True, len(calls)
+        self._calls = chain(calls, () if self.any_thread else self._calls)
+        return self.any_thread or len(calls) == MOST_AT_ONCE
 
     def take(self, number: int, pack: Callable[[Arguments], Any]) -> list[Any]:
         """Return the packed next calls, at most `number`. Not for two threads at a time.

@@ -16,6 +16,7 @@ from pymw import results
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments
+from pymw.programs.mapped_data import Stored
 from pymw.programs.several_calls import SeveralCalls
 from pymw.programs.user_function import PackedCall
 from pymw.results import Reader
@@ -96,7 +97,7 @@ class Piece:
 
     size: how many calls. weight: bytes that it takes, at first those of its arguments. refused: what is wrong
     with the arguments of a call. is_over: for who waits. seconds: of work for each call, once all is known of
-    them; None if that is not.
+    them; None if that is not. sent: bytes of its arguments. stored: number and size of its large data.
     """
 
     __slots__ = (
@@ -109,7 +110,9 @@ class Piece:
         "is_over",
         "refused",
         "seconds",
+        "sent",
         "size",
+        "stored",
         "weight",
     )
 
@@ -133,7 +136,8 @@ class Piece:
             self._is_chunk = False
             self._futures = tasks.each(calls)
         packed = getattr(self._futures[0], "call", None)
-        self.weight = len(packed) if isinstance(packed, bytes) else 0
+        self.weight = self.sent = len(packed) if isinstance(packed, bytes) else 0
+        self.stored = [(one.number, one.size) for one in getattr(packed, "stored", ()) if type(one) is Stored]
 
     def listen(self) -> None:
         """From now on, notice the ends of the tasks."""

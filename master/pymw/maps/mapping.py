@@ -7,17 +7,18 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import repeat
 from pathlib import Path
 from typing import Any
 
 from pymw.errors import NotFinished
-from pymw.maps.chunking import CallSource, Chunking
+from pymw.maps.chunking import MOST_AT_ONCE, CallSource, Chunking
 from pymw.maps.map_piece import Piece, Tasks
 from pymw.system import interrupts
 
 _BREAK_PATIENCE = 2.0  # seconds in which a program that ends closes its master
+_BYTES_AT_ONCE = 1 << 30
 
 
 class Map:
@@ -31,7 +32,7 @@ class Map:
     def __init__(
         self,
         tasks: Tasks,
-        iterables: tuple[Iterable[Any], ...],
+        source: CallSource,
         chunking: Chunking,
         unfinished: set[Map],
         can_detach: bool = False,
@@ -42,7 +43,7 @@ class Map:
         can_detach: whether tasks may continue when the program ends.
         """
         self._tasks = tasks
-        self._source = CallSource(iterables)
+        self._source = source
         self._chunking = chunking
         self._unfinished = unfinished
         self._can_detach = can_detach
@@ -59,14 +60,16 @@ class Map:
         self._is_left = False  # by its reader, before the end
         self._reader: weakref.ref[Iterator[Any]] | None = None
 
-    def start(self, end: float | None) -> Iterator[Any]:
+    def start(self, end: float | None, at_once: bool = False) -> Iterator[Any]:
         """Submit the first calls, and return the values. end: when waiting for them raises TimeoutError.
 
-        Raises what is wrong with the first calls.
+        at_once: whether to submit all that fit into memory. Raises what is wrong with these calls.
         """
         if self._chunking.buffersize is None and not self._source.endless:
             self._unfinished.add(self)
         try:
+            if at_once:
+                self._submit_all()
             self._feed()
             if self._error is not None:
                 raise self._error
@@ -156,6 +159,13 @@ class Map:
             finally:
                 self._feeding.release()
 
+    def _submit_all(self) -> None:
+        size, stored = 0, set[int]()
+        while not self._is_submitted and self._source.taken < MOST_AT_ONCE and size < _BYTES_AT_ONCE:
+            if (piece := self._submit_next()) is not None:
+                size += piece.sent + sum(more for number, more in piece.stored if number not in stored)
+                stored.update(number for number, _ in piece.stored)
+
     def _has_room(self) -> bool:
         if self._is_stopped or self._is_submitted:
             return False
@@ -165,7 +175,7 @@ class Map:
         """Return whether there is room that only the reader's thread can fill."""
         return not self._source.any_thread and self._has_room()
 
-    def _submit_next(self) -> None:
+    def _submit_next(self) -> Piece | None:
         calls = self._source.take(
             self._chunking.size(self._source.left, self._source.taken), self._tasks.pack
         )
@@ -190,6 +200,7 @@ class Map:
             self._changed.notify_all()
         if piece is not None:
             piece.listen()
+        return piece
 
     def _note_end(self, piece: Piece) -> None:
         """Note that all calls of a piece have ended."""

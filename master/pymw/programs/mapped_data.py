@@ -17,9 +17,13 @@ import threading
 import weakref
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from pickle import PickleBuffer
 from typing import IO, Any, NamedTuple
+
+from pymw.programs import mapped_files
+from pymw.programs.written_pages import Watch
 
 LEAST = 1 << 20  # bytes; smaller data are part of the pickle
 _MOST = 100  # arrays that are stored at once: each needs two file descriptors
@@ -40,6 +44,7 @@ class Stored:
         """Copy the data. folder: where files are made that cannot be in memory. Raises OSError."""
         self.size = len(data)
         self.number = next(_numbers)
+        self.watch: Watch | None = None  # of the array, since it was last compared
         if hasattr(os, "memfd_create"):
             number = os.memfd_create("pymw data")
             self.place = f"/proc/{os.getpid()}/fd/{number}"
@@ -59,17 +64,19 @@ class Stored:
         """Return whether the data are still what was copied to this position."""
         with memoryview(self._mapped)[start : start + len(data)] as mapped:
             if "numpy" in sys.modules:  # which knows addresses
-                return _compared(_address(mapped), _address(data), len(mapped)) == 0
+                return _memcmp()(_address(mapped), _address(data), len(mapped)) == 0
             parts = range(0, len(data), _BLOCK)
             return all(bytearray(mapped[at : at + _BLOCK]) == data[at : at + _BLOCK] for at in parts)
 
 
-def _compared(one: int, other: int, size: int) -> int:
-    """Return what C's memcmp says of two places in memory. Other threads run meanwhile."""
+@cache
+def _memcmp() -> Callable[[int, int, int], int]:
+    """Return C's function that compares two places in memory. Other threads run meanwhile."""
     import ctypes  # noqa: PLC0415  it takes a while, and only large data need it
 
     library = ctypes.cdll.msvcrt if sys.platform == "win32" else ctypes.CDLL(None)
-    return int(library.memcmp(ctypes.c_void_p(one), ctypes.c_void_p(other), ctypes.c_size_t(size)))
+    kind = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t)
+    return kind(("memcmp", library))
 
 
 _numbers = itertools.count()
@@ -102,10 +109,14 @@ class Pickled(bytes):
 
 
 class Store:
-    """The data that one interface has stored. folder: see Stored."""
+    """The data that one interface has stored.
+
+    folder: see Stored. shares_files: whether a numpy.memmap is sent as the name of its file.
+    """
 
     def __init__(self, folder: Callable[[], str]) -> None:
         self._folder = folder
+        self.shares_files = False
         self._lock = threading.Lock()
         # An entry is only a guess: what is there now is compared.
         self._known: weakref.WeakValueDictionary[_Key, Stored] = weakref.WeakValueDictionary()
@@ -128,20 +139,15 @@ class Store:
         None if they do not fit.
         """
         key = _address(data), len(data)
-        return self._stored(_owner(data.obj), key, lambda known: known.holds(data), lambda: data)
+        if "numpy" not in sys.modules:  # the address is not known
+            return self._stored(_owner(data.obj), key, lambda known: known.holds(data), lambda: data)
+        array = sys.modules["numpy"].frombuffer(data, "u1")
+        return self._stored(_owner(data.obj), key, lambda known: _holds(known, array), lambda: data)
 
     def stored_slice(self, array: Any) -> Stored | None:
         """Do the same with the elements of an array with gaps."""
         key = array.__array_interface__["data"][0], array.nbytes, *array.shape, *array.strides
-        row = array.nbytes // len(array)
-        rows = max(1, LEAST // row)  # piece by piece: a copy of all would take several times as long
-
-        def is_in(known: Stored) -> bool:
-            return all(
-                known.holds(_bytes(array[at : at + rows]), at * row) for at in range(0, len(array), rows)
-            )
-
-        return self._stored(_owner(array), key, is_in, lambda: _bytes(array))
+        return self._stored(_owner(array), key, lambda known: _holds(known, array), lambda: _bytes(array))
 
     def _stored(
         self, owner: Any, key: _Key, is_in: Callable[[Stored], bool], data: Callable[[], memoryview]
@@ -185,6 +191,23 @@ class Store:
         self._owned.clear()
 
 
+def _holds(stored: Stored, array: Any) -> bool:
+    """Return whether an array still has the elements that were stored of it."""
+    steps = [(length - 1) * stride for length, stride in zip(array.shape, array.strides, strict=True)]
+    first = array.__array_interface__["data"][0]
+    start = first + sum(step for step in steps if step < 0)
+    end = first + sum(step for step in steps if step > 0) + array.itemsize
+    if stored.watch is not None and stored.watch.is_unchanged():
+        return True
+    # Not before the second use: watching slows down the program's next write to each page.
+    watch, stored.watch = Watch(start, end), None
+    row = array.nbytes // len(array)
+    rows = max(1, LEAST // row)  # piece by piece: a copy of all would take several times as long
+    if all(stored.holds(_bytes(array[at : at + rows]), at * row) for at in range(0, len(array), rows)):
+        stored.watch = watch
+    return stored.watch is not None
+
+
 class _Owned(NamedTuple):
     """The stored parts of an array that the program has."""
 
@@ -208,6 +231,11 @@ def stored_here(data: memoryview) -> Stored | None:
     return None if store is None or len(data) < LEAST else store.stored(data)
 
 
+def is_storing() -> bool:
+    """Return whether this thread pickles for processes of this computer."""
+    return getattr(_here, "store", None) is not None
+
+
 def met() -> list[Stored]:
     """Return what this thread's pickles refer to so far, and must keep alive."""
     return list(getattr(_here, "met", ()))
@@ -228,6 +256,8 @@ def of_array(array: Any) -> Any:
         return None
     if any(getattr(kind, name) is not getattr(numpy.ndarray, name) for name in _PICKLING):
         return None
+    if store.shares_files and (named := mapped_files.of_array(array)) is not None:
+        return named
     plain = numpy.asarray(array)
     if plain.nbytes < LEAST or plain.dtype.hasobject or not plain.dtype.isnative:
         return None
@@ -260,7 +290,7 @@ def _array(kind: Any, shape: tuple[int, ...], dtype: Any, data: memoryview, orde
 
 def reduced(obj: Any, reduction: Any) -> Any:
     """Return what an object's `__reduce_ex__` has returned, with references to its large data."""
-    if getattr(_here, "store", None) is None or type(reduction) is not tuple:
+    if not is_storing() or type(reduction) is not tuple:
         return reduction
     # A manager of multiprocessing deletes an object with its last proxy, and does not count pickled ones.
     if isinstance(obj, getattr(sys.modules.get("multiprocessing.managers"), "BaseProxy", ())):

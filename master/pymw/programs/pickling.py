@@ -22,6 +22,7 @@ from pymw.programs import (
     for_other_python,
     handles,
     mapped_data,
+    mapped_files,
     own_annotations,
     rebuilding,
     synchronizers,
@@ -35,6 +36,7 @@ from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.shipped_modules import can_travel, is_of_master, needed
 
 _CLOUDPICKLE = cloudpickle.Pickler.__module__
+_MAPPING = (mapped_data.__name__, mapped_files.__name__)
 _METHODS = (MethodType, BuiltinFunctionType)
 _GENERATORS = {
     ("random", "Random"),
@@ -168,7 +170,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     def _definition(self, obj: Any) -> Any:
         """Return how to pickle a function or class: by the name of its module, or by value."""
         home = _home(obj)
-        if home in (_CLOUDPICKLE, for_other_python.HOME, mapped_data.__name__):  # these rebuild the others
+        if home in (_CLOUDPICKLE, for_other_python.HOME, *_MAPPING):  # these rebuild the others
             return NotImplemented
         if (reduced := synchronizers.of_class(obj) or handles.reduced(obj)) is not None:
             return reduced
@@ -240,8 +242,18 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             reducer = self._reducers[kind]
         except KeyError:
             reducer = self._reducers[kind] = _reducer(self.dispatch_table, kind)
+            if _home(kind) == "multiprocessing.connection":
+                reducer = self._reducers[kind] = self._connection
         reduced = reducer(obj) if reducer else mapped_data.of_array(obj) or obj.__reduce_ex__(self._protocol)
         return mapped_data.reduced(obj, reduced)
+
+    def _connection(self, connection: Any) -> Any:
+        """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""
+        if self.remakes_locks or not mapped_data.is_storing():
+            raise TypeError("a Connection can only be an argument of a task on this computer's cores")
+        from multiprocessing.reduction import ForkingPickler  # noqa: PLC0415
+
+        return pickle.loads, (bytes(ForkingPickler.dumps(connection)),)
 
 
 class _Pickler(ByValue):

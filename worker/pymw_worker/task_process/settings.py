@@ -14,6 +14,7 @@ _NOTHING = object()
 in_program = []  # has an entry if tasks run in the program's own process, which already has its settings
 _in_force = []  # the With that was called last
 _before = []  # the values that its settings have replaced: (place, value)
+_of_process = set()  # places where the process keeps its own value
 _registered = set()  # pickles of functions that have registered something in this process
 
 
@@ -47,16 +48,21 @@ class With(object):
                 self.put(module)
         return self.function(*args, **kwargs)
 
-    def put(self, module):
-        """Write the settings of a module."""
+    def put(self, module, is_importing=False):
+        """Write the settings of a module. is_importing: whether it has only just been imported."""
         if module not in self._loaded:
             self._loaded[module] = []
             try:
                 found = pickle.loads(dict(self.settings)[module])
                 self._loaded[module] = [(place, _adapted(place, value)) for place, value in found]
             except Exception:  # they refer to something that this computer lacks
+                if is_importing and issubclass(sys.exc_info()[0], AttributeError):
+                    del self._loaded[module]  # of the module that imports it, and is about to set them itself
+                    return
                 _complain(module)
         for place, value in self._loaded[module]:
+            if place in _of_process:
+                continue
             try:
                 before = _before_task(place)
                 if before is _NOTHING or not holds(place, value):
@@ -66,6 +72,23 @@ class With(object):
             except Exception:
                 is_statement = place[-1] == "registration"  # within a function
                 _complain(is_statement and " ".join(place[2].split()[2:]) or ".".join(place[:-1]))
+
+    def changed(self):
+        """Yield the places that the function has set differently from the program."""
+        for loaded in self._loaded.values():
+            for place, value in loaded:
+                try:
+                    if place[-1] not in ("registration", "additions") and not holds(place, value):
+                        yield place
+                except Exception:  # the function may have removed it
+                    pass
+
+
+def keep_changes():
+    """Keep the settings that the last function has changed, for all later ones: it is an initializer."""
+    for last in _in_force:
+        _of_process.update(last.changed())
+    _before[:] = [(place, value) for place, value in _before if place not in _of_process]
 
 
 def _complain(name):
@@ -122,7 +145,7 @@ class _Finder(object):
 def _then_put(execute, settings):
     def exec_module(module):
         execute(module)
-        settings.put(module.__name__)
+        settings.put(module.__name__, True)
 
     return exec_module
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import os
 import sys
+import threading
 import time
 import weakref
 from collections.abc import Callable
@@ -64,6 +65,10 @@ class MulticoreInterface(Interface):
         self._pool = WorkerPool(self.num_workers)
         self._loop: Loop | None = None
         self._data = Store(lambda: str(self._pool.scratch.path))
+        self._environment: dict[str, str] = {}
+        self._variables: dict[str, str] = {}
+        self._first: tuple[Callable[..., object] | None, tuple[Any, ...], BaseContext | None] | None = None
+        self._beginning = threading.Lock()
 
     def be_process_pool(
         self,
@@ -72,17 +77,41 @@ class MulticoreInterface(Interface):
         initargs: tuple[Any, ...],
         max_tasks: int | None,
     ) -> None:
-        """Behave like a ProcessPoolExecutor with these arguments, before the first task.
+        """Behave like a ProcessPoolExecutor with these arguments, before the first task."""
+        self._pool.settings = Settings(True, max_tasks, warns_of_leaks=True)
+        self._first = initializer, initargs, context
+
+    def be_for_joblib(self, variables: dict[str, str]) -> None:
+        """Behave like joblib's processes, before the first task. variables: for their environment."""
+        self._variables = variables
+        self._data.shares_files = True
+
+    def begin(self) -> None:
+        """Look at the program when its first task comes, as a ProcessPoolExecutor's processes start then.
 
         Raises FunctionError if the initializer cannot be sent.
         """
-        first = None
-        if initializer is not None:
-            from pymw.interfaces.multicore.initializer import Initializer  # noqa: PLC0415
+        if self._first is None:
+            return
+        from pymw.interfaces.multicore.initializer import Initializer  # noqa: PLC0415  only Executor needs it
 
-            with self._storing():
-                first = Initializer(initializer, initargs, context)
-        self._pool.settings = Settings(True, max_tasks, first)
+        with self._beginning, self._storing():
+            if self._first is not None:
+                self._environment.clear()
+                self._environment.update(_environment(self.num_workers, self.hash_seed), **self._variables)
+                self._pool.settings.initializer = Initializer(*self._first)
+                self._first = None
+
+    @property
+    def keeps_variables(self) -> bool:
+        """Whether processes have their own values of some of the program's variables, after `begin`."""
+        initializer = self._pool.settings.initializer
+        return initializer is not None and bool(initializer.setup)
+
+    def processes(self) -> list[Process]:
+        """Return the processes that run now."""
+        with self._pool.lock:
+            return [worker.process for worker in self._pool.workers if worker.process is not None]
 
     @property
     def failure(self) -> InterfaceError | None:
@@ -94,13 +123,15 @@ class MulticoreInterface(Interface):
         if self._pool.closed:
             raise InterfaceError("this interface has been closed: make a new one")
         super().open(listener)
-        self._loop = Loop(self._pool, listener, _environment(self.num_workers, self.hash_seed))
+        self._environment.update(_environment(self.num_workers, self.hash_seed))
+        self._loop = Loop(self._pool, listener, self._environment)
         _open.add(self)
 
     def prepare(
         self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> tuple[CodeBundle | None, Any]:
         """Return the function and the arguments, whose large data all workers share."""
+        self.begin()
         with self._storing():
             return super().prepare(work, args, kwargs)
 
@@ -177,7 +208,7 @@ class MulticoreInterface(Interface):
             return {
                 "num_total_workers": self.num_workers,
                 "num_active_workers": sum(1 for worker in workers if worker.batches),
-                "processes": [worker.process.pid for worker in workers if worker.process is not None],
+                "processes": [process.pid for process in self.processes()],
             }
 
     def close(self) -> None:
@@ -191,6 +222,7 @@ class MulticoreInterface(Interface):
         for process in processes:
             process.wait(end - time.monotonic())
             process.close()
+        self._pool.settings.initializer = self._first = None
         self._data.clear()
         self._pool.scratch.remove()
 

@@ -32,12 +32,14 @@ class Settings:
     """How worker processes behave.
 
     shows_output: whether the program shows the output and logs of tasks while they run. max_tasks: how many
-    tasks a process runs before it is replaced; None: unlimited. initializer: what each process calls first.
+    tasks a process runs before it is replaced; None: unlimited. initializer: what each process begins with.
+    warns_of_leaks: whether to warn when the next process is replaced because it has grown.
     """
 
     shows_output: bool = False
     max_tasks: int | None = None
     initializer: Initializer | None = None
+    warns_of_leaks: bool = False
 
 
 def start(
@@ -57,12 +59,12 @@ def start(
     """
     setup = _setup(settings)
     initializer = settings.initializer
-    if initializer is not None and initializer.call is None:
+    if initializer is not None and initializer.context is not None:
         from pymw.interfaces.multicore.inheriting import Inheriting  # noqa: PLC0415  few programs need it
 
         descriptors = {"shared": shared.fileno(), "crash": crash.fileno(), "line": line.fileno()}
         setup.update(stderr=None, environment=environment)
-        return Inheriting(initializer.context, descriptors, setup, initializer.args, (ours,))
+        return Inheriting(initializer.context, descriptors, setup, initializer.inherited, (ours,))
     stdout = subprocess.DEVNULL if 1 in closed else None
     popen, inherited = _begin(shared, crash, line, stdout, 2 not in closed, environment)
     assert popen.stdin is not None
@@ -83,8 +85,7 @@ def _setup(settings: Settings) -> dict[str, Any]:
     if multiprocessing is not None:  # its managers and queues may be arguments
         setup["key"] = bytes(multiprocessing.current_process().authkey)
     if settings.initializer is not None:
-        bundle = settings.initializer.bundle
-        setup["initializer"] = bundle.digest, bundle.local, settings.initializer.call
+        setup.update(settings.initializer.setup)
     return setup
 
 

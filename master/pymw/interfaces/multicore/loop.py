@@ -8,6 +8,7 @@ import socket
 import sys
 import threading
 import time
+import warnings
 from contextlib import suppress
 
 from pymw import terminal
@@ -24,6 +25,7 @@ from pymw.interfaces.pool import logged
 _SOON, _OFTEN, _SELDOM, _NEVER = 0.002, 0.02, 0.5, 3600.0
 _STUCK = 0.05  # seconds in one task, after which the tasks behind it are given to other workers
 _SETTLED = 0.002  # seconds after which a worker has seen a limit that we wrote, or will see it
+_LEAK = "a worker process has grown by 300 MB and is replaced: the tasks may have a memory leak"
 
 log = logging.getLogger("pymw")
 
@@ -147,6 +149,12 @@ class Loop:
                     terminal.show(stream, data.decode("utf-8", "replace"))
             except Exception:  # from one of the program's handlers
                 log.exception("cannot show the output of a task")
+        if self._pool.has_leaked and self._pool.settings.warns_of_leaks:
+            self._pool.settings.warns_of_leaks = False
+            with suppress(
+                UserWarning
+            ):  # the program may have made warnings errors, which nobody catches here
+                warnings.warn(_LEAK, UserWarning, stacklevel=1)
 
     def _tell(self, ended: Reports, begun: list[tuple[Task, str]] | None = None, freed: bool = False) -> None:
         """Report to the listener, which calls functions of the program that may raise any exception."""

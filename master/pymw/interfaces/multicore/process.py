@@ -49,9 +49,14 @@ class Process:
         self.pid = self._popen.pid
 
     @property
+    def status(self) -> int | None:
+        """Its exit status; None while it runs."""
+        return self._popen.poll()
+
+    @property
     def is_over(self) -> bool:
         """Return whether the process has ended, or must be given up because it no longer answers."""
-        if self._popen.poll() is not None:
+        if self.status is not None:
             return True
         if self.cut_at is None or time.monotonic() - self.cut_at < _PATIENCE:
             return False

@@ -45,6 +45,7 @@ class WorkerPool:
         waiting: How many of them are not in a batch.
         leaving: Processes that were asked to end, and the monotonic times at which they are killed.
         printed: Output and logs of tasks, if the program shows them: kind of message, and data.
+        has_leaked: Whether a process has grown too much.
     """
 
     def __init__(self, workers: int) -> None:
@@ -57,7 +58,7 @@ class WorkerPool:
         self.leaving: list[tuple[float, Process]] = []
         self.printed: deque[tuple[bytes, bytes]] = deque()
         self.settings = Settings()
-        self.closed = False
+        self.has_leaked = self.closed = False
         self.failure: InterfaceError | None = None  # why it closed, if that was not intended
         # A heap by priority and number; cancelled tasks stay until their turn.
         self._backlog: list[tuple[float, int, Entry]] = []
@@ -222,7 +223,8 @@ class WorkerPool:
         for entry in done.open():
             if entry.wanted:
                 self._put(entry)
-        worker.is_worn = worker.is_worn or (worker.process is not None and worker.process.has_grown())
+        if not worker.is_worn and worker.process is not None and worker.process.has_grown():
+            worker.is_worn = self.has_leaked = True
         if not worker.batches:
             worker.unlimit()
             worker.is_worn = worker.is_worn or any(entry.task.options.fresh for entry in done.entries)

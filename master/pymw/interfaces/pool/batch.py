@@ -1,8 +1,4 @@
-"""Runs many small tasks one after another in a worker process of MulticoreInterface.
-
-An Executor's initializer runs first. A function of the program has its own globals here, with their values at
-the time of submission; the initializer's assignments to the same names are newer, and count.
-"""
+"""Runs many small tasks one after another in a worker process of MulticoreInterface."""
 
 from __future__ import annotations
 
@@ -14,8 +10,7 @@ from typing import Any, NoReturn
 from pymw_worker import text
 
 from pymw.interfaces.pool import call as calls
-from pymw.interfaces.pool import code, shared
-from pymw.interfaces.pool import code as codes
+from pymw.interfaces.pool import code, shared, variables
 from pymw.interfaces.pool.call import Report
 from pymw.interfaces.pool.frames import WorkerLine
 from pymw.interfaces.pool.live import TaskFeedback
@@ -24,29 +19,12 @@ from pymw.interfaces.pool.shared import IDLE, SharedState
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
 
-_MISSING = object()
-
 # The meanings of the first byte of a message to the master.
 FACTS, REPORTS, DONE, MISSING = b"f", b"r", b"d", b"m"
 PRINTED, LOGGED, BROKEN = (b"1", b"2"), b"l", b"b"  # printed to stdout, to stderr
 _LONG = 0.1  # seconds after which a batch ends: other workers may be idle
 Tasks = list[tuple[str, bytes, Wanted | None]]
 Batch = tuple[int, dict[str, bytes], str | None, Tasks]
-
-
-def run(digest: str, data: bytes, call: bytes | None, initargs: tuple[Any, ...]) -> None:
-    """Call an initializer, and raise its exceptions.
-
-    call: its pickled arguments; None if `initargs` has them.
-    """
-    code = codes.load(digest, data)
-    with code.place():
-        args, kwargs = (initargs, {}) if call is None else code.arguments(call)
-        before = [(names, dict(names)) for names in code.namespaces]
-        code.function(*args, **kwargs)
-        for names, old in before:
-            new = {name: value for name, value in names.items() if old.get(name, _MISSING) is not value}
-            codes.assigned.setdefault(names.get("__name__", ""), {}).update(new)
 
 
 class Runner:
@@ -74,10 +52,24 @@ class Runner:
         self._is_copy = False
         self._is_known = False
 
-    def initialize(self, initargs: tuple[Any, ...], digest: str, data: bytes, call: bytes | None) -> bool:
-        """Call the program's initializer; return False if it fails, after telling the master."""
+    def initialize(
+        self,
+        initargs: tuple[Any, ...],
+        digest: str,
+        data: bytes,
+        call: bytes | None,
+        used: dict[str, set[str]],
+    ) -> bool:
+        """Call the program's initializer; return False if it fails, after telling the master.
+
+        call: its pickled arguments; None if `initargs` has them. used: see variables.preparing.
+        """
         try:
-            run(digest, data, call, initargs)
+            first = code.load(digest, data)
+            with first.place():
+                args, kwargs = (initargs, {}) if call is None else first.arguments(call)
+                with variables.preparing(first.owners, used):
+                    first.function(*args, **kwargs)
         except BaseException as error:
             # Like the standard library's executors.
             logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=True)
@@ -85,6 +77,8 @@ class Runner:
             self._send(BROKEN, f"{type(error).__name__}: {text.message_of(error)}".encode("utf-8", "replace"))
             return False
         self._streams.take()  # this output does not belong to a task
+        self._streams.note()
+        self._surroundings.note()
         return True
 
     def run(self, message: bytearray) -> None:

@@ -17,7 +17,7 @@ from pymw_worker.errors import FormatError, Unreturnable
 from pymw_worker.task_process import function
 
 from pymw.interfaces.pool import code as codes
-from pymw.interfaces.pool import output_files, returned
+from pymw.interfaces.pool import output_files, returned, variables
 from pymw.interfaces.pool.code import Code, Unloadable
 from pymw.interfaces.pool.live import Files, TaskFeedback
 from pymw.interfaces.pool.output_files import Wanted
@@ -112,7 +112,11 @@ def _outcome(code: Code, call: bytes) -> Report:
     """Return the first fields of a report."""
     args, kwargs = code.arguments(call)
     try:
-        value = _called(code.call, (args, kwargs), {})
+        if variables.kept:
+            with variables.in_place(code.owners):
+                value = _called(code.call, (args, kwargs), {})
+        else:  # faster
+            value = _called(code.call, (args, kwargs), {})
     except MemoryError as error:
         return (ending.MEMORY, None, "", "the task ran out of memory", _traceback(error))
     except BaseException as error:  # including SystemExit and KeyboardInterrupt: the function raised them
@@ -150,7 +154,7 @@ def _returned(value: Any, portable: bool) -> Report:
     except BaseException as error:  # including SystemExit: the value's own code can raise anything
         name = values.type_name(value)
         message = f"the function returned a {name}, which cannot be pickled: {text.reason(error)}"
-        return (ending.UNRETURNABLE, None, "", message)
+        return (ending.UNRETURNABLE, _pickled(error, portable), "", message)
 
 
 def _dumps(value: Any, portable: bool) -> bytes:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from pathlib import Path
+from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
 from pymw_worker import bundle, container, names, text
@@ -24,6 +25,7 @@ from pymw_worker.task_process import function, large_files
 from pymw_worker.task_process.loading import Loader
 
 from pymw.interfaces.pool import user_modules
+from pymw.interfaces.pool.variables import Owner
 from pymw.programs.data_files import PATHS
 
 if TYPE_CHECKING:
@@ -41,7 +43,6 @@ _last: list[str] = []  # the digest of the most recently used function
 _garbage = [0]  # bytes of bundles that were dropped since the last garbage collection
 _entered: list[Loader] = []  # the loader of the function whose program is in place
 _replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
-assigned: dict[str, dict[str, Any]] = {}  # by an Executor's initializer: names by module
 _scratch: list[TemporaryFolder] = []
 
 __all__ = ["Code", "Missing", "Unloadable", "knows", "leave", "load", "load_names"]
@@ -74,14 +75,14 @@ class Code:
         self._modules = _modules(self._bundle, scratch)
         with self.place():
             self.function = function.load_function(self._bundle, self._loader, self._main.__dict__)
-        self._permanent = len(self.namespaces)
+        self._permanent = len(self.owners)
         # Called with args and kwargs, it returns only here, not in processes that the function forks.
         self.call: Callable[..., Any] = partial(function.call, self.function)
 
     @property
-    def namespaces(self) -> list[dict[str, Any]]:
-        """Return the globals of the functions that were sent by value."""
-        return self._loader.namespaces
+    def owners(self) -> list[Owner]:
+        """Return the functions and classes that were sent by value, and the functions' globals."""
+        return self._loader.owners
 
     def place(self, own: Path | None = None) -> AbstractContextManager[None]:
         """Return a context in which the function finds its program.
@@ -120,14 +121,8 @@ class Code:
 
     def arguments(self, call: bytes) -> tuple[tuple[Any, ...], dict[str, Any]]:
         """Load the arguments of a call. Raises Unloadable, MemoryError."""
-        found = self._arguments(call)
-        for namespace in self.namespaces if assigned else ():
-            namespace.update(assigned.get(namespace.get("__name__", ""), {}))
-        return found
-
-    def _arguments(self, call: bytes) -> tuple[tuple[Any, ...], dict[str, Any]]:
         self._call = call
-        del self.namespaces[self._permanent :]  # those of the last call's arguments
+        del self.owners[self._permanent :]  # those of the last call's arguments
         self._is_written = False
         if len(call) < _SMALL and b"cloudpickle" not in call:
             try:
@@ -198,17 +193,24 @@ class Code:
 
 
 class _Loader(Loader):
-    """Knows the globals of functions, for assignments by an initializer."""
+    """Knows what has variables, for those that belong to the process."""
 
     def __init__(self, main: dict[str, Any]) -> None:
         super().__init__(main)  # type: ignore[no-untyped-call]
-        self.namespaces: list[dict[str, Any]] = []
+        self.owners: list[Owner] = []
 
     def _globals(self, namespace: dict[str, Any]) -> dict[str, Any]:
         names: dict[str, Any] = super()._globals(namespace)  # type: ignore[no-untyped-call]
-        if all(names is not known for known in self.namespaces):
-            self.namespaces.append(names)
+        if all(names is not known for _, known in self.owners):
+            self.owners.append(((names.get("__name__", ""), ""), names))
         return names
+
+    def _name_all(self) -> Any:
+        named = [one for one in self._definitions if isinstance(one, type | FunctionType)]
+        self.owners += [
+            ((one.__module__, one.__qualname__), one) for one in named if "<" not in one.__qualname__
+        ]
+        return super()._name_all()  # type: ignore[no-untyped-call]
 
 
 def _paths_of_large(data: bytes) -> list[str]:

@@ -16,7 +16,7 @@ from typing import IO, Any
 
 from pymw_worker import durable, names
 
-from pymw.interfaces.pool import batch, frames
+from pymw.interfaces.pool import batch, frames, variables
 from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.shared import SharedState
 from pymw.interfaces.pool.streams import Streams
@@ -50,7 +50,8 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     tasks. number: of this process among the program's workers. master: the master's process id.
     tracker: the pipe to the master's resource tracker, if it uses shared memory.
     life: a pipe that ends with the master, if stdin does not. initializer: the function to call first, as
-    arguments of `batch.run`. initargs: its arguments if they are inherited.
+    arguments of `Runner.initialize`. variables: the program's that a fork shares with it.
+    initargs: the initializer's arguments if they are inherited.
     """
     import_hook.end()
     sys.argv[:] = setup["argv"]
@@ -83,11 +84,13 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     runner = batch.Runner(line, shared, streams, Surroundings(), heard)
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
+    variables.kept.update(setup.get("variables", {}))
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
         return
     while (message := line.receive()) is not None:
         runner.run(message)
         del message
+    streams.pass_on()  # threads of tasks, and exit handlers, may still print
 
 
 def _be_child(number: int, master: int, life: int) -> None:

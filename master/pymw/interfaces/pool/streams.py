@@ -114,6 +114,11 @@ class Streams:
             self._renew()
         sys.stdout, sys.stderr = self._texts
 
+    def note(self) -> None:
+        """Give later tasks the streams that the process has now: an initializer may have replaced them."""
+        self._replaced = self._texts  # which would close the tails if they were dropped
+        self._texts = [sys.stdout, sys.stderr]
+
     def take(self) -> tuple[str, str]:
         """Return stdout and stderr since the last call."""
         first, second = self._tails

@@ -1,0 +1,109 @@
+"""Variables that belong to a worker process, because an Executor's initializer has prepared them.
+
+Each function is sent with its own copy of the program's variables, as they were at its submission. In a
+ProcessPoolExecutor a process has one set of them, and programs rely on that: an initializer fills a global
+dictionary, and tasks read it. So these variables get the process's values before each task, and the process
+keeps what the task assigns to them.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from enum import EnumMeta
+from types import FunctionType, ModuleType
+from typing import Any
+
+from pymw_worker.task_process import settings
+
+from pymw.programs.changes import immutable
+
+Name = tuple[str, str]  # a module, and one of its classes or functions; "" for the module itself
+Owner = tuple[Name, Any]  # what has variables: a dictionary of globals, a class or a function
+
+_MISSING = object()
+kept: dict[Name, dict[str, Any]] = {}
+_of_initializer: list[Owner] = []  # objects that it has made still use these
+
+
+@contextmanager
+def preparing(sent: list[Owner], used: Mapping[str, Collection[str]]) -> Iterator[None]:
+    """Keep what an initializer assigns, and the objects that it may have changed.
+
+    sent: what was sent with it by value. used: the names that it uses in each of the program's modules.
+    """
+    with in_place(sent):
+        before = {id(owner): dict(_variables(owner)) for _, owner in (*sent, *_imported(used))}
+        yield
+    _of_initializer.extend(sent)
+    everything = {id(owner) for _, owner in sent}
+    for name, owner in (*sent, *_imported(used)):
+        old = before.get(id(owner), {})
+        for variable, value in _variables(owner).items():
+            if _is_internal(owner, variable) or not (id(owner) in everything or variable in used[name[0]]):
+                continue
+            if _may_change(value) or (old.get(variable, _MISSING) is not value and id(owner) in before):
+                kept.setdefault(name, {})[variable] = value
+    settings.keep_changes()
+
+
+@contextmanager
+def in_place(sent: list[Owner]) -> Iterator[None]:
+    """Give a task the process's variables, and keep what it assigns. sent: what was sent with it by value."""
+    loaded = [(name, owner) for name in kept if (owner := _loaded(name)) is not None]
+    owners = [(name, owner) for name, owner in (*_of_initializer, *sent, *loaded) if name in kept]
+    given = {name: dict(values) for name, values in kept.items()}
+    for name, owner in owners:
+        if isinstance(owner, dict):
+            owner.update(given[name])
+        else:
+            for variable, value in given[name].items():
+                setattr(owner, variable, value)
+    try:
+        yield
+    finally:
+        for name, owner in owners:
+            now = _variables(owner)
+            for variable, value in given[name].items():
+                if now.get(variable, value) is not value:
+                    kept[name][variable] = now[variable]
+
+
+def _variables(owner: Any) -> Mapping[str, Any]:
+    return owner if isinstance(owner, dict) else vars(owner)
+
+
+def _loaded(name: Name) -> Any:
+    """Return what has this name in the modules of the process; None if nothing has."""
+    module, path = name
+    found: Any = sys.modules.get(module)
+    if not path:
+        return None if found is None else vars(found)
+    for step in path.split("."):
+        found = getattr(found, "__dict__", {}).get(step)
+    return found if isinstance(found, type | FunctionType) else None
+
+
+def _imported(modules: Iterable[str]) -> Iterator[Owner]:
+    """Yield the modules among these that are loaded, and their own classes and functions."""
+    for module in modules:
+        if (names := _loaded((module, ""))) is not None:
+            yield (module, ""), names
+            for value in list(names.values()):
+                if isinstance(value, type | FunctionType) and value.__module__ == module:
+                    yield (module, value.__qualname__), value
+
+
+def _is_internal(owner: Any, variable: str) -> bool:
+    return variable.endswith("__") or variable == "_abc_impl" or isinstance(owner, EnumMeta)
+
+
+def _may_change(value: Any) -> bool:
+    """Return whether code can change an object without an assignment; a function may fill a cache."""
+    if isinstance(value, FunctionType):
+        return value.__closure__ is not None and value.__code__.co_freevars != ("__class__",)
+    if isinstance(value, type | ModuleType):
+        return False
+    parts = immutable.parts(value)
+    return parts is None or hasattr(value, "cache_clear") or any(map(_may_change, parts))

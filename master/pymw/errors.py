@@ -194,7 +194,7 @@ class RemoteTraceback(Exception):
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
-        self.text = text
+        self.text = self.tb = text  # the second name is concurrent.futures'
 
     def __str__(self) -> str:
         return f"\n{visible(self.text.rstrip())}"

@@ -2,6 +2,7 @@
 
 import functools
 import gc
+import itertools
 import logging
 import multiprocessing
 import os
@@ -213,10 +214,10 @@ def test_a_process_that_leaks_is_replaced():
         vars(sys).setdefault("leaked", []).append(bytearray(b"x") * 20_000_000)
         return os.getpid(), len(sys.leaked)
 
-    with pymw.Executor(1) as pool:
+    with pytest.warns(UserWarning, match="memory leak") as warned, pymw.Executor(1) as pool:
         seen = [pool.submit(leak, number).result(SOON) for number in range(40)]
     assert len({pid for pid, _ in seen}) >= 2
-    assert max(number for _, number in seen) < 25
+    assert max(number for _, number in seen) < 25 and len(warned) == 1
 
 
 @pytest.mark.parametrize("end", [os.abort, functools.partial(os._exit, 3)])
@@ -359,6 +360,8 @@ def test_it_has_the_arguments_of_a_process_pool():
         pymw.Executor(initializer=3)
     with pytest.raises(ValueError, match="max_tasks_per_child"):
         pymw.Executor(max_tasks_per_child=0)
+    with pytest.raises(ValueError, match="fork"):
+        pymw.Executor(1, multiprocessing.get_context("fork"), max_tasks_per_child=1)
     with pytest.raises(ValueError, match="interface"):
         pymw.Executor(interface="generic", initializer=print)
     with pymw.Executor(3) as pool:
@@ -433,7 +436,84 @@ def test_workers_can_be_killed():
     future = pool.submit(time.sleep, 1000)
     eventually(future.running)
     pool.kill_workers()
-    assert future.cancelled() and not pool.is_usable and not is_alive(process)
+    assert isinstance(future.exception(0), BrokenProcessPool)
+    assert not pool.is_usable and not is_alive(process)
+
+
+def test_programs_stop_a_worker_through_its_process():
+    with pymw.Executor(1) as pool:
+        pid = pool.submit(os.getpid).result(SOON)
+        process = pool._processes[pid]
+        assert process.is_alive()
+        process.terminate()
+        process.join(SOON)
+        assert not process.is_alive() and process.exitcode
+
+
+def test_the_first_tasks_belong_to_free_workers():
+    pool = pymw.Executor(2)
+    futures = [pool.submit(time.sleep, 0.1) for _ in range(50)]
+    pool.shutdown(cancel_futures=True)
+    assert [future.cancelled() for future in (*futures[:2], futures[-1])] == [False, False, True]
+
+
+@pytest.mark.parametrize("item", [lambda number: number, lambda number: [number]])
+def test_a_map_that_reads_at_once_takes_endless_generators(item, monkeypatch):
+    for module in ("chunking", "mapping"):
+        monkeypatch.setattr(f"pymw.maps.{module}.MOST_AT_ONCE", 50)
+    with pymw.Executor(2) as pool:
+        values = pool.map(repr, (item(number) for number in itertools.count()))
+        assert list(itertools.islice(values, 200)) == [repr(item(number)) for number in range(200)]
+        values.close()
+
+
+def test_a_map_that_reads_at_once_sends_each_call_as_it_was_yielded():
+    def reusing(box):
+        for box[0] in range(20):
+            yield box
+
+    with pymw.Executor(2) as pool:
+        for chunksize in (None, 3):
+            assert list(pool.map(sum, reusing([0]), chunksize=chunksize)) == list(range(20))
+
+
+def test_a_single_worker_s_variables_give_way_to_those_of_the_program(tmp_path):
+    source = """
+        import pymw
+        count = 0
+        def add():
+            global count
+            count += 1
+        def read(): return count
+        with pymw.Executor(1) as pool:
+            pool.submit(add)
+            print(pool.submit(read).result())
+            count = 10
+            print(pool.submit(read).result())
+    """
+    assert run(tmp_path, source).stdout.split() == ["1", "10"]
+
+
+@pytest.mark.parametrize("pool", ["Executor(1)", "Master(1)", "Master('generic')"])
+def test_a_library_may_have_its_own_class_of_logger(tmp_path, pool):
+    (tmp_path / "stars.py").write_text("""if True:
+        import logging
+        class Own(logging.Logger):
+            def prepare(self): self.setLevel("INFO")
+        logging.setLoggerClass(Own)
+        log = logging.getLogger("stars")
+        logging.setLoggerClass(logging.Logger)
+        log.prepare()
+    """)
+    source = f"""
+        import logging, pymw, stars
+        logging.basicConfig()
+        def work():
+            import stars
+            return stars.log.level
+        with pymw.{pool} as pool: print(pool.submit(work).result())
+    """
+    assert run(tmp_path, source).stdout == "20\n"
 
 
 def test_an_argument_that_cannot_be_loaded_is_named_as_the_cause():

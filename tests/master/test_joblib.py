@@ -1,6 +1,7 @@
 """The joblib backend: what uses joblib runs on pymw.Executor."""
 
 import os
+import random
 import subprocess
 import sys
 import time
@@ -9,6 +10,7 @@ import joblib
 import numpy as np
 import pymw
 import pytest
+from joblib.externals.loky.process_executor import TerminatedWorkerError
 
 from tests.master.interfaces.tasks import die
 
@@ -48,6 +50,38 @@ def test_a_time_limit_and_a_death_are_exceptions():
     with pytest.raises(pymw.WorkerDied):
         joblib.Parallel()(joblib.delayed(die)("exit") for _ in range(2))
     assert joblib.Parallel()(joblib.delayed(abs)(number) for number in (-1, -2)) == [1, 2]
+
+
+def test_a_death_is_what_programs_for_joblib_catch():
+    with pytest.raises(TerminatedWorkerError):
+        joblib.Parallel()(joblib.delayed(die)("exit") for _ in range(2))
+
+
+def test_calls_write_to_a_memmap_as_with_joblib_s_own_processes(tmp_path):
+    def fill(part, number):
+        part[...] = number
+        return type(part), part.shape
+
+    chance = random.Random(3)
+    cuts = [np.s_[chance.randrange(4) :: chance.choice([1, 2, -1]), column] for column in range(6)]
+    found = []
+    for backend in ("pymw", "sequential"):
+        array = np.lib.format.open_memmap(tmp_path / f"{backend}.npy", "w+", "i4", (5, 6))
+        parts = [(np.asarray(array) if cut[1] % 2 else array)[cut] for cut in cuts]
+        calls = [joblib.delayed(fill)(part, number) for number, part in enumerate(parts, 1)]
+        found.append((joblib.Parallel(backend=backend)(calls), array.tolist()))
+    assert found[0] == found[1]
+
+
+def test_it_limits_the_threads_of_libraries():
+    with joblib.parallel_config("pymw", inner_max_num_threads=3, idle_worker_timeout=5):
+        assert joblib.Parallel(2)([joblib.delayed(os.getenv)("NUMBA_NUM_THREADS")]) == ["3"]
+
+
+def test_a_call_continues_while_another_one_has_more_workers():
+    first = joblib.Parallel(return_as="generator", batch_size=1)(joblib.delayed(abs)(i) for i in range(300))
+    assert joblib.Parallel(3, backend="pymw")(joblib.delayed(abs)(i) for i in (-1, -2)) == [1, 2]
+    assert list(first) == list(range(300))
 
 
 def test_calls_may_use_it_themselves():

@@ -1,5 +1,7 @@
 """Large arrays and tables are on this computer once, and tasks compute with them as with copies."""
 
+import mmap
+import os
 import pickle
 import random
 import signal
@@ -14,8 +16,9 @@ import numpy as np
 import pandas as pd
 import pymw
 import pytest
-from pymw.programs import mapped_data, pickling
-from pymw.programs.mapped_data import LEAST, Store
+from pymw.programs import mapped_data, pickling, stored_data, written_pages
+from pymw.programs.mapped_data import storing
+from pymw.programs.stored_data import LEAST, File, Store, Stored
 
 from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON, eventually
@@ -35,7 +38,7 @@ class Holder:
 def _value(chance, depth=0):
     """Make a value that may hold arrays and tables of all kinds anywhere."""
     kind = chance.choice(KINDS[: 9 if depth < 3 else 6])
-    size = chance.choice([SIZE, SIZE + chance.randrange(99), 10])
+    size = chance.choice([SIZE, SIZE + chance.randrange(99), SIZE // 3, 10])
     array = np.random.default_rng(chance.randrange(99)).integers(0, 9, size).astype(chance.choice("df?iq"))
     if kind == "view":
         return np.asfortranarray(np.stack([array, array]))[:, :: chance.choice([1, 2])]
@@ -62,7 +65,7 @@ def test_stored_data_are_the_same_as_pickled_ones():
     store = Store(str)
     for _ in range(rounds(30, 1000)):
         value = _value(chance)
-        with store.used():
+        with storing(store):
             data, _ = pickling.dumps(value)
         expected = pickle.loads(pickling.dumps(value)[0])
         assert _plain(pickle.loads(data)) == _plain(expected)
@@ -181,10 +184,91 @@ def _maps_data_of(folder, master):
         return False
 
 
-def test_many_arrays_do_not_use_up_the_files_of_the_program():
-    arrays = [np.full(SIZE, number) for number in range(mapped_data._MOST + 20)]
-    with pymw.Executor(1) as pool:
-        assert pool.submit(lambda: sum(int(one[0]) for one in arrays)).result(SOON) == sum(range(len(arrays)))
+@pytest.mark.parametrize(("count", "size"), [(stored_data._MOST + 20, SIZE), (1500, 4000)])
+def test_many_arrays_share_a_file_and_are_stored_once(count, size):
+    store = Store(str)
+    arrays = [np.full(size, number) for number in range(count)]
+    files = []
+    for _ in range(2):
+        with storing(store):
+            data, _ = pickling.dumps(arrays)
+        files.append({one.file.number for one in data.stored})
+        assert len(data) < 2 * LEAST
+        assert [int(one[-1]) for one in pickle.loads(data)] == list(range(count))
+    assert files[0] == files[1] and len(files[0]) <= stored_data._MOST // 2 + 1
+
+
+def test_arrays_that_were_used_once_make_room_for_others():
+    store = Store(str)
+    arrays = [np.full(SIZE, number) for number in range(stored_data._MOST + 20)]
+    for array in arrays:
+        with storing(store):
+            assert len(pickling.dumps(array)[0]) < LEAST
+
+
+def test_two_views_of_the_same_data_become_two_arrays():
+    array = np.zeros(SIZE)
+    with storing(Store(str)):
+        one, other = pickle.loads(pickling.dumps([array, array.view()])[0])
+    one[0] = 1
+    assert other[0] == 0
+
+
+def _write(array, chance):
+    """Change some bytes in one of the ways in which programs do."""
+    at = chance.choice([0, len(array) - 1, chance.randrange(len(array))])
+    if sys.platform == "win32" or chance.random() < 0.5:
+        array[at] ^= 1
+    else:  # by the kernel
+        with Path("/dev/urandom").open("rb", buffering=0) as source:
+            source.readinto(array[at : at + 9])
+
+
+def test_a_pickle_has_the_present_data_however_they_were_changed():
+    """Views overlap, two stores watch the same pages, and new arrays come to the addresses of old ones."""
+    chance = random.Random(12)
+    stores = Store(str), Store(str)
+    array = np.zeros(3 * LEAST + 77, "u1")
+    cuts = [np.s_[:], np.s_[5 : 2 * LEAST], np.s_[LEAST:], np.s_[::2], np.s_[::-1], np.s_[: LEAST // 2]]
+    pending = []
+    for _ in range(rounds(400, 10_000)):
+        if chance.random() < 0.15:
+            _write(array, chance)
+        if chance.random() < 0.02:
+            array = views = None
+            array = np.zeros(3 * LEAST + 77, "u1")
+        views = [array[cut] for cut in chance.sample(cuts[: chance.choice([2, 6])], 2)]
+        with storing(chance.choice(stores)):
+            pending = [*pending[-5:], pickling.dumps(views)[0]]
+        assert all(map(np.array_equal, pickle.loads(pending[-1]), views))
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@pytest.mark.filterwarnings("ignore:This process.*multi-threaded")
+def test_what_another_process_writes_to_shared_memory_is_seen():
+    array = np.frombuffer(mmap.mmap(-1, 2 * LEAST), "u1")
+    store = Store(str)
+    for number in (0, 0, 0, 1):
+        if (child := os.fork()) == 0:
+            array[LEAST] = number
+            os._exit(0)
+        os.waitpid(child, 0)
+        with storing(store):
+            assert pickle.loads(pickling.dumps(array)[0])[LEAST] == number
+
+
+def test_unchanged_data_are_not_read_again_where_the_system_notes_writes(monkeypatch):
+    try:
+        written_pages._files()
+    except OSError as error:
+        pytest.skip(f"needs Linux 6.7 and userfaultfd: {error}")
+    monkeypatch.setattr(written_pages, "_uses_device", lambda: False)  # other tests leave files open
+    store, array = Store(str), np.ones(SIZE)
+    for number in range(3):
+        if number == 2:
+            monkeypatch.setattr(File, "holds", lambda *_: pytest.fail("compared again"))
+        with storing(store):
+            pickling.dumps(array)
 
 
 @pytest.mark.parametrize("has_numpy", [True, False])
@@ -193,8 +277,8 @@ def test_any_change_of_stored_data_is_seen(has_numpy, monkeypatch, tmp_path):
         monkeypatch.delitem(sys.modules, "numpy")
     chance = random.Random(1)
     for _ in range(20):
-        data = bytearray(chance.randbytes(chance.randrange(1, 3 * mapped_data._BLOCK)))
-        stored = mapped_data.Stored(memoryview(data), lambda: str(tmp_path))
+        data = bytearray(chance.randbytes(chance.randrange(1, 3 * stored_data._BLOCK)))
+        stored = Stored(File(lambda: str(tmp_path)), memoryview(data))
         for _ in range(5):
             changed = bytearray(data)
             for _ in range(chance.randrange(3)):
@@ -208,15 +292,15 @@ def test_a_copy_is_made_again_when_the_data_have_changed(has_numpy, monkeypatch)
         monkeypatch.delitem(sys.modules, "numpy")
     store = Store(str)
     data = bytearray(LEAST)
-    with store.used():
+    with storing(store):
         first = mapped_data.stored_here(memoryview(data))
-    with store.used():
+    with storing(store):
         assert mapped_data.stored_here(memoryview(data)) is first
     data[-1] = 1
-    with store.used():
+    with storing(store):
         second = mapped_data.stored_here(memoryview(data))
     assert second is not first and second.number != first.number
-    assert mapped_data.opened(first.place, LEAST, True, 0)[-1] == 0
+    assert mapped_data.opened(first.file.place, 0)[-1] == 0
 
 
 class Marked(np.ndarray):
@@ -235,7 +319,7 @@ def test_arrays_whose_memory_numpy_keeps_to_itself_are_stored_too():
             array = array[:: chance.choice([1, 2, -1]), : chance.choice([SIZE, SIZE // 2])]
             array = array.T if chance.random() < 0.3 else array
             arrays.append(array.view(chance.choice([np.ndarray, np.recarray, Marked])))
-        with store.used():
+        with storing(store):
             data, _ = pickling.dumps(arrays)
         assert len(data) < 10_000
         for found, wanted in zip(pickle.loads(data), pickle.loads(pickle.dumps(arrays, 5)), strict=True):
@@ -243,11 +327,36 @@ def test_arrays_whose_memory_numpy_keeps_to_itself_are_stored_too():
             assert found.flags.writeable and found.tobytes() == wanted.tobytes()
 
 
-def test_an_array_that_has_its_own_way_of_pickling_keeps_it():
-    array = np.ma.masked_less(np.arange(SIZE), 3)
-    with Store(str).used():
+@pytest.mark.parametrize("mask", [np.ma.nomask, np.arange(SIZE) < 3])
+@pytest.mark.parametrize("kind", ["f8", [("a", "i4"), ("b", "f4")]])
+def test_masked_arrays_are_stored(mask, kind):
+    array = np.ma.masked_array(np.arange(SIZE).astype(kind), mask)
+    array.fill_value = array.data[5]
+    with storing(Store(str)):
         data, _ = pickling.dumps(array)
-    assert pickle.loads(data).count() == SIZE - 3
+    assert len(data) < LEAST and _plain(pickle.loads(data)) == _plain(pickle.loads(_plain(array)))
+    assert pickle.loads(data).mask.shape == array.shape
+
+
+class Packed:
+    """Has its own way of pickling, like a table of polars."""
+
+    def __init__(self, data):
+        self.data = data
+
+    def __reduce__(self):
+        return Packed, (bytes(self.data),)
+
+
+def test_large_bytes_that_an_object_makes_for_its_pickle_are_stored_once():
+    store, value = Store(str), Packed(bytearray(LEAST))
+    pickles = []
+    for number in (0, 0, 1):
+        value.data[-1] = number
+        with storing(store):
+            pickles.append(pickling.dumps(value)[0])
+    assert pickles[0] == pickles[1] and len(pickles[0]) < 10_000
+    assert [pickle.loads(one).data[-1:] for one in pickles] == [b"\0", b"\0", b"\1"]
 
 
 def test_large_arguments_of_an_initializer_are_stored():
@@ -255,7 +364,7 @@ def test_large_arguments_of_an_initializer_are_stored():
         sys.kept = array
 
     def is_mapped():
-        return isinstance(mapped_data._owner(sys.kept).base, memoryview)
+        return isinstance(stored_data.owner_of(sys.kept).base, memoryview)
 
     with pymw.Executor(1, initializer=keep, initargs=(np.ones(SIZE),)) as pool:
         assert pool.submit(is_mapped).result(SOON)

@@ -9,8 +9,8 @@ import numpy as np
 import pymw
 import pytest
 from pymw.programs import code_bundle, shared_arguments
-from pymw.programs.mapped_data import LEAST
 from pymw.programs.shared_arguments import SharedArguments
+from pymw.programs.stored_data import LEAST
 from pymw_worker import bundle
 
 from tests.bench.soak import rounds

@@ -16,8 +16,8 @@ from pymw import results
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments
-from pymw.programs.mapped_data import Stored
 from pymw.programs.several_calls import SeveralCalls
+from pymw.programs.stored_data import Stored
 from pymw.programs.user_function import PackedCall
 from pymw.results import Reader
 from pymw.tasks import ending

@@ -32,12 +32,12 @@ from pymw.programs import (
 from pymw.programs.call_arguments import Call
 from pymw.programs.changes.settings import Settings
 from pymw.programs.data_files import PATHS, Files, LargeFile
-from pymw.programs.mapped_data import Stored
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickling import References
 from pymw.programs.shipped_modules import Modules
 from pymw.programs.source_text import source_of
+from pymw.programs.stored_data import Stored
 from pymw.tasks.options import HERE
 
 ModuleLike = str | PathLike[str] | ModuleType

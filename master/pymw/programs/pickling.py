@@ -22,7 +22,6 @@ from pymw.programs import (
     for_other_python,
     handles,
     mapped_data,
-    mapped_files,
     own_annotations,
     rebuilding,
     synchronizers,
@@ -30,13 +29,14 @@ from pymw.programs import (
 from pymw.programs.by_value import ByValueModules, is_by_value, is_handmade
 from pymw.programs.changes import immutable
 from pymw.programs.changes.function_state import names_of
+from pymw.programs.outcome import Outcome
 from pymw.programs.own_modules import source_imports
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.shipped_modules import can_travel, is_of_master, needed
+from pymw.programs.stored_data import Stored
 
 _CLOUDPICKLE = cloudpickle.Pickler.__module__
-_MAPPING = (mapped_data.__name__, mapped_files.__name__)
 _METHODS = (MethodType, BuiltinFunctionType)
 _GENERATORS = {
     ("random", "Random"),
@@ -62,12 +62,12 @@ class References:
         self.modules: set[str] = set()
         self.functions: list[FunctionType] = []
         self.kinds: dict[type, None] = {}  # in the order of their first occurrence
-        self.stored: list[mapped_data.Stored] = []
+        self.stored: list[Stored] = []
 
     def explain(self) -> None:
         """Raise FunctionError if it includes one of PyMW's own objects: few of these can be pickled."""
         for kind in self.kinds:
-            if is_of_pymw(_home(kind)) and kind is not rebuilding.Outcome:
+            if is_of_pymw(_home(kind)) and kind is not Outcome:
                 raise FunctionError(
                     f"it refers to an object of {_home(kind)}.{kind.__qualname__}, "
                     "which stays on this computer: use plain values instead"
@@ -118,6 +118,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}
         self._sentinels: dict[type, Mapping[int, tuple[ModuleType, str]]] = {}  # by their ids
         self._by_value: ByValueModules | None = None  # created on first use: most pickles are small
+        self._mapping = mapped_data.Reducer() if mapped_data.is_storing() else None
         self._own: dict[int, Any] = {}  # locks of the program's functions and classes, by id
 
     def dump(self, obj: Any) -> None:
@@ -138,7 +139,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             return self._module(obj)
         if (kind in _METHODS or is_random(kind)) and (found := immutable.home_of(obj)):
             return getattr, found
-        if id(obj) in self._own or (self.remakes_locks and kind in synchronizers.KINDS):
+        if id(obj) in self._own or (self.remakes_locks and synchronizers.is_of_process(obj)):
             return synchronizers.remade(obj)
         reduced = (
             self.by_name(obj, kind)
@@ -170,7 +171,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     def _definition(self, obj: Any) -> Any:
         """Return how to pickle a function or class: by the name of its module, or by value."""
         home = _home(obj)
-        if home in (_CLOUDPICKLE, for_other_python.HOME, *_MAPPING):  # these rebuild the others
+        if home in (_CLOUDPICKLE, for_other_python.HOME, mapped_data.__name__):  # these rebuild the others
             return NotImplemented
         if (reduced := synchronizers.of_class(obj) or handles.reduced(obj)) is not None:
             return reduced
@@ -244,12 +245,13 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             reducer = self._reducers[kind] = _reducer(self.dispatch_table, kind)
             if _home(kind) == "multiprocessing.connection":
                 reducer = self._reducers[kind] = self._connection
-        reduced = reducer(obj) if reducer else mapped_data.of_array(obj) or obj.__reduce_ex__(self._protocol)
-        return mapped_data.reduced(obj, reduced)
+        if self._mapping is not None:
+            return self._mapping.reduced(obj, self._protocol, reducer)
+        return reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
 
     def _connection(self, connection: Any) -> Any:
         """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""
-        if self.remakes_locks or not mapped_data.is_storing():
+        if self.remakes_locks or self._mapping is None:
             raise TypeError("a Connection can only be an argument of a task on this computer's cores")
         from multiprocessing.reduction import ForkingPickler  # noqa: PLC0415
 

@@ -12,12 +12,12 @@ import functools
 import re
 import sys
 import typing
-from collections.abc import Callable
 from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any, NamedTuple
 
 from pymw.programs import own_annotations, synchronizers
 from pymw.programs.by_value import is_by_value
+from pymw.programs.outcome import Outcome
 
 CACHED = type(functools.lru_cache(lambda: None))
 _DISPATCHER = functools.singledispatch(lambda one: None).__code__  # type: ignore[attr-defined]
@@ -39,19 +39,6 @@ class Hints(NamedTuple):
 
 
 NO_HINTS = Hints({}, {})
-
-
-class Outcome:
-    """Pickled as the result of a call; replaces a function in the result of a reducer."""
-
-    def __init__(self, call: Callable[..., Any], *args: Any) -> None:
-        self._made_by = call, args
-
-    def __call__(self) -> None:
-        """Never called: pickle requires a callable."""
-
-    def __reduce__(self) -> Any:
-        return self._made_by
 
 
 def of_cached(function: Any) -> Any:

@@ -157,7 +157,7 @@ class _StatePickler(pickling.ByValue):
     def persistent_id(self, obj: Any) -> int | None:
         """Return the number of a shared object; None for others."""
         kind = type(obj)
-        if kind in immutable.ATOMS:
+        if kind in immutable.ATOMS or kind is tuple:  # all objects have the same empty tuple in their pickles
             return None
         if kind in _CONTAINERS:
             self.changeable[id(obj)] = obj  # kept alive, so that no other object gets the same id
@@ -261,7 +261,8 @@ def _functions() -> Any:
         def call(*args, **kwargs):  # type: ignore[no-untyped-def]
             function, variables = Unpickler(io.BytesIO(state)).load()
             for owner, values in variables:
-                owner.__globals__.update(values)
+                kept = owner.__globals__.get("__pymw_kept__", ())  # by pool.variables
+                owner.__globals__.update({name: values[name] for name in values if name not in kept})
             return function(*args, **kwargs)
 
         for name, value in names.items():

@@ -121,10 +121,15 @@ class Remade:
 Remade.__module__ = "builtins"  # not part of the pickle, so that volunteers do not need this module
 
 
+def is_of_process(obj: Any) -> bool:
+    """Return whether each process has its own such object, or inherits it."""
+    return type(obj) in KINDS or id(obj) in inherited
+
+
 def within(value: Any) -> Iterator[Any]:
     """Yield the value, or the locks inside an event, a semaphore or a queue."""
     kind = type(value)
-    if kind in KINDS or id(value) in inherited:
+    if is_of_process(value):
         yield value
     elif kind.__module__ in _MADE_OF_LOCKS and not isinstance(value, threading.Thread | type | FunctionType):
         for part in getattr(value, "__dict__", {}).values():

@@ -22,9 +22,9 @@ from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.multicore.worker_pool import WorkerPool
-from pymw.programs import hash_seed
+from pymw.programs import hash_seed, mapped_data
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.mapped_data import Store
+from pymw.programs.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
@@ -68,6 +68,7 @@ class MulticoreInterface(Interface):
         self._environment: dict[str, str] = {}
         self._variables: dict[str, str] = {}
         self._first: tuple[Callable[..., object] | None, tuple[Any, ...], BaseContext | None] | None = None
+        self._may_fork = True
         self._beginning = threading.Lock()
 
     def be_process_pool(
@@ -78,13 +79,14 @@ class MulticoreInterface(Interface):
         max_tasks: int | None,
     ) -> None:
         """Behave like a ProcessPoolExecutor with these arguments, before the first task."""
-        self._pool.settings = Settings(True, max_tasks, warns_of_leaks=True)
-        self._first = initializer, initargs, context
+        self._pool.settings = Settings(True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1)
+        self._first = initializer, tuple(initargs), context
 
     def be_for_joblib(self, variables: dict[str, str]) -> None:
         """Behave like joblib's processes, before the first task. variables: for their environment."""
         self._variables = variables
         self._data.shares_files = True
+        self._pool.settings.is_single = self._may_fork = False
 
     def begin(self) -> None:
         """Look at the program when its first task comes, as a ProcessPoolExecutor's processes start then.
@@ -99,7 +101,7 @@ class MulticoreInterface(Interface):
             if self._first is not None:
                 self._environment.clear()
                 self._environment.update(_environment(self.num_workers, self.hash_seed), **self._variables)
-                self._pool.settings.initializer = Initializer(*self._first)
+                self._pool.settings.initializer = Initializer(*self._first, self._may_fork)
                 self._first = None
 
     @property
@@ -142,7 +144,7 @@ class MulticoreInterface(Interface):
 
     def _storing(self) -> AbstractContextManager[None]:
         in_run = self.hash_seed is not None  # whose later programs must find the same
-        return nullcontext() if in_run else self._data.used()
+        return nullcontext() if in_run else mapped_data.storing(self._data)
 
     def room(self) -> int:
         """Return how many tasks would fill the workers' batches, and the next ones if these are short.

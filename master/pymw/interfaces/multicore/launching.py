@@ -33,13 +33,15 @@ class Settings:
 
     shows_output: whether the program shows the output and logs of tasks while they run. max_tasks: how many
     tasks a process runs before it is replaced; None: unlimited. initializer: what each process begins with.
-    warns_of_leaks: whether to warn when the next process is replaced because it has grown.
+    warns_of_leaks: whether to warn when the next process is replaced because it has grown. is_single:
+    whether there is one worker, whose tasks hand on variables.
     """
 
     shows_output: bool = False
     max_tasks: int | None = None
     initializer: Initializer | None = None
     warns_of_leaks: bool = False
+    is_single: bool = False
 
 
 def start(
@@ -79,6 +81,7 @@ def _setup(settings: Settings) -> dict[str, Any]:
         "argv": ["".join((word,)) for word in sys.argv],
         "number": next(_numbers),
         "master": os.getpid(),
+        "is_single": settings.is_single,
         "shown": logged.levels() if settings.shows_output else None,
     }
     multiprocessing = sys.modules.get("multiprocessing")

@@ -112,8 +112,8 @@ def _outcome(code: Code, call: bytes) -> Report:
     """Return the first fields of a report."""
     args, kwargs = code.arguments(call)
     try:
-        if variables.kept:
-            with variables.in_place(code.owners):
+        if variables.kept or variables.is_single:
+            with code.handed_on, variables.in_place(code.owners):
                 value = _called(code.call, (args, kwargs), {})
         else:  # faster
             value = _called(code.call, (args, kwargs), {})

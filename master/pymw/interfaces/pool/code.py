@@ -24,7 +24,7 @@ from pymw_worker.supervisor import workspace
 from pymw_worker.task_process import function, large_files
 from pymw_worker.task_process.loading import Loader
 
-from pymw.interfaces.pool import user_modules
+from pymw.interfaces.pool import user_modules, variables
 from pymw.interfaces.pool.variables import Owner
 from pymw.programs.data_files import PATHS
 
@@ -76,6 +76,7 @@ class Code:
         with self.place():
             self.function = function.load_function(self._bundle, self._loader, self._main.__dict__)
         self._permanent = len(self.owners)
+        self.handed_on = variables.HandedOn(self.owners if variables.is_single else [])
         # Called with args and kwargs, it returns only here, not in processes that the function forks.
         self.call: Callable[..., Any] = partial(function.call, self.function)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import pickle
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 
@@ -17,7 +17,9 @@ def levels() -> dict[str, int]:
     loggers = [logging.root, *known]
     if all(type(handler) is logging.NullHandler for logger in loggers for handler in logger.handlers):
         return {}
-    return {"" if one is logging.root else one.name: one.level for one in loggers if one.level}
+    # A library with its own class of logger, such as astropy, cannot be imported if a plain one has the name.
+    plain = {one.name: one.level for one in known if one.level and type(one) is logging.getLoggerClass()}
+    return {**plain, "": logging.root.level}
 
 
 def forward(levels: Mapping[str, int], send: Callable[[bytes], None], keep: Callable[[str], None]) -> None:
@@ -29,8 +31,24 @@ def forward(levels: Mapping[str, int], send: Callable[[bytes], None], keep: Call
 
 def handle(data: bytes | memoryview) -> None:
     """In the master: pass a record from a worker to the program's loggers."""
-    record = logging.makeLogRecord(pickle.loads(data))
-    logging.getLogger(record.name).handle(record)
+    fields, done = pickle.loads(data)
+    record = logging.makeLogRecord(fields)
+    if not done:
+        logging.getLogger(record.name).handle(record)
+        return
+    for name, handler in _handlers(record):
+        if name not in done and record.levelno >= handler.level:
+            handler.handle(record)
+
+
+def _handlers(record: logging.LogRecord) -> Iterator[tuple[str, logging.Handler]]:
+    """Yield the handlers that get a record, with names that are the same in all processes."""
+    logger: logging.Logger | None = logging.getLogger(record.name)
+    while logger is not None:
+        for handler in logger.handlers:
+            if not isinstance(handler, logging.NullHandler | _Sender):
+                yield f"{logger.name} {type(handler).__name__}", handler
+        logger = logger.parent if logger.propagate else None
 
 
 class _Sender(logging.Handler):
@@ -46,10 +64,13 @@ class _Sender(logging.Handler):
         text = self.format(record)
         self._keep(text + "\n")
         known: dict[str, Any] = {**vars(record), "msg": record.getMessage(), "args": None, "exc_info": None}
+        done = {name for name, _ in _handlers(record)}  # a module has added them in this process, too
         try:
-            data = pickle.dumps(known)
+            data = pickle.dumps((known, done))
         except Exception:  # the program has added an object that cannot be pickled
-            data = pickle.dumps({name: value for name, value in known.items() if type(value) in _PLAIN})
+            data = pickle.dumps(
+                ({name: value for name, value in known.items() if type(value) in _PLAIN}, done)
+            )
         self._send(data)
 
 

@@ -51,6 +51,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     tracker: the pipe to the master's resource tracker, if it uses shared memory.
     life: a pipe that ends with the master, if stdin does not. initializer: the function to call first, as
     arguments of `Runner.initialize`. variables: the program's that a fork shares with it.
+    is_single: whether it is the only worker of an Executor.
     initargs: the initializer's arguments if they are inherited.
     """
     import_hook.end()
@@ -85,6 +86,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
     variables.kept.update(setup.get("variables", {}))
+    variables.is_single.extend([True] * setup["is_single"])
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
         return
     while (message := line.receive()) is not None:

@@ -31,6 +31,7 @@ class Tail(io.RawIOBase):
         self._unshown = b""
         self._showing = threading.RLock()
         self._number = number
+        self.name = ("<stdout>", "<stderr>")[number]
         self._shared = shared
         self._pieces: deque[bytes] = deque()
         self._is_copy = False
@@ -137,7 +138,7 @@ class Streams:
 def _text(tail: Tail) -> TextIO:
     """Return a stream that is unbuffered, so that a crash loses nothing, and that accepts all characters."""
     return io.TextIOWrapper(
-        tail,  # type: ignore[type-var]
+        tail,
         encoding="utf-8",
         errors="backslashreplace",
         newline="\n",

@@ -24,6 +24,8 @@ Owner = tuple[Name, Any]  # what has variables: a dictionary of globals, a class
 
 _MISSING = object()
 kept: dict[Name, dict[str, Any]] = {}
+is_single: list[bool] = []  # has an entry in the only worker of an Executor
+_left: dict[tuple[str, str, Any], Any] = {}  # by module, variable, and the program's value
 _of_initializer: list[Owner] = []  # objects that it has made still use these
 
 
@@ -56,7 +58,7 @@ def in_place(sent: list[Owner]) -> Iterator[None]:
     given = {name: dict(values) for name, values in kept.items()}
     for name, owner in owners:
         if isinstance(owner, dict):
-            owner.update(given[name])
+            owner.update(given[name], __pymw_kept__=given[name].keys())
         else:
             for variable, value in given[name].items():
                 setattr(owner, variable, value)
@@ -68,6 +70,45 @@ def in_place(sent: list[Owner]) -> Iterator[None]:
             for variable, value in given[name].items():
                 if now.get(variable, value) is not value:
                     kept[name][variable] = now[variable]
+
+
+class HandedOn:
+    """Gives a function what earlier ones have left in variables: programs use a single worker like an object.
+
+    That holds for variables that the program has given the same number or text, an empty container, or no
+    value. If it changes them, its own values count.
+    """
+
+    def __init__(self, sent: list[Owner]) -> None:
+        """sent: what was sent with the function by value, before its first call."""
+        self._starts = [
+            (module, names, {variable: _start(value) for variable, value in names.items()})
+            for (module, path), names in sent
+            if not path
+        ]
+
+    def __enter__(self) -> None:
+        for module, names, starts in self._starts:
+            for (home, variable, start), value in _left.items():
+                if home == module and starts.get(variable, ()) == start:
+                    names[variable] = value
+
+    def __exit__(self, *error: object) -> None:
+        for module, names, starts in self._starts:
+            for variable, value in list(names.items()):
+                start = starts.get(variable, ())
+                if start is None or _is_internal(names, variable) or isinstance(value, type | FunctionType):
+                    continue
+                if _start(value) != start or (module, variable, start) in _left:
+                    _left[module, variable, start] = value
+
+
+def _start(value: Any) -> tuple[Any, ...] | None:
+    """Return what tells a simple value from others; None if it is not simple."""
+    kind = type(value)
+    if kind in immutable.ATOMS:
+        return (kind, value) if value == value else None  # noqa: PLR0124  not a number
+    return (kind,) if kind in (list, dict, set) and not value else None
 
 
 def _variables(owner: Any) -> Mapping[str, Any]:

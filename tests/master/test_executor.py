@@ -442,10 +442,12 @@ def test_workers_can_be_killed():
 
 def test_programs_stop_a_worker_through_its_process():
     with pymw.Executor(1) as pool:
-        pid = pool.submit(os.getpid).result(SOON)
-        process = pool._processes[pid]
+        future = pool.submit(time.sleep, 1000)
+        (process,) = pool._processes.values()
+        eventually(lambda: future.worker)
         assert process.is_alive()
         process.terminate()
+        assert isinstance(future.exception(SOON), BrokenProcessPool)
         process.join(SOON)
         assert not process.is_alive() and process.exitcode
 
@@ -516,13 +518,17 @@ def test_a_library_may_have_its_own_class_of_logger(tmp_path, pool):
     assert run(tmp_path, source).stdout == "20\n"
 
 
-def test_an_argument_that_cannot_be_loaded_is_named_as_the_cause():
+@pytest.mark.parametrize(("loading", "cause"), [(int, "ValueError"), (sys.exit, "SystemExit")])
+def test_what_cannot_be_loaded_is_named_as_the_cause(loading, cause):
     class Broken:
         def __reduce__(self):
-            return int, ("no number",)
+            return loading, ("no number",)
 
-    with pymw.Executor(1) as pool, pytest.raises(pymw.LoadError, match="the arguments cannot be loaded"):
-        pool.submit(id, Broken()).result(SOON)
+    with pymw.Executor(1) as pool:
+        argument, value = (pool.submit(*call).exception(SOON) for call in [(id, Broken()), (Broken,)])
+    assert isinstance(argument, pymw.LoadError) and "arguments" in str(argument)
+    assert isinstance(value, pymw.ResultLost)
+    assert cause in str(argument.__cause__) and cause in str(value.__cause__)
 
 
 def test_a_class_with_a_string_for_its_slots_comes_back():

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from concurrent.futures.process import BrokenProcessPool
+from traceback import format_exception
 
 from pymw import errors
 
@@ -63,7 +64,13 @@ def matching(error: BaseException) -> BaseException:
         if type(error) is kind.__bases__[0]:
             broken = kind(*error.args)
             broken.__dict__.update(vars(error))
-            broken.__cause__ = error.__cause__
+            broken.__cause__ = cause = error.__cause__
+            if kind in (LoadError, ResultLost) and cause is not None:  # a process pool has it as text
+                remote = cause.__cause__
+                is_text = isinstance(remote, errors.RemoteTraceback)
+                broken.__cause__ = (
+                    remote if is_text else errors.RemoteTraceback("".join(format_exception(cause)))
+                )
             if isinstance(broken, ImportError) and (name := re.search("No module named '(.+?)'", str(error))):
                 broken.name = name[1]
             return broken

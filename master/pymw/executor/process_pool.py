@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 T = TypeVar("T")
 
+_START_PATIENCE = 5.0  # seconds
 _NOTHING: Any = None  # the work of a task that has ended is not used any more
 
 
@@ -126,8 +127,14 @@ class Executor(Master):
     def _processes(self) -> dict[int, WorkerHandle]:
         """Private in a ProcessPoolExecutor as well, but programs have no other way to stop its workers."""
         interface = self._interface
-        processes = interface.processes() if isinstance(interface, MulticoreInterface) else []
-        return {process.pid: WorkerHandle(process) for process in processes}
+        if not isinstance(interface, MulticoreInterface):
+            return {}
+        end = time.monotonic() + _START_PATIENCE  # a ProcessPoolExecutor has started them when submit returns
+        while time.monotonic() < end:
+            if len(interface.processes()) >= min(self._max_workers, len(self._dispatcher.tasks())):
+                break
+            time.sleep(0.001)
+        return {process.pid: WorkerHandle(process) for process in interface.processes()}
 
     @property
     def _failure(self) -> InterfaceError | None:

@@ -9,6 +9,7 @@ from itertools import chain, count, cycle, islice, repeat
 from typing import Any
 
 from pymw.programs.call_arguments import are_atoms
+from pymw.programs.changes import immutable
 
 Arguments = tuple[Any, ...]
 
@@ -58,7 +59,7 @@ class CallSource:
         calls = []
         for call in islice(self._calls, MOST_AT_ONCE):
             calls.append(call)
-            if not are_atoms(call):
+            if not _is_fixed(call):
                 break
         else:
             if len(calls) < MOST_AT_ONCE:
@@ -82,6 +83,12 @@ class CallSource:
             self.left -= len(calls)
         self.is_over = len(calls) < number or self.left == 0
         return calls
+
+
+def _is_fixed(value: Any) -> bool:
+    """Return whether nothing can change it, such as the tuples of numbers that itertools.product yields."""
+    parts = immutable.parts(value)
+    return parts is not None and (are_atoms(parts) or all(map(_is_fixed, parts)))
 
 
 def _as_now(iterable: Iterable[Any]) -> Iterable[Any]:

@@ -132,10 +132,12 @@ def value_of(end: Ending, read: Reader = read_trusted) -> tuple[Any, BaseExcepti
         end.status = ending.UNREAD if error.asked else ending.LOST
         return None, error
     end.status = ending.UNREAD
-    return None, errors.ResultLost(
+    lost = errors.ResultLost(
         f"the value that the task returned cannot be read here: {type(error).__name__}: "
         f"{text.message_of(error)}; its classes must be importable in this program"
     )
+    lost.__cause__ = error
+    return None, lost
 
 
 def _read(read: Reader, data: bytes) -> tuple[Any, BaseException | None]:

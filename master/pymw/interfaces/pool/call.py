@@ -66,6 +66,9 @@ def run(
         cause = error.__cause__
         data = _pickled(cause) if cause is not None else None
         report = (ending.UNLOADABLE, data, error.kind, text.message_of(error), _traceback(cause))
+    except SystemExit as error:  # the function's own are caught elsewhere
+        message = "the function or its arguments called sys.exit while they were loaded"
+        report = (ending.UNLOADABLE, _pickled(error), "", message, _traceback(error))
     except FormatError as error:
         report = (ending.UNRETURNABLE, None, outcome.BAD_FILES, text.message_of(error))
     except Exception as error:  # the folder for its data files cannot be created

@@ -201,6 +201,15 @@ def test_an_initializer_that_fails_breaks_the_pool():
             pool.submit(abs, 1)
 
 
+def test_a_failing_initializer_with_a_thread_breaks_the_pool():
+    def begin():
+        threading.Thread(target=time.sleep, args=(1000,)).start()
+        raise ValueError
+
+    with pymw.Executor(1, initializer=begin) as pool:
+        assert "ValueError" in str(pool.submit(abs, 1).exception(SOON))
+
+
 def test_a_process_is_replaced_after_its_tasks():
     with pymw.Executor(1, max_tasks_per_child=3) as pool:
         pids = [pool.submit(os.getpid).result(SOON) for _ in range(7)]
@@ -332,8 +341,8 @@ def test_processes_end_when_the_last_user_of_the_pool_is_gone():
         process = pool.submit(os.getpid).result(SOON)
         values = pool.map(abs, [-1, 2])
         del pool
-        assert list(values) == [1, 2]
         eventually(lambda: not is_alive(process))
+        assert list(values) == [1, 2]
     finally:
         gc.enable()
 
@@ -442,14 +451,13 @@ def test_workers_can_be_killed():
 
 def test_programs_stop_a_worker_through_its_process():
     with pymw.Executor(1) as pool:
-        future = pool.submit(time.sleep, 1000)
+        futures = [pool.submit(time.sleep, 1000) for _ in range(5)]
         (process,) = pool._processes.values()
-        eventually(lambda: future.worker)
         assert process.is_alive()
         process.terminate()
-        assert isinstance(future.exception(SOON), BrokenProcessPool)
+        assert all(isinstance(future.exception(SOON), BrokenProcessPool) for future in futures)
         process.join(SOON)
-        assert not process.is_alive() and process.exitcode
+        assert not process.is_alive() and not pool.is_usable
 
 
 def test_the_first_tasks_belong_to_free_workers():

@@ -134,7 +134,7 @@ class Executor(Master):
             if len(interface.processes()) >= min(self._max_workers, len(self._dispatcher.tasks())):
                 break
             time.sleep(0.001)
-        return {process.pid: WorkerHandle(process) for process in interface.processes()}
+        return {process.pid: WorkerHandle(interface, process) for process in interface.processes()}
 
     @property
     def _failure(self) -> InterfaceError | None:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import os
-import signal
 import time
-from contextlib import suppress
 
+from pymw.errors import InterfaceError
+from pymw.interfaces.multicore import MulticoreInterface
 from pymw.interfaces.multicore.process import Process
 
 _PAUSE = 0.01  # seconds between checks whether it has ended
@@ -15,7 +14,8 @@ _PAUSE = 0.01  # seconds between checks whether it has ended
 class WorkerHandle:
     """A value of `Executor._processes`. pid: the process's number."""
 
-    def __init__(self, process: Process) -> None:
+    def __init__(self, interface: MulticoreInterface, process: Process) -> None:
+        self._interface = interface
         self._process = process
         self.pid = process.pid
 
@@ -29,15 +29,10 @@ class WorkerHandle:
         return self.exitcode is None
 
     def terminate(self) -> None:
-        """Ask it to end."""
-        if self.is_alive():
-            with suppress(ProcessLookupError):
-                os.kill(self.pid, signal.SIGTERM)
+        """Stop all tasks: programs rely on that, as a ProcessPoolExecutor is broken without one worker."""
+        self._interface.fail(InterfaceError("the program has ended a worker process (SIGTERM or SIGKILL)"))
 
-    def kill(self) -> None:
-        """Kill it, and the processes that its task has started."""
-        if self.is_alive():
-            self._process.kill()
+    kill = terminate
 
     def join(self, timeout: float | None = None) -> None:
         """Wait until it has ended, at most `timeout` seconds."""

@@ -127,6 +127,11 @@ class Chunking:
         self._unread = 0  # bytes
         self._per_call = 0  # bytes of a value, by the last task
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether all submitted tasks have ended."""
+        return not self._running
+
     def has_room(self, unread: int, has_length: bool) -> bool:
         """Return whether to submit another task. unread: the number of unread ones."""
         if self.buffersize is not None:

@@ -29,6 +29,7 @@ Pack = Callable[[Arguments], Any]
 # A single call of a chunk may cause these. Each call then gets its own task, so that only that one fails.
 _SHARED = (WorkerDied, ValueLost, ResultLost, LoadError, ModuleMissing)
 _CLOSED = (RuntimeError, RunError)  # what a master raises that takes no more tasks
+_ENDED: Any = None
 
 
 class Tasks:
@@ -53,6 +54,11 @@ class Tasks:
         self._submit = submit
         self._function = function
         self._pack = pack
+
+    def end(self) -> None:
+        """Let go of the master and the function: all calls are made, even if their values are not read."""
+        self._submit = self._function = _ENDED
+        self.chunk = self._pack = None
 
     def pack(self, call: Arguments) -> Any:
         """Return a call as it is now; one whose arguments cannot be sent is an ArgumentError."""

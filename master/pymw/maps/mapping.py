@@ -197,6 +197,7 @@ class Map:
                 self._is_submitted = True
                 if error is None or self._is_read:
                     self._unfinished.discard(self)
+                self._let_go()
             self._changed.notify_all()
         if piece is not None:
             piece.listen()
@@ -208,10 +209,15 @@ class Map:
         with self._lock:
             piece.weight = self._chunking.end(piece.size, piece.weight, size, piece.seconds)
             piece.is_over = True
+            self._let_go()
             if piece is self._awaited or self._chunking.is_free or not self._source.any_thread:
                 self._changed.notify_all()
         if self._source.any_thread:
             self._feed()
+
+    def _let_go(self) -> None:
+        if self._is_submitted and self._chunking.is_idle:
+            self._tasks.end()
 
     # Reading.
 

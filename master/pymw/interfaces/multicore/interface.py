@@ -115,6 +115,13 @@ class MulticoreInterface(Interface):
         with self._pool.lock:
             return [worker.process for worker in self._pool.workers if worker.process is not None]
 
+    def fail(self, error: InterfaceError) -> None:
+        """Kill the processes; all tasks end with this error, and no more are taken."""
+        with self._pool.lock:
+            lost = [] if self._pool.closed else self._pool.fail(error)
+        self.listener.ended(lost)
+        self.listener.room_again()
+
     @property
     def failure(self) -> InterfaceError | None:
         """Why it takes no more tasks, if it has failed."""

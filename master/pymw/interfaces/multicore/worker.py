@@ -9,6 +9,7 @@ import pickle
 
 from pymw_worker import bundle, container
 
+from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.pool import output_files
@@ -119,6 +120,7 @@ class Worker:
         self.is_worn = False  # whether to replace the process, for a task that needs a fresh one
         self.batches: list[Batch] = []
         self.facts: dict[str, str] = {}
+        self.broken: InterfaceError | None = None  # why its process is ending, if the initializer has failed
         self.limited = False
         self.seen = (-1, 0.0)  # position, and since when
         self.failures = 0  # consecutive processes that ended before starting a task

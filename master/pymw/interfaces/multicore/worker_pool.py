@@ -209,9 +209,10 @@ class WorkerPool:
         if kind == pool_batch.FACTS:
             worker.facts = pickle.loads(view[1:])
             return []
-        if kind == pool_batch.BROKEN:
+        if kind == pool_batch.BROKEN:  # it ends by itself, after sending what it has put into queues
             reason = bytes(view[1:]).decode("utf-8", "replace")
-            return self.fail(InterfaceError(f"the initializer failed in a worker process: {reason}"))
+            worker.broken = InterfaceError(f"the initializer failed in a worker process: {reason}")
+            return []
         reports = self._take_reports(worker, view[1:])
         if kind == pool_batch.REPORTS:
             return reports
@@ -263,6 +264,8 @@ class WorkerPool:
 
     def take_death(self, worker: Worker, process: Process) -> Reports:
         """Handle the end of a worker's process: its current task fails, its other tasks run again."""
+        if worker.broken is not None:
+            return self.fail(worker.broken)
         ended = self.take_early(worker, process.state.reports())
         had_work = bool(worker.batches)
         guilty = None if process.was_killed else worker.current()

@@ -88,6 +88,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     variables.kept.update(setup.get("variables", {}))
     variables.is_single.extend([True] * setup["is_single"])
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
+        line.close()  # the master then waits only a moment for threads of the initializer
         return
     while (message := line.receive()) is not None:
         runner.run(message)

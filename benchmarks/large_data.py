@@ -48,6 +48,12 @@ def glance(array: Any) -> int:
     return own_memory()
 
 
+def by_column(table: Any) -> int:
+    """Read a table whose columns are arrays of their own, as those of read_csv are."""
+    assert sum(table[name].to_numpy().sum() for name in table) == NUMBERS
+    return own_memory()
+
+
 def in_closure() -> Call:
     """Return a function that has the array, and no arguments."""
     array = np.ones(NUMBERS)
@@ -61,6 +67,10 @@ CASES: dict[str, Callable[[], Call]] = {
     "in a dict": lambda: (lambda parts: use(parts["array"]), ({"array": np.ones(NUMBERS)},)),
     "in a dataclass": lambda: (lambda one: use(one.samples), (Experiment(np.ones(NUMBERS)),)),
     "table": lambda: (use, (pd.DataFrame({name: np.ones(NUMBERS // 4) for name in "abcd"}),)),
+    "250 columns": lambda: (
+        by_column,
+        (pd.concat([pd.Series(np.ones(NUMBERS // 250)) for _ in range(250)], axis=1),),
+    ),
     "slice with gaps": lambda: (use, (np.ones((NUMBERS // 100, 101))[:, :100],)),
 }
 

@@ -30,7 +30,7 @@ def test_scikit_learn_finds_the_same_with_it_as_alone():
     from sklearn.model_selection import GridSearchCV, cross_val_score
 
     data, classes = make_classification(300, random_state=1)
-    search = GridSearchCV(LogisticRegression(), {"C": [0.01, 1, 100]}, cv=3)
+    search = GridSearchCV(LogisticRegression(), {"tol": [0.001, 0.1, 10]}, cv=3)
     scores = cross_val_score(LogisticRegression(), data, classes, cv=4)
     found = search.fit(data, classes).cv_results_["mean_test_score"]
     with joblib.parallel_config("sequential"):
@@ -71,6 +71,17 @@ def test_calls_write_to_a_memmap_as_with_joblib_s_own_processes(tmp_path):
         calls = [joblib.delayed(fill)(part, number) for number, part in enumerate(parts, 1)]
         found.append((joblib.Parallel(backend=backend)(calls), array.tolist()))
     assert found[0] == found[1]
+
+
+def test_each_call_of_a_batch_may_change_its_large_array():
+    def change(array, number):
+        array[0] += number
+        return 1 / int(array[0])
+
+    array, parallel = np.zeros(200_000), joblib.Parallel(batch_size=3)
+    assert parallel(joblib.delayed(change)(array, i) for i in range(1, 9)) == [1 / i for i in range(1, 9)]
+    with pytest.raises(ZeroDivisionError):
+        parallel(joblib.delayed(change)(array, i) for i in range(-7, 1))
 
 
 def test_it_limits_the_threads_of_libraries():

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import copy
+import itertools
 import os
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future as AnyFuture
+from contextlib import suppress
 from typing import Any
 from weakref import WeakSet
 
@@ -12,6 +16,7 @@ from joblib import cpu_count
 from joblib.externals.loky.process_executor import TerminatedWorkerError
 from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
+from pymw.errors import FunctionError
 from pymw.executor import broken_pool
 from pymw.executor.process_pool import Executor
 from pymw.future import Future
@@ -39,6 +44,22 @@ class _Pool(Executor):
         if isinstance(self._interface, MulticoreInterface):
             self._interface.be_for_joblib(variables)
 
+    def submit_batch(self, batch: Any) -> list[Future[Any]]:
+        """Return a task for a batch; one for each call if they have large arrays, which each may change."""
+        call = type(batch).__call__  # the same for all batches, and so it is bundled once
+        if len(batch) > 1 and isinstance(self._interface, MulticoreInterface):
+            with suppress(FunctionError):  # `submit` reports it
+                task = self._create(call, (batch,), {}, self._options)
+                if not getattr(task.call, "stored", ()):
+                    task.add_done_callback(lambda _: batch)  # keeps the arguments, as `submit` does
+                    self._add(task)
+                    return [task]
+            singles = [copy.copy(batch) for _ in batch.items]
+            for single, item in zip(singles, batch.items, strict=True):
+                single.items = [item]
+            return [self.submit(call, single) for single in singles]
+        return [self.submit(call, batch)]
+
     def serves(self, *wanted: Any) -> bool:
         """Return whether a new one with these arguments would be the same."""
         try:
@@ -58,7 +79,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
         options.pop("idle_worker_timeout", None)  # of joblib's own processes
         self._options = options
-        self._executor: Executor | None = None
+        self._executor: _Pool | None = None
         self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
@@ -97,17 +118,19 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self._executor = _executor(number if self._has_workers else None, threads, {**self._options, **first})
         return number
 
-    def submit(self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None) -> Future[Any]:
+    def submit(
+        self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None
+    ) -> AnyFuture[Any]:
         """Run a batch of calls."""
         assert self._executor is not None
-        # Its class's method is the same for all batches, and so is bundled once.
-        future = self._executor.submit(type(func).__call__, func)
-        self._futures.add(future)
+        futures = self._executor.submit_batch(func)
+        self._futures.update(futures)
+        future = futures[0] if len(futures) == 1 else _joined(futures)
         if callback is not None:
             future.add_done_callback(callback)
         return future
 
-    def retrieve_result_callback(self, out: Future[Any]) -> Any:
+    def retrieve_result_callback(self, out: AnyFuture[Any]) -> Any:
         """Return the values of a batch, or raise what it has raised."""
         error = out.exception()
         if type(error) is broken_pool.WorkerDied:
@@ -124,7 +147,24 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
             future.stop()
 
 
-def _executor(*wanted: Any) -> Executor:
+def _joined(futures: list[Future[Any]]) -> AnyFuture[Any]:
+    """Return a future of the values of several batches, or of the first exception."""
+    joined: AnyFuture[Any] = AnyFuture()
+    ended = itertools.count(1)
+
+    def note_end(_: object) -> None:
+        if next(ended) == len(futures):
+            try:
+                joined.set_result([value for future in futures for value in future.result()])
+            except BaseException as error:
+                joined.set_exception(error)
+
+    for future in futures:
+        future.add_done_callback(note_end)
+    return joined
+
+
+def _executor(*wanted: Any) -> _Pool:
     """Return the executor of the last call, or a new one with these arguments of _Pool.
 
     The old one ends when no Parallel has it any more.

@@ -7,7 +7,6 @@ Each task maps the file copy-on-write, so it may change what it was given.
 from __future__ import annotations
 
 import mmap
-import os
 import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -15,14 +14,17 @@ from contextlib import contextmanager
 from pathlib import Path
 from pickle import PickleBuffer
 from typing import Any
+from weakref import WeakSet
 
 from pymw.programs.outcome import Outcome
 from pymw.programs.stored_data import LEAST, File, Store, Stored, Submission, bytes_of, owner_of
 
 _LEAST_PART = 1 << 14  # bytes of an array among many that are large together, such as a table's columns
 _PICKLING = ("__reduce__", "__reduce_ex__", "__setstate__")
+_MOST_MAPPINGS = 128  # in a process: each needs a descriptor, and tasks may keep their arrays
 
 _here = threading.local()
+_mappings: WeakSet[mmap.mmap] = WeakSet()
 
 
 @contextmanager
@@ -177,11 +179,12 @@ def opened(place: str, number: int) -> memoryview:
 
     number: of the file; it makes the pickles of different data differ.
     """
-    file = os.open(place, os.O_RDONLY | getattr(os, "O_BINARY", 0))
-    try:
-        return memoryview(mmap.mmap(file, 0, access=mmap.ACCESS_COPY))
-    finally:
-        os.close(file)
+    with Path(place).open("rb", buffering=0) as file:
+        if len(_mappings) >= _MOST_MAPPINGS:
+            return memoryview(bytearray(file.read()))
+        mapping = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
+    _mappings.add(mapping)
+    return memoryview(mapping)
 
 
 def _part(data: memoryview, start: int, size: int, is_fixed: bool) -> memoryview:

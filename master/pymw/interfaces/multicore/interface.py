@@ -230,7 +230,10 @@ class MulticoreInterface(Interface):
         end = time.monotonic() + _GRACE
         for process in processes:
             process.wait(end - time.monotonic())
+            self._pool.take_last_output(process)
             process.close()
+        if self._loop is not None:
+            self._loop.show()
         self._pool.settings.initializer = self._first = None
         self._data.clear()
         self._pool.scratch.remove()

@@ -132,12 +132,12 @@ class Loop:
             self._register()
             wanted = [worker for worker in pool.workers if worker.is_wanted and worker.process is None]
             freed, self._freed = self._freed, False
-        self._show()
+        self.show()
         self._tell(ended, begun, freed)
         for worker in wanted:
             self._start(worker)
 
-    def _show(self) -> None:
+    def show(self) -> None:
         """Show the output and logs of tasks, before their ends are reported."""
         while self._pool.printed:
             kind, data = self._pool.printed.popleft()
@@ -222,7 +222,7 @@ class Loop:
             if events & selectors.EVENT_READ:
                 self._read(worker, process, ended)
             ended += self._feed()
-        self._show()
+        self.show()
         self._tell(ended, freed=True)
 
     def _read(self, worker: Worker, process: Process, ended: Reports) -> None:

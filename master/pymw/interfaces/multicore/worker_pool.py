@@ -11,6 +11,7 @@ import pickle
 import threading
 import time
 from collections import deque
+from contextlib import suppress
 from itertools import count
 
 from pymw.errors import InterfaceError
@@ -96,7 +97,7 @@ class WorkerPool:
             process = worker.process
             worker.is_wanted = False
             if process is not None:
-                if worker.batches:
+                if any(batch.open() for batch in worker.batches):  # a batch ends after its last report
                     process.kill()
                 else:
                     process.let_end()
@@ -230,6 +231,13 @@ class WorkerPool:
             worker.unlimit()
             worker.is_worn = worker.is_worn or any(entry.task.options.fresh for entry in done.entries)
         return reports
+
+    def take_last_output(self, process: Process) -> None:
+        """Take what a process has printed while the pool was being closed."""
+        with suppress(MemoryError, OverflowError):  # a task has written to the line
+            for message in process.line.receive():
+                if message is not None and message[:1] in _SHOWN:
+                    self.printed.append((bytes(message[:1]), bytes(message[1:])))
 
     def take_early(self, worker: Worker, reports: bytes) -> Reports:
         """Take reports that the process has not sent yet, because it is busy with a long task, or dead."""

@@ -152,9 +152,8 @@ class Executor(Master):
             future = super().submit(fn, *args, **kwargs)
         except FunctionError as error:
             refused = Future[T](_NOTHING, None, None, self._options, self._dispatcher)
-            refused.settle(
-                None, _broken(error), Ending(ending.REFUSED, message=str(error), finished=time.time())
-            )
+            end = Ending(ending.REFUSED, message=str(error), finished=time.time())
+            refused.settle(None, _broken(error), end)
             return refused
         if kwargs or not are_atoms(args):
             # Arguments live until the task ends, as in a ProcessPoolExecutor: one may own a temporary folder.
@@ -170,9 +169,8 @@ class Executor(Master):
         buffersize: int | None = None,
     ) -> Iterator[T]:
         """Do as Master.map does, but read generators and files at once, unless there is a `buffersize`."""
-        if (
-            type(self).submit is not Executor.submit and buffersize is None
-        ):  # a subclass wants to see each call
+        # A subclass may want to see each call.
+        if type(self).submit is not Executor.submit and buffersize is None:
             return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
         chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
         if isinstance(self._interface, MulticoreInterface):
@@ -191,9 +189,8 @@ class Executor(Master):
             for mapping in list(self._maps):
                 mapping.stop()
             # The first ones belong to free workers, even if these have not taken them yet.
-            for task in self._dispatcher.tasks()[
-                self._max_workers if self._dispatcher.keeps_running else 0 :
-            ]:
+            begun = self._max_workers if self._dispatcher.keeps_running else 0
+            for task in self._dispatcher.tasks()[begun:]:
                 task.cancel()
         super().shutdown(wait)
 

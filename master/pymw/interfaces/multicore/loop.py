@@ -151,9 +151,7 @@ class Loop:
                 log.exception("cannot show the output of a task")
         if self._pool.has_leaked and self._pool.settings.warns_of_leaks:
             self._pool.settings.warns_of_leaks = False
-            with suppress(
-                UserWarning
-            ):  # the program may have made warnings errors, which nobody catches here
+            with suppress(UserWarning):  # if the program has made warnings errors
                 warnings.warn(_LEAK, UserWarning, stacklevel=1)
 
     def _tell(self, ended: Reports, begun: list[tuple[Task, str]] | None = None, freed: bool = False) -> None:

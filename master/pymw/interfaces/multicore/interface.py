@@ -98,10 +98,10 @@ class MulticoreInterface(Interface):
         from pymw.interfaces.multicore.initializer import Initializer  # noqa: PLC0415  only Executor needs it
 
         with self._beginning, self._storing():
-            if self._first is not None:
+            if (first := self._first) is not None:  # another thread may close this meanwhile
                 self._environment.clear()
                 self._environment.update(_environment(self.num_workers, self.hash_seed), **self._variables)
-                self._pool.settings.initializer = Initializer(*self._first, self._may_fork)
+                self._pool.settings.initializer = Initializer(*first, self._may_fork)
                 self._first = None
 
     @property

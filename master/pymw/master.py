@@ -53,6 +53,7 @@ class Master(concurrent.futures.Executor):
     """
 
     task_class: ClassVar[type[Future[Any]] | None] = None  # None: the interface's
+    _collects: ClassVar[bool] = False  # whether `map` reads generators at once
 
     def __init__(
         self,
@@ -210,18 +211,6 @@ class Master(concurrent.futures.Executor):
             buffersize: How many tasks are submitted ahead of the reader. None: as many as keep all workers
                 busy without filling the memory with unread values.
         """
-        return self._map(fn, iterables, timeout, chunksize, buffersize)
-
-    def _map(
-        self,
-        fn: Callable[..., T],
-        iterables: tuple[Iterable[Any], ...],
-        timeout: float | None,
-        chunksize: int | None,
-        buffersize: int | None,
-        at_once: bool = False,
-    ) -> Iterator[T]:
-        """at_once: whether to read iterables without a length now, as far as they seem to have an end."""
         chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
         if buffersize is not None:
             # The words of Python's own executors, whose programs may look for them.
@@ -231,9 +220,11 @@ class Master(concurrent.futures.Executor):
                 raise ValueError(f"buffersize must be None or > 0, not {buffersize}")
         end = deadline_after(checks.waiting_time("timeout", timeout))
         shares_jobs = chunksize is None and buffersize is None
+        if buffersize is None and self._sees_each_call():
+            return super().map(fn, *iterables, timeout=timeout)
         source = CallSource(iterables)
-        at_once = at_once and not source.collect()
-        if isinstance(fn, Command):  # which cannot be part of another function
+        at_once = self._collects and buffersize is None and not source.collect()
+        if isinstance(fn, Command) or self._keeps_variables():  # a command cannot be part of another function
             chunksize = 1
         if chunksize is None:
             may_chunk = (
@@ -271,6 +262,14 @@ class Master(concurrent.futures.Executor):
     def kept(self, name: str) -> str:
         """Return the text that the run has under a name; "" for none. Raises RunError."""
         return self._dispatcher.kept_text(name)
+
+    def _sees_each_call(self) -> bool:
+        """Return whether `map` must pass its calls to `submit`."""
+        return False
+
+    def _keeps_variables(self) -> bool:
+        """Return whether workers put their own variables in place for each task: then each call is one."""
+        return False
 
     def _may_chunk(self) -> bool:
         """Return whether a task may hold several calls.

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import concurrent.futures
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
@@ -61,8 +60,11 @@ class Executor(Master):
     """A drop-in for concurrent.futures.ProcessPoolExecutor.
 
     It takes the same arguments, and does what the standard says: running tasks are never stopped, except by
-    Ctrl-C and time limits; the end of the program waits for them; what they print is shown.
+    Ctrl-C and time limits; the end of the program waits for them; what they print is shown; `map` reads
+    generators and files at once, unless it has a `buffersize`.
     """
+
+    _collects = True
 
     def __init__(
         self,
@@ -160,25 +162,6 @@ class Executor(Master):
             future.add_done_callback(lambda _: (args, kwargs))
         return future
 
-    def map(
-        self,
-        fn: Callable[..., T],
-        *iterables: Iterable[Any],
-        timeout: float | None = None,
-        chunksize: int | None = None,
-        buffersize: int | None = None,
-    ) -> Iterator[T]:
-        """Do as Master.map does, but read generators and files at once, unless there is a `buffersize`."""
-        # A subclass may want to see each call.
-        if type(self).submit is not Executor.submit and buffersize is None:
-            return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
-        chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
-        if isinstance(self._interface, MulticoreInterface):
-            self._interface.begin()
-            if self._interface.keeps_variables:  # which are put in place for each task, not for each call
-                chunksize = 1
-        return self._map(fn, iterables, timeout, chunksize, buffersize, at_once=buffersize is None)
-
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Wait for the tasks, then close the interface.
 
@@ -211,6 +194,12 @@ class Executor(Master):
         if not self._dispatcher.can_detach:
             self.cancel()
         super().detach()
+
+    def _sees_each_call(self) -> bool:
+        return type(self).submit is not Executor.submit  # a subclass may count or limit them
+
+    def _keeps_variables(self) -> bool:
+        return isinstance(self._interface, MulticoreInterface) and self._interface.keeps_variables()
 
     def _may_chunk(self) -> bool:
         return not self._replaces_processes and super()._may_chunk()

@@ -88,7 +88,7 @@ class MulticoreInterface(Interface):
         self._data.shares_files = True
         self._pool.settings.is_single = self._may_fork = False
 
-    def begin(self) -> None:
+    def _begin(self) -> None:
         """Look at the program when its first task comes, as a ProcessPoolExecutor's processes start then.
 
         Raises FunctionError if the initializer cannot be sent.
@@ -104,9 +104,9 @@ class MulticoreInterface(Interface):
                 self._pool.settings.initializer = Initializer(*first, self._may_fork)
                 self._first = None
 
-    @property
     def keeps_variables(self) -> bool:
-        """Whether processes have their own values of some of the program's variables, after `begin`."""
+        """Return whether processes have their own values of the program's variables. Raises FunctionError."""
+        self._begin()
         initializer = self._pool.settings.initializer
         return initializer is not None and bool(initializer.setup)
 
@@ -140,7 +140,7 @@ class MulticoreInterface(Interface):
         self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
     ) -> tuple[CodeBundle | None, Any]:
         """Return the function and the arguments, whose large data all workers share."""
-        self.begin()
+        self._begin()
         with self._storing():
             return super().prepare(work, args, kwargs)
 

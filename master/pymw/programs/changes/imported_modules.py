@@ -197,6 +197,15 @@ def _kept_from_before(module: ModuleType, names: Iterable[str]) -> Iterator[Chan
                 yield Change(module, name, value)
 
 
+def own_modules() -> Iterator[tuple[str, ModuleType]]:
+    """Yield the program's loaded modules that have a file, with their names."""
+    for name, module in sys.modules.copy().items():
+        # Not getattr: what libraries put there to import others later may raise anything.
+        file = vars(module).get("__file__") if isinstance(module, ModuleType) else None
+        if isinstance(file, str) and may_be_own(name, file) and is_own(name):
+            yield name, module
+
+
 def _see(module: ModuleType) -> None:
     """Save the state of a module that was imported before this one was watching."""
     spec = getattr(module, "__spec__", None)

@@ -24,7 +24,6 @@ from pymw.programs.changes.function_state import CHANGING, Snapshot, variables_o
 from pymw.programs.changes.registrations import Registration
 from pymw.programs.own_modules import source_imports
 from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, origin_of, top_of
-from pymw.programs.own_modules.own_files import may_be_own
 
 Dotted = tuple[str, ...]  # a module and the path to one of its objects: ("matplotlib", "rcParams", "update")
 Place = tuple[str, ...]
@@ -79,14 +78,12 @@ def texts() -> Iterator[tuple[bytes, str, str]]:
         yield str(cell).encode(), "", "__main__"
     if sys.orig_argv[1:2] == ["-c"]:
         yield sys.orig_argv[2].encode("utf-8", "surrogateescape"), "", "__main__"
-    for name, module in sys.modules.copy().items():
-        # Not getattr: what libraries put there to import others later may raise anything.
-        file = vars(module).get("__file__") if isinstance(module, ModuleType) else None
-        if isinstance(file, str) and may_be_own(name, file) and is_own(name):
-            try:
-                yield imported_modules.read(Path(file)), str(getattr(module, "__package__", None) or ""), name
-            except OSError:  # it is in an archive
-                continue
+    for name, module in imported_modules.own_modules():
+        try:
+            text = imported_modules.read(Path(vars(module)["__file__"]))
+        except OSError:  # it is in an archive
+            continue
+        yield text, str(getattr(module, "__package__", None) or ""), name
 
 
 class Statements(NamedTuple):

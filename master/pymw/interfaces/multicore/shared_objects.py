@@ -1,0 +1,71 @@
+"""Finds the objects that a program shares with its forks, such as locks and arrays of multiprocessing."""
+
+from __future__ import annotations
+
+import mmap
+import sys
+from collections.abc import Iterator
+from itertools import islice
+from types import ModuleType, SimpleNamespace
+from typing import Any
+
+from pymw.programs.changes import immutable
+from pymw.programs.changes.imported_modules import own_modules
+from pymw.programs.own_modules.module_origin import is_own
+
+_SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
+_FIRST, _MOST = 100, 300  # elements of a container, and parts of a value, that are looked at
+
+
+def variables() -> dict[tuple[str, str], dict[str, Any]]:
+    """Return the program's variables that forks of it share with it, as in pool.variables."""
+    found: dict[tuple[str, str], dict[str, Any]] = {}
+    for owner, names in _own_variables():
+        for name, value in names.items():
+            if any(is_shared(part) or is_shared_array(part) for part in parts(value)):
+                found.setdefault(owner, {})[name] = value
+    return found
+
+
+def _own_variables() -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:
+    """Yield those of the program's modules and classes."""
+    for name, module in {**dict(own_modules()), "__main__": sys.modules["__main__"]}.items():
+        names = vars(module).copy() if type(module) is ModuleType else {}
+        yield (name, ""), names
+        for value in names.values():
+            if issubclass(type(value), type) and value.__module__ == name:
+                yield (name, value.__qualname__), dict(vars(value))
+
+
+def is_shared(value: Any) -> bool:
+    """Return whether multiprocessing passes an object only to processes that it starts."""
+    if type(value) in immutable.ATOMS:
+        return False
+    homes = {str(kind.__module__) for kind in type(value).__mro__}
+    return not _SHARED.isdisjoint(homes) or (
+        "_ctypes" in homes and "_wrapper" in getattr(value, "__dict__", ())
+    )
+
+
+def is_shared_array(value: Any) -> bool:
+    """Return whether it is a writable array in memory that other processes may have as well."""
+    array: Any = getattr(sys.modules.get("numpy"), "ndarray", ())
+    if not issubclass(type(value), array) or not value.flags.writeable:
+        return False
+    while isinstance(value, array | memoryview):
+        value = value.obj if isinstance(value, memoryview) else value.base
+    return type(value) is mmap.mmap or is_shared(value)
+
+
+def parts(value: Any) -> list[Any]:
+    """Return a value, and the first of those in its lists, tuples, dictionaries and the program's objects."""
+    found = [value]
+    for one in found:
+        kind = type(one)
+        if kind is SimpleNamespace or (is_own(str(kind.__module__)) and not isinstance(one, type)):
+            found += getattr(one, "__dict__", {}).values()
+        elif kind in (list, tuple, dict):
+            found += islice(one.values() if kind is dict else one, _FIRST)
+        if len(found) > _MOST:
+            break
+    return found

@@ -133,6 +133,31 @@ PROGRAMS = {
             pool.submit(load)
             print(pool.submit(use).result())
     """,
+    "any order of assignments and changes leaves the same variables": """
+        import random
+        a, b, box, kept, notes = 0, None, [], "program", {"from": "program"}
+        def begin():
+            global kept
+            kept = notes["from"] = "initializer"
+        def set_a(value):
+            global a
+            a = (lambda: 7) if value == "function" else value
+        def set_b(value):
+            global b
+            b = (lambda: 8) if value == "function" else value
+        def set_kept(value):
+            global kept
+            kept = value
+        def add(value): box.append(value)
+        def note(value): notes[value] = len(box)
+        def empty(_): box.clear()
+        def look(_): return [one() if callable(one) else one for one in (a, b, box, kept, notes)]
+        chance = random.Random(33)
+        with Pool(1, initializer=begin) as pool:
+            for _ in range(400):
+                function = chance.choice([set_a, set_b, set_kept, add, note, empty, look, look])
+                print(pool.submit(function, chance.choice([0, 1, None, "text", "function"])).result())
+    """,
     "map reads files and generators at once": """
         with Pool(2) as pool:
             factor = 1

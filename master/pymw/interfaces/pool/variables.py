@@ -1,4 +1,4 @@
-"""Variables that belong to a worker process, because an Executor's initializer has prepared them.
+"""Variables that belong to a worker process, because an Executor's initializer or tasks have set them.
 
 Each function is sent with its own copy of the program's variables, as they were at its submission. In a
 ProcessPoolExecutor a process has one set of them, and programs rely on that: an initializer fills a global
@@ -97,10 +97,12 @@ class HandedOn:
         for module, names, starts in self._starts:
             for variable, value in list(names.items()):
                 start = starts.get(variable, ())
-                if start is None or _is_internal(names, variable) or isinstance(value, type | FunctionType):
+                key = module, variable, start
+                if start is None or _is_internal(names, variable):
                     continue
-                if _start(value) != start or (module, variable, start) in _left:
-                    _left[module, variable, start] = value
+                is_argument = not start and isinstance(value, type | FunctionType)  # the loader names these
+                if key in _left or (_start(value) != start and not is_argument):
+                    _left[key] = value
 
 
 def _start(value: Any) -> tuple[Any, ...] | None:

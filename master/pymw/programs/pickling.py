@@ -252,7 +252,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     def _connection(self, connection: Any) -> Any:
         """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""
         if self.remakes_locks or self._mapping is None:
-            raise TypeError("a Connection can only be an argument of a task on this computer's cores")
+            raise TypeError("only this computer can use a Connection: pass it as an argument, on multicore")
         from multiprocessing.reduction import ForkingPickler  # noqa: PLC0415
 
         return pickle.loads, (bytes(ForkingPickler.dumps(connection)),)

@@ -133,7 +133,7 @@ class Submission:
 
 
 class Store:
-    """The data that one interface has stored. Its methods return None if there is no room for them.
+    """The data that one interface has stored. Its methods return None if the data do not fit.
 
     folder: see File. shares_files: whether a numpy.memmap is sent as the name of its file.
     """

@@ -1,10 +1,9 @@
 """Knows without reading it that the memory of an array has not changed, where Linux says so.
 
 Since 6.7 the kernel notes the first write to each page of a range, by the program or by a system call
-(Documentation/admin-guide/mm/pagemap.rst, PAGEMAP_SCAN). Asking takes a hundredth of the time of comparing.
-Every doubt counts as a change, after which the data are compared: other systems, containers that forbid
-userfaultfd, memory that other processes may map, and programs that use a device, whose writes the
-kernel misses.
+(Documentation/admin-guide/mm/pagemap.rst, PAGEMAP_SCAN). Every doubt counts as a change, after which the data
+are compared: other systems, containers that forbid userfaultfd, memory that other processes may map, and
+programs that use a device, whose writes the kernel misses.
 """
 
 from __future__ import annotations

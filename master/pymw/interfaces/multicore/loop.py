@@ -25,7 +25,10 @@ from pymw.interfaces.pool import logged
 _SOON, _OFTEN, _SELDOM, _NEVER = 0.002, 0.02, 0.5, 3600.0
 _STUCK = 0.05  # seconds in one task, after which the tasks behind it are given to other workers
 _SETTLED = 0.002  # seconds after which a worker has seen a limit that we wrote, or will see it
-_LEAK = "a worker process has grown by 300 MB and is replaced: the tasks may have a memory leak"
+_LEAK = (
+    "a worker process has grown by 300 MB and is replaced: the tasks may have a memory leak; look for "
+    "variables and caches that grow with each task"
+)
 
 log = logging.getLogger("pymw")
 

@@ -526,6 +526,18 @@ def test_a_library_may_have_its_own_class_of_logger(tmp_path, pool):
     assert run(tmp_path, source).stdout == "20\n"
 
 
+@pytest.mark.parametrize("pool", ["Executor(1)", "Master(1)"])
+def test_plain_loggers_keep_their_levels_after_a_library_has_set_the_class(tmp_path, pool):
+    source = f"""
+        import logging, pymw
+        logging.basicConfig()
+        logging.getLogger("lab").setLevel(13)
+        logging.setLoggerClass(type("Verbose", (logging.Logger,), {{}}))  # as pip does when it is imported
+        with pymw.{pool} as pool: print(pool.submit(lambda: logging.getLogger("lab").level).result())
+    """
+    assert run(tmp_path, source).stdout == "13\n"
+
+
 @pytest.mark.parametrize(("loading", "cause"), [(int, "ValueError"), (sys.exit, "SystemExit")])
 def test_what_cannot_be_loaded_is_named_as_the_cause(loading, cause):
     class Broken:

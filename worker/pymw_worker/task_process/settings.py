@@ -382,7 +382,7 @@ def _read_logging(owner, name):
     found = {}
     loggers = list(getattr(owner, name).manager.loggerDict.items()) + [("", owner.root)]
     for key, logger in loggers:
-        if key and logger.__class__ is not owner.getLoggerClass():
+        if key and logger.__class__ not in (owner.Logger, owner.getLoggerClass()):
             continue  # its library, such as astropy, cannot be imported if a plain logger has the name
         if getattr(logger, "handlers", None) or getattr(logger, "level", 0) or getattr(logger, "disabled", 0):
             handlers = []

@@ -18,7 +18,8 @@ def levels() -> dict[str, int]:
     if all(type(handler) is logging.NullHandler for logger in loggers for handler in logger.handlers):
         return {}
     # A library with its own class of logger, such as astropy, cannot be imported if a plain one has the name.
-    plain = {one.name: one.level for one in known if one.level and type(one) is logging.getLoggerClass()}
+    usual = logging.Logger, logging.getLoggerClass()
+    plain = {one.name: one.level for one in known if one.level and type(one) in usual}
     return {**plain, "": logging.root.level}
 
 

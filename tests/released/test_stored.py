@@ -1,8 +1,10 @@
 """What release 9bcab69 has stored opens, whole: a project, its app version, a run, and the files of a task.
 
 stored.tar.xz has them: the release itself wrote them when program.py had run two tasks and submitted a third.
+killed_runs.tar.xz has a run of each release, whose program was killed during the sixth of ten tasks.
 """
 
+import json
 import pickle
 import platform
 import subprocess
@@ -45,6 +47,18 @@ def test_the_app_version_is_good(stored: Path) -> None:
 def test_the_run_shows_what_is_done(stored: Path) -> None:
     assert "cube" in run("pymw", "status", stored / "run")
     assert run("pymw", "export", stored / "run").count('"value"') == 2
+
+
+@pytest.mark.parametrize("release", ["9bcab69", "a93e751", "1453d054"])
+def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with tarfile.open(HERE / "killed_runs.tar.xz") as archive:
+        archive.extractall(tmp_path)
+    monkeypatch.chdir(tmp_path / release)
+    tasks = map(json.loads, run("pymw", "export", "half").splitlines())
+    finished = [task for task in tasks if task["state"] == "finished"]
+    assert len(finished) == 5
+    assert run("python", "half.py") == f"{[n * n for n in range(10)]}\n"
+    assert list(map(json.loads, run("pymw", "export", "half").splitlines()))[:5] == finished
 
 
 @pytest.mark.parametrize("portable", [True, False])

@@ -189,9 +189,9 @@ class Store:
         write(_USES.format(""))
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("INSERT OR IGNORE INTO settings VALUES ('hash seed', ?)", (hash_seed.of_program(),))
+        write("COMMIT")  # the reader's connection sees the tables that an older run lacked only from now on
         if is_program:
             self._forget_unfinished(adopts)
-        write("COMMIT")
         self.next_number = int(write("SELECT IFNULL(MAX(number), 0) + 1 FROM tasks").fetchone()[0])
         self.empty = self.next_number == 1
         self.program = int(write("SELECT IFNULL(MAX(program), 0) + 1 FROM uses").fetchone()[0])
@@ -204,6 +204,7 @@ class Store:
         Tasks stay if volunteers may still have them, or if they had a value before they ran again.
         """
         write = self._writer.execute
+        write("BEGIN IMMEDIATE")
         write(f"UPDATE tasks SET state = {FINISHED} WHERE state < {FINISHED} AND {_HAS_VALUE}")
         lost = 0 if adopts else 1  # whether the tasks that the earlier program handed over are lost
         gone = f"(state = {WAITING} OR (state = {HANDED} AND {lost} AND {_NO_HANDLE}))"
@@ -213,6 +214,7 @@ class Store:
         if begun:
             self.set("abandoned", json.dumps([*json.loads(self.setting("abandoned") or "[]"), *begun]))
         write(f"DELETE FROM tasks WHERE {gone}")
+        write("COMMIT")
 
     def by_source(self, source: bytes) -> tuple[bytes, str] | None:
         """Return the key of the function with this lasting key, and its Python. Raises RunError."""

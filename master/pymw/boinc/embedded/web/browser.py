@@ -7,7 +7,7 @@ from importlib import resources
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw_packager import names, wasi
+from pymw_packager import names
 from pymw_platforms import BROWSER
 from starlette.requests import Request
 from starlette.responses import Response
@@ -15,7 +15,9 @@ from starlette.routing import Route
 
 from pymw.boinc.embedded.web.rendering import STATIC, Renderer, static_file
 
-_SCRIPTS = Path(str(resources.files(wasi))) / "browser"
+# The wheel has the scripts inside pymw_platforms, a checkout beside it.
+_PLATFORMS = Path(str(resources.files("pymw_platforms")))
+_SCRIPTS = _PLATFORMS / "browser" if (_PLATFORMS / "browser").is_dir() else _PLATFORMS.with_name("browser")
 _TYPES = {".css": "text/css", ".js": "text/javascript"}
 # Unlike on the other pages, the project's own scripts run.
 _POLICY = (

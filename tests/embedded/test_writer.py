@@ -1,4 +1,4 @@
-"""The server's writer: short work runs in the event loop, and blocking work in the thread."""
+"""The server's writer: many requests share a transaction, and the event loop never waits for it."""
 
 import asyncio
 import sqlite3
@@ -25,7 +25,7 @@ def run(project: Project, scenario: Scenario) -> None:
 
     async def all_of_it() -> None:
         path = Layout(project.folder).database
-        with closing(Writer(database.connect(path), database.connect(path), lambda: None)) as writer:
+        with closing(Writer(database.connect(path), lambda: None)) as writer:
             await scenario(writer)
 
     asyncio.run(all_of_it())
@@ -38,22 +38,13 @@ def thread(_: sqlite3.Connection) -> int:
 def test_while_another_program_writes_the_event_loop_continues(project: Project) -> None:
     async def scenario(writer: Writer) -> None:
         with closing(database.connect(Layout(project.folder).database)) as other:
-            assert await writer.run_briefly(thread) == threading.get_ident()
             other.execute("BEGIN IMMEDIATE")
-            work = asyncio.create_task(writer.run_briefly(thread))
+            work = asyncio.create_task(writer.run(thread))
             began = time.monotonic()
             await asyncio.sleep(0.2)
             assert time.monotonic() - began < 30 and not work.done()
             other.execute("COMMIT")
             assert await asyncio.wait_for(work, 30) != threading.get_ident()
-
-    run(project, scenario)
-
-
-def test_where_the_disk_is_slow_the_thread_waits_for_it(project: Project) -> None:
-    async def scenario(writer: Writer) -> None:
-        await writer.run_briefly(lambda db: time.sleep(0.2))
-        assert await writer.run_briefly(thread) != threading.get_ident()
 
     run(project, scenario)
 
@@ -65,13 +56,11 @@ def test_work_that_fails_undoes_only_itself(project: Project) -> None:
             raise ValueError(text)
 
     async def scenario(writer: Writer) -> None:
-        for method in (writer.run, writer.run_briefly):
-            works = [method(lambda db, text=text: write(db, text)) for text in ("a", "wrong", "b")]
-            results = await asyncio.gather(*works, return_exceptions=True)
-            assert [type(result) for result in results] == [type(None), ValueError, type(None)]
-            kinds = await writer.run(lambda db: [row["kind"] for row in db.execute("SELECT kind FROM ban")])
-            assert kinds == ["a", "b"]
-            await writer.run(lambda db: db.execute("DELETE FROM ban"))
+        works = [writer.run(lambda db, text=text: write(db, text)) for text in ("a", "wrong", "b")]
+        results = await asyncio.gather(*works, return_exceptions=True)
+        assert [type(result) for result in results] == [type(None), ValueError, type(None)]
+        kinds = await writer.run(lambda db: [row["kind"] for row in db.execute("SELECT kind FROM ban")])
+        assert kinds == ["a", "b"]
 
     run(project, scenario)
 
@@ -80,14 +69,13 @@ def test_many_are_carried_out_in_their_order(project: Project) -> None:
     done = list[int]()
 
     async def scenario(writer: Writer) -> None:
-        await asyncio.gather(*(writer.run_briefly(lambda db, n=n: done.append(n)) for n in range(100)))
+        await asyncio.gather(*(writer.run(lambda db, n=n: done.append(n)) for n in range(250)))
 
     run(project, scenario)
-    assert done == list(range(100))
+    assert done == list(range(250))
 
 
-@pytest.mark.parametrize("is_brief", [True, False])
-def test_a_full_disk_is_told_as_such(project: Project, is_brief: bool) -> None:
+def test_a_full_disk_is_told_as_such(project: Project) -> None:
     """SQLite undoes the whole transaction, and with it what undoes a part of it."""
 
     def fill(db: sqlite3.Connection) -> None:
@@ -97,7 +85,7 @@ def test_a_full_disk_is_told_as_such(project: Project, is_brief: bool) -> None:
 
     async def scenario(writer: Writer) -> None:
         with pytest.raises(database.ProjectError, match="the disk is full"):
-            await (writer.run_briefly if is_brief else writer.run)(fill)
+            await writer.run(fill)
 
     run(project, scenario)
 
@@ -119,19 +107,16 @@ def test_the_log_is_short_again_after_a_long_one(project: Project, monkeypatch: 
         wait_for(is_short, 30, "a short log", str)
 
 
-@pytest.mark.parametrize("is_brief", [True, False])
-def test_a_transaction_that_cannot_be_written_is_an_error_for_all(project: Project, is_brief: bool) -> None:
+def test_a_transaction_that_cannot_be_written_is_an_error_for_all(project: Project) -> None:
     undone = list[bool]()
 
     async def scenario() -> None:
         path = Layout(project.folder).database
-        connections = database.connect(path), database.connect(path)
-        with closing(Writer(*connections, lambda: undone.append(True))) as writer:
-            method = writer.run_briefly if is_brief else writer.run
+        with closing(Writer(database.connect(path), lambda: undone.append(True))) as writer:
             # SQLite ends the transaction by itself, as after an error of the disk.
             with pytest.raises(database.ProjectError):
-                await method(lambda db: db.execute("ROLLBACK"))
-            assert await method(thread)
+                await writer.run(lambda db: db.execute("ROLLBACK"))
+            assert await writer.run(thread)
 
     asyncio.run(scenario())
     assert undone == [True]

@@ -8,7 +8,7 @@ import logging
 import random
 import sqlite3
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from urllib.parse import parse_qsl
@@ -18,15 +18,13 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from pymw.boinc.embedded.http import fast_path, file_server, request_limits
-from pymw.boinc.embedded.http.fast_path import Direct
+from pymw.boinc.embedded.http import file_server, request_limits
+from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.new_versions import NewVersions
 from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, busy
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
-from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import Digest, Uploads
-from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.http.writer import Checkpoints, Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import accounts, database, problems, removal
@@ -75,13 +73,10 @@ class Application:
         self._disk = Disk()
         self._reader = database.connect(layout.database)
         self._scheduler = Scheduler(settings, public, secret, self._uploads.forget, browsers)
-        writers = database.connect(layout.database), database.connect(layout.database)
-        self._checkpoints = Checkpoints(layout.database, *writers)
-        self._writer = Writer(*writers, self._scheduler.start_again)
-        self._upload_process = UploadProcess(layout)
-        self._upload_handler = UploadHandler(
-            self._uploads, self._reader, secret, self._disk, self._upload_process
-        )
+        writing = database.connect(layout.database)
+        self._checkpoints = Checkpoints(layout.database, writing)
+        self._writer = Writer(writing, self._scheduler.start_again)
+        self._upload_handler = UploadHandler(self._uploads, self._reader, secret, self._disk)
         self._pages = Pages(layout, settings, self._writer, browsers)
         self._remote = RemoteHandler(
             layout, settings, self._writer, self._uploads, self._disk, self._pages.read
@@ -91,14 +86,6 @@ class Application:
         self._version_problem: str | None = None  # None: what an earlier server has noted
         self._rate = Rate(settings.requests_per_minute)
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
-        self.direct = Direct(
-            self._rate,
-            posts={
-                f"{settings.path}cgi": self._answer_small,
-                f"{settings.path}file_upload_handler": self._upload_handler.answer_small,
-            },
-            gets={f"{settings.path}download/": self._downloads.answer_small},
-        )
         self._large_request = asyncio.Lock()
         last_sign = self._reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
         self._clock = SystemClock(last_sign or 0.0)
@@ -161,7 +148,6 @@ class Application:
         self._validator.close()
         self._checkpoints.close()
         self._writer.close()
-        self._upload_process.close()
         self._disk.close()
         self._reader.close()
         self._pages.close()
@@ -214,39 +200,23 @@ class Application:
         body, is_complete = await request_limits.beginning(
             http, request_limits.SCHEDULER_BODY, request_limits.SCHEDULER_LONGEST
         )
-        if len(body) <= _LARGE_REQUEST:
-            return _xml(await self._reply_to(body, _address(http)))
+        address = _address(http)
         try:
+            if len(body) <= _LARGE_REQUEST:
+                return _xml(await self._answer_small(body, address))
             async with self._large_request:
-                return _xml(await self._answer_large(body, _address(http), is_complete))
+                return _xml(await self._answer_large(body, address, is_complete))
         except BadRequest as error:
-            return _xml(self._refusal(error, _address(http)))
+            log.info("%s sent a request that cannot be read: %s", address, error)
+            return _xml(self._scheduler.refusal(f"Error in request message: {error}", UNREADABLE_SECONDS))
 
-    def _answer_small(self, body: bytes, address: str) -> asyncio.Future[bytes] | None:
-        """Answer a scheduler request on the fast path; None if it is too large for that."""
-        if len(body) > _LARGE_REQUEST:
-            return None
-        return asyncio.get_running_loop().create_task(self._encoded_reply_to(body, address))
-
-    async def _encoded_reply_to(self, body: bytes, address: str) -> bytes:
-        return fast_path.reply(
-            (await self._reply_to(body, address)).encode("utf-8"), "text/xml; charset=utf-8"
-        )
-
-    async def _reply_to(self, body: bytes, address: str) -> str:
-        try:
-            parsed = request.read(body)
-        except BadRequest as error:
-            return self._refusal(error, address)
+    async def _answer_small(self, body: bytes, address: str) -> str:
+        parsed = request.read(body)
         if all(self._uploads.remembers(name) for report in parsed.reports for name in report.files):
             digests = reports.digests(self._uploads, parsed.reports)
         else:
             digests = await self._disk.run(partial(reports.digests, self._uploads, parsed.reports))
-        return await self._reply(address, parsed, digests, self._writer.run_briefly)
-
-    def _refusal(self, error: BadRequest, address: str) -> str:
-        log.info("%s sent a request that cannot be read: %s", address, error)
-        return self._scheduler.refusal(f"Error in request message: {error}", UNREADABLE_SECONDS)
+        return await self._reply(address, parsed, digests)
 
     async def _answer_large(self, body: bytes, address: str, is_complete: bool) -> str:
         """Answer a large request in several transactions, so that other clients are not blocked."""
@@ -264,20 +234,13 @@ class Application:
             if not await self._writer.run(take):
                 break
             parsed = replace(parsed, taken=until)
-        return await self._reply(address, parsed, digests, self._writer.run)
+        return await self._reply(address, parsed, digests)
 
-    async def _reply(
-        self,
-        address: str,
-        parsed: SchedulerRequest,
-        digests: Mapping[str, Digest],
-        write: Callable[[Callable[[sqlite3.Connection], str]], Awaitable[str]],
-    ) -> str:
-        """Return the scheduler's reply. write: a method of the writer."""
+    async def _reply(self, address: str, parsed: SchedulerRequest, digests: Mapping[str, Digest]) -> str:
         answer = partial(
             self._scheduler.answer, request=parsed, digests=digests, address=address, now=time.time()
         )
-        reply = await write(answer)
+        reply = await self._writer.run(answer)
         if any(digest.has_agreement for digest in digests.values()):  # others are equal, or differ
             self._validator.wake()
         return reply

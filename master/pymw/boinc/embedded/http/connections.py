@@ -2,8 +2,7 @@
 
 Uvicorn limits the number of all connections, the time of idle ones, and how much of a body waits for the
 application; h11 limits heads, httptools does not. Added here are limits for the connections of an address,
-for the size and time of heads, for silence, and for the memory of all requests together. Small requests are
-answered without uvicorn: see fast_path.py.
+for the size and time of heads, for silence, and for the memory of all requests together.
 """
 
 from __future__ import annotations
@@ -18,9 +17,6 @@ from typing import Any
 
 from uvicorn.protocols.http.auto import AutoHTTPProtocol
 
-from pymw.boinc.embedded.http import rounds
-from pymw.boinc.embedded.http.fast_path import Direct, Small
-
 log = logging.getLogger(__name__)
 _Base: Any = AutoHTTPProtocol  # the fastest that is installed
 
@@ -33,9 +29,6 @@ _HEADER_BYTES = 100  # that a header takes in memory, besides its text
 _REQUEST_BYTES = 10_000_000  # that are kept of a request
 _STREAMS = ("file_upload_handler", "job_file.php")  # whose bodies go to the disk while they arrive
 _STREAM_BYTES = 524_288  # that are kept of such a request
-_SMALL_SECONDS = 2.0  # in which a small request has to arrive, or uvicorn gets it
-_OK = b"HTTP/1.1 200 OK\r\n"
-_BUSY = b"HTTP/1.1 503 Service Unavailable\r\n", b"retry-after: 60\r\ncontent-length: 0\r\n\r\n"
 
 
 class Admission:
@@ -130,7 +123,6 @@ class _Limited(_Base):  # type: ignore[misc]
     seen = 0  # what `received` was when we last looked
     unread = 0  # bytes of a reply that were not sent yet when we last looked
     quiet = 0.0  # since when no request has come
-    is_answering = False  # whether a request is answered without uvicorn
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
@@ -163,21 +155,17 @@ class _Limited(_Base):  # type: ignore[misc]
 
     def on_response_complete(self) -> None:
         self.is_rest = self.cycle.more_body
-        self._rest()
+        self.began, self.received, self.headers_bytes, self.seen = None, 0, 0, 0
+        self.quiet = self.loop.time()
+        self.limits.arriving.release(self)
         super().on_response_complete()
 
     def is_idle(self) -> bool:
         """Return whether it waits for its next request."""
-        return self.quiet > 0 and self.began is None and not self.is_answering
-
-    def _rest(self) -> None:
-        """Wait for the next request."""
-        self.began, self.received, self.headers_bytes, self.seen = None, 0, 0, 0
-        self.quiet = self.loop.time()
-        self.limits.arriving.release(self)
+        return self.quiet > 0 and self.began is None
 
     def timeout_keep_alive_handler(self) -> None:
-        """Do nothing: uvicorn does not see fast-path requests, so `_look` ends idle connections."""
+        """Do nothing: `_look` ends idle connections, late enough for a client's next request."""
 
     # httptools calls these two, and ends the connection if they raise an exception.
 
@@ -210,9 +198,7 @@ class _Limited(_Base):  # type: ignore[misc]
         self.unread = unread
         if self.transport.is_closing() and not unread:
             return
-        if self.is_answering:
-            pass
-        elif not self._is_in_head():
+        if not self._is_in_head():
             if self.cycle.more_body and self.received == self.seen and not self.flow.read_paused:
                 self.transport.abort()
                 return
@@ -225,90 +211,7 @@ class _Limited(_Base):  # type: ignore[misc]
         self.loop.call_later(max(left, 0.01), self._look)
 
 
-class _Direct(_Limited):
-    direct: Direct
-    small: Small | None = None  # the request that is answered without uvicorn
-    pieces: bytearray  # the part of it that has arrived, if not all has
-    until = 0.0  # when all of it has to be here
-    is_last = False  # whether the connection ends with its answer
-
-    def data_received(self, data: bytes) -> None:
-        if self.is_answering:  # no client sends a request before the reply to the one before
-            self.transport.abort()
-            return
-        if self.small is not None:
-            self.pieces += data
-            if len(self.pieces) < self.small.length and self.loop.time() < self.until:
-                self.limits.arriving.hold(self, len(self.pieces))
-                return
-            data = bytes(self.pieces)
-        elif self._is_between_requests():
-            self.small = self.direct.read(data)
-            if self.small is not None and len(data) < self.small.length:
-                self.began = self.loop.time()
-                self.until = self.began + _SMALL_SECONDS
-                self.pieces = bytearray(data)
-                self.limits.arriving.hold(self, len(data))
-                return
-        if self.small is None or not self._answer(self.small, data):
-            self.small = None
-            super().data_received(data)
-
-    def _is_between_requests(self) -> bool:
-        return (
-            not self.received
-            and self._is_in_head()
-            and not self.is_rest
-            and not self.transport.get_write_buffer_size()
-            and len(self.connections) < self.limit_concurrency
-        )
-
-    def _answer(self, small: Small, data: bytes) -> bool:
-        """Answer a request; return False if uvicorn must do it."""
-        if len(data) != small.length:
-            return False
-        answer = self.direct.answer(small, data, self.address)
-        if answer is None:
-            return False
-        if isinstance(answer, bytes):
-            self._send(_OK, answer)
-        else:
-            self.is_answering = True
-            self.limits.arriving.hold(self, len(data))
-            answer.add_done_callback(self._answered)
-        return True
-
-    def _answered(self, answer: asyncio.Future[bytes]) -> None:
-        self.is_answering = False
-        try:
-            self._send(_OK, answer.result())
-        except Exception as error:
-            rounds.log_error(self.address, error)
-            self._send(*_BUSY)
-
-    def _send(self, status: bytes, answer: bytes) -> None:
-        self.small = None
-        if self.transport.is_closing():
-            return
-        headers = [b"%b: %b\r\n" % header for header in self.server_state.default_headers]
-        self.transport.write(b"".join([status, *headers, answer]))
-        self._rest()
-        if self.is_last:
-            self.transport.close()
-
-    def shutdown(self) -> None:
-        """End the connection, after the answer to a request that has come."""
-        self.is_last = True
-        if not self.is_answering:
-            super().shutdown()
-
-
-def limited(admission: Admission, path: str, direct: Direct | None) -> type[asyncio.Protocol]:
-    """Return uvicorn's protocol with limits.
-
-    path: of the project's URL. direct: what answers small requests, if something does.
-    """
+def limited(admission: Admission, path: str) -> type[asyncio.Protocol]:
+    """Return uvicorn's protocol with limits, for a project whose URL has this path."""
     limits = _Limits(admission, frozenset(path + name for name in _STREAMS))
-    if direct is None:
-        return type("Limited", (_Limited,), {"limits": limits})
-    return type("Direct", (_Direct,), {"limits": limits, "direct": direct})
+    return type("Limited", (_Limited,), {"limits": limits})

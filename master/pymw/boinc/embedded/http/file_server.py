@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import stat
 from collections.abc import AsyncIterator
 
@@ -11,13 +10,10 @@ from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import FileResponse, PlainTextResponse, Response
 
-from pymw.boinc.embedded.http import fast_path
-from pymw.boinc.embedded.http.fast_path import Direct
+from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
-from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import Uploads
-from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import database
 from pymw.boinc.embedded.settings import Settings
@@ -25,11 +21,8 @@ from pymw.boinc.protocol import job_names
 from pymw.system import files
 
 _SMALL = 262_144  # bytes of a file that is read whole
-_AT_ONCE = 65_536  # bytes, less than which a file has that is read with one call
-_CACHE = "public, max-age=31536000, immutable"
-_HEADERS = {"Cache-Control": _CACHE}
+_HEADERS = {"Cache-Control": "public, max-age=31536000, immutable"}
 _TYPE = "application/octet-stream"
-_READ = os.O_RDONLY | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0) | getattr(os, "O_NONBLOCK", 0)
 
 
 class Downloads:
@@ -54,23 +47,6 @@ class Downloads:
             return PlainTextResponse("no such file\n", 404)
         return FileResponse(path, headers=_HEADERS, media_type=_TYPE, stat_result=status)
 
-    def answer_small(self, name: bytes, _: str) -> bytes | None:
-        """Return the answer with a small file; None if it is not one."""
-        text = name.decode("ascii")
-        if not job_names.is_name(text):
-            return None
-        try:
-            file = os.open(self._layout.file("download", text), _READ)
-            try:
-                content = os.read(file, _AT_ONCE)
-            finally:
-                os.close(file)
-        except OSError:
-            return None
-        if len(content) == _AT_ONCE:
-            return None
-        return fast_path.reply(content, _TYPE, f"cache-control: {_CACHE}\r\n")
-
 
 class FileServer:
     """Handles uploads and downloads. It only reads the database; several may serve a project."""
@@ -82,15 +58,9 @@ class FileServer:
         self._reader = database.connect(layout.database)
         secret = files.read_text(layout.key("upload_secret")).encode()
         uploads = Uploads(layout, settings.disk_reserve)
-        self._process = UploadProcess(layout)
-        self._upload_handler = UploadHandler(uploads, self._reader, secret, self._disk, self._process)
+        self._upload_handler = UploadHandler(uploads, self._reader, secret, self._disk)
         self._downloads = Downloads(layout)
         self._rate = Rate(settings.requests_per_minute)
-        self.direct = Direct(
-            self._rate,
-            posts={f"{settings.path}file_upload_handler": self._upload_handler.answer_small},
-            gets={f"{settings.path}download/": self._downloads.answer_small},
-        )
 
     def asgi(self) -> RateLimiter:
         """Return the application for a web server."""
@@ -108,6 +78,5 @@ class FileServer:
         try:
             yield
         finally:
-            self._process.close()
             self._disk.close()
             self._reader.close()

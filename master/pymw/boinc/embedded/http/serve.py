@@ -29,7 +29,6 @@ from pymw.boinc.embedded import settings as settings_file
 from pymw.boinc.embedded.http import connections, request_limits
 from pymw.boinc.embedded.http.app import Application
 from pymw.boinc.embedded.http.connections import Admission
-from pymw.boinc.embedded.http.fast_path import Direct
 from pymw.boinc.embedded.http.file_server import FileServer
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
 from pymw.boinc.embedded.http.rounds import regularly
@@ -157,8 +156,7 @@ def serve_files(layout: Layout, listening: Listening) -> None:
     """Serve a project's files until SIGTERM or Ctrl-C, beside its server. Raises ProjectError."""
     settings = settings_file.read(layout.settings)
     with _all_bound(listening) as listeners:
-        files = FileServer(layout, settings)
-        server = _server(files.asgi(), settings, listening, files.direct)
+        server = _server(FileServer(layout, settings).asgi(), settings, listening)
         _collect_less_garbage()
         log.info("serving the files of %s at %s port %d", settings.url, *listeners[0].getsockname()[:2])
         server.run(listeners)
@@ -177,14 +175,12 @@ def redirect(old: str, new: str, listening: Listening) -> None:
 def make(layout: Layout, settings: Settings, listening: Listening, browsers: bool = True) -> Server:
     """Return the server of a project, which does not run yet. Raises ProjectError."""
     application = Application(layout, settings, browsers)
-    server = _server(application.asgi(), settings, listening, application.direct)
+    server = _server(application.asgi(), settings, listening)
     server.note = application.note
     return server
 
 
-def _server(
-    application: ASGIApp, settings: Settings, listening: Listening, direct: Direct | None = None
-) -> Server:
+def _server(application: ASGIApp, settings: Settings, listening: Listening) -> Server:
     # Uvicorn applies this setting only to requests; the limit on connections needs it too.
     trusted = os.environ.get("FORWARDED_ALLOW_IPS", "127.0.0.1")
     proxies = ProxyHeadersMiddleware(application, trusted).trusted_hosts  # type: ignore[arg-type]
@@ -194,7 +190,7 @@ def _server(
         certificate = Certificate(listening.certificate, listening.key)
     config = uvicorn.Config(
         application,
-        http=connections.limited(admission, settings.path, direct),
+        http=connections.limited(admission, settings.path),
         ws="none",
         lifespan="off" if isinstance(application, Redirect) else "on",
         access_log=False,

@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import logging
 import re
 import sqlite3
-import time
 from collections.abc import AsyncIterator
 from functools import partial
 
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
-from pymw.boinc.embedded.http import fast_path, request_limits, uploads
+from pymw.boinc.embedded.http import request_limits, uploads
+from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
-from pymw.boinc.embedded.http.upload_process import UploadProcess
 from pymw.boinc.embedded.http.uploads import (
     LATER,
     LONGEST_HEAD,
@@ -27,33 +25,24 @@ from pymw.boinc.embedded.http.uploads import (
     UploadRefused,
     Uploads,
 )
-from pymw.boinc.embedded.http.work_queue import Disk
 
 log = logging.getLogger(__name__)
 
 _DATA = b"<data>\n"
 _OUTPUT = re.compile(r"(.{1,180})_r([0-9]{1,18})_[0-9]{1,3}")
 _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
-_OURS_SECONDS = 1.0
 _TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
-_TAKEN = fast_path.reply(uploads.reply(OK).encode())
-_MANY = 16  # small files that wait for this process's threads, before another process writes them
 _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
 
 
 class UploadHandler:
     """The upload handler of a project."""
 
-    def __init__(
-        self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk, process: UploadProcess
-    ) -> None:
+    def __init__(self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk) -> None:
         self._files = files
         self._reader = reader
         self._secret = secret
         self._disk = disk
-        self._process = process
-        self._ours = set[tuple[str, ...]]()  # results that have just uploaded a file, as most have two
-        self._until = 0.0  # when to look again
 
     async def answer(self, http: Request) -> Response:
         """Receive an upload. A refusal also has the status 200: see _drain."""
@@ -65,9 +54,11 @@ class UploadHandler:
         except UploadRefused as error:
             with contextlib.suppress(Broken):
                 await _drain(body, longest)
-            return PlainTextResponse(_refused(error, address))
+            log.info("%s: upload refused: %s", address, error)
+            return PlainTextResponse(uploads.reply(error.status, str(error)))
         except OSError as error:
-            return PlainTextResponse(_not_written(error))
+            log.error("an upload cannot be written: %s", error)
+            return PlainTextResponse(uploads.reply(LATER, "the server cannot write the file"))
 
     async def _answer(self, body: AsyncIterator[bytes], longest: int) -> str:
         head, rest, has_data = await _head(body)
@@ -84,39 +75,6 @@ class UploadHandler:
             upload.end()
         return uploads.reply(OK)
 
-    def answer_small(self, body: bytes, address: str) -> bytes | asyncio.Future[bytes] | None:
-        """Answer an upload on the fast path; None if it is not a plain upload."""
-        head, data_tag, data = body.partition(_DATA)
-        if len(head) > LONGEST_HEAD or b"<get_file_size>" in head:
-            return None
-        try:
-            announced = self._announced(head, bool(data_tag))
-            if len(data) > announced.nbytes - announced.offset + _TRAILING_BYTES:
-                return None
-            if self._process.is_ready:
-                self._files.require_room(announced)
-            upload = self._files.begin(announced)
-        except UploadRefused as error:
-            return fast_path.reply(_refused(error, address).encode())
-        if self._process.is_ready:
-            return asyncio.get_running_loop().create_task(self._take(announced, data, address))
-        if self._disk.waiting > _MANY:
-            self._process.start()
-        return self._disk.order(partial(_finish, upload, data, address))
-
-    async def _take(self, announced: UploadHead, data: bytes, address: str) -> bytes:
-        """Have the other process write a file. Return the answer."""
-        digest = None
-        try:
-            digest = await self._process.take(announced, data)
-        except UploadRefused as error:
-            return fast_path.reply(_refused(error, address).encode())
-        except OSError as error:
-            return fast_path.reply(_not_written(error).encode())
-        finally:
-            self._files.ended(announced.name, digest)
-        return _TAKEN
-
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
         """Return the head of an upload that the project expects. Raises UploadRefused."""
         announced = uploads.read_head(head, self._secret)
@@ -130,39 +88,8 @@ class UploadHandler:
         match = _OUTPUT.fullmatch(name)
         if match is None:
             return False
-        if time.monotonic() > self._until:
-            self._ours, self._until = set(), time.monotonic() + _OURS_SECONDS
-        if match.groups() in self._ours:
-            return True
         row = self._reader.execute("SELECT nonce FROM result WHERE name = ?", (match[1],)).fetchone()
-        if row is None or row["nonce"] != int(match[2]):
-            return False
-        self._ours.add(match.groups())
-        return True
-
-
-def _refused(error: UploadRefused, address: str) -> str:
-    log.info("%s: upload refused: %s", address, error)
-    return uploads.reply(error.status, str(error))
-
-
-def _not_written(error: OSError) -> str:
-    log.error("an upload cannot be written: %s", error)
-    return uploads.reply(LATER, "the server cannot write the file")
-
-
-def _finish(upload: Upload, data: bytes, address: str) -> bytes:
-    """Write a complete upload, and return the answer."""
-    try:
-        if upload.is_wanted():
-            upload.finish(data)
-    except UploadRefused as error:
-        return fast_path.reply(_refused(error, address).encode())
-    except OSError as error:
-        return fast_path.reply(_not_written(error).encode())
-    finally:
-        upload.end()
-    return _TAKEN
+        return row is not None and row["nonce"] == int(match[2])
 
 
 async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:

@@ -265,8 +265,8 @@ class Upload:
             for digest in self._hashes:
                 digest.update(piece)
 
-    def finish(self, data: bytes) -> Digest:
-        """Write the last bytes, sync the file, and give it its final name; return its digest.
+    def finish(self, data: bytes) -> None:
+        """Write the last bytes, sync the file, and give it its final name.
 
         Raises UploadRefused if it is not what was announced, OSError.
         """
@@ -285,7 +285,6 @@ class Upload:
         os.replace(self._part, self._path)
         _sync_name(self._path)
         self._digest = digest
-        return digest
 
     def end(self) -> None:
         """Close the file. The bytes received so far stay, so that the client can resume."""

@@ -3,9 +3,6 @@
 A transaction costs more than what most requests write. So all waiting requests share one, each in a
 savepoint: one that fails undoes only itself. Clients are answered after the commit.
 
-The event loop itself writes what takes only a moment: a thread would wait for its turn after each statement.
-But if the disk is busy, or another program writes, the thread waits, and the event loop continues.
-
 Another thread copies the database's log into the database. SQLite would do so in a transaction when the log
 has become long, and wait for the disk: on a busy one all clients would wait for seconds.
 """
@@ -14,37 +11,34 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import queue
 import sqlite3
 import threading
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pymw.boinc.embedded.http.work_queue import Outcome, WorkQueue, settle
+from pymw.boinc.embedded.http.rounds import log_error
 from pymw.boinc.embedded.records import database
-from pymw.errors import ProjectError
 
 log = logging.getLogger(__name__)
 
 _SECONDS = 1.0  # between checks of the log
 # Pages of 4 KB after which a transaction copies the log anyway: it restarts only when fully copied.
-_MOST_PAGES = 100_000
+_MAX_LOG_PAGES = 100_000
+_MAX_REQUESTS = 100  # in one transaction, for which other programs wait
 
 T = TypeVar("T")
-_MOST = 100  # requests in a transaction, for which other programs wait
-_MOST_BRIEF = 8  # the same in the event loop, for which all clients wait
-_SLOW = 0.1  # seconds; a brief transaction takes this long only if the disk is busy
-_PAUSE = 10.0  # seconds after that in which the thread does all writing
+_Work = Callable[[sqlite3.Connection], Any]
+_Outcome = tuple[Any, Exception | None]  # what a piece of work returned, or raised
 
 
 class Checkpoints:
     """Keeps the log of a database short."""
 
-    def __init__(self, path: Path, *writers: sqlite3.Connection) -> None:
-        """Take over the checkpoints of these connections. Raises ProjectError."""
-        for writer in writers:
-            writer.execute(f"PRAGMA wal_autocheckpoint = {_MOST_PAGES}")
+    def __init__(self, path: Path, writer: sqlite3.Connection) -> None:
+        """Take over the checkpoints of the writer's connection. Raises ProjectError."""
+        writer.execute(f"PRAGMA wal_autocheckpoint = {_MAX_LOG_PAGES}")
         self._log = path.with_name(path.name + "-wal")
         self._db = database.connect(path)
         self._end = threading.Event()
@@ -66,83 +60,66 @@ class Checkpoints:
                 log.info("the database's log stays long: %s", error)
 
 
-class Writer(WorkQueue):
+class Writer:
     """Runs functions that write into the database, in the order of the calls."""
 
-    def __init__(
-        self, connection: sqlite3.Connection, brief: sqlite3.Connection, undone: Callable[[], None]
-    ) -> None:
-        """Take two connections to the database: for the thread, and for the event loop.
+    def __init__(self, connection: sqlite3.Connection, undone: Callable[[], None]) -> None:
+        """Start the thread.
 
-        undone: called after a transaction has failed that requests had written in, as on a full disk.
+        Args:
+            connection: belongs to the thread from now on.
+            undone: called after a transaction that requests had written in has failed, as on a full disk.
         """
         self._db = connection
-        self._brief_db = brief
-        self._brief_db.execute("PRAGMA busy_timeout = 0")  # the event loop must not wait
-        self._brief = list[tuple[Callable[..., Any], asyncio.Future[Any]]]()
-        self._busy_until = 0.0
         self._undone = undone
-        super().__init__("pymw-project-writer", 1, _MOST)
+        self._queue: queue.SimpleQueue[tuple[_Work, asyncio.Future[Any]] | None] = queue.SimpleQueue()
+        self._thread = threading.Thread(target=self._run, name="pymw-project-writer", daemon=True)
+        self._thread.start()
 
     async def run(self, work: Callable[[sqlite3.Connection], T]) -> T:
         """Let work(connection) write, in a transaction. Raises what it raises, and ProjectError."""
-        result: T = await self.order(work)
-        return result
-
-    async def run_briefly(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        """Do the same with work that takes a moment."""
-        loop = asyncio.get_running_loop()
-        if not self._brief:
-            loop.call_soon(self._write_brief)
-        future: asyncio.Future[T] = loop.create_future()
-        self._brief.append((work, future))
+        future: asyncio.Future[T] = asyncio.get_running_loop().create_future()
+        self._queue.put((work, future))
         return await future
 
     def close(self) -> None:
         """Finish the queued work, and close the database."""
-        super().close()
+        self._queue.put(None)
+        self._thread.join()
         self._db.close()
-        self._brief_db.close()
 
-    def perform(self, works: Sequence[Callable[..., Any]]) -> list[Outcome]:
-        """Run all of them in one transaction."""
-        return self._perform(self._db, works, has_begun=False)
+    def _run(self) -> None:
+        while True:
+            # Only this thread takes from the queue, so what qsize() has counted is there.
+            taken = [self._queue.get() for _ in range(max(1, min(self._queue.qsize(), _MAX_REQUESTS)))]
+            if requests := [request for request in taken if request is not None]:
+                works, futures = zip(*requests, strict=True)
+                futures[0].get_loop().call_soon_threadsafe(_settle, futures, self._write(works))
+            if None in taken:
+                return
 
-    def _perform(
-        self, db: sqlite3.Connection, works: Sequence[Callable[..., Any]], has_begun: bool
-    ) -> list[Outcome]:
+    def _write(self, works: Sequence[_Work]) -> list[_Outcome]:
         try:
-            with database.transaction(db, has_begun):
-                return [_outcome(db, work) for work in works]
-        except ProjectError as error:
-            log.error("%s", error)
+            with database.transaction(self._db):
+                return [_outcome(self._db, work) for work in works]
+        except Exception as error:  # of any kind: this thread must live on for the next requests
+            log_error("requests were not written", error)
             self._undone()
             return [(None, error)] * len(works)
 
-    def _write_brief(self) -> None:
-        """Run the brief work that has arrived since the event loop last waited."""
-        orders, self._brief = self._brief[:_MOST_BRIEF], self._brief[_MOST_BRIEF:]
-        if self._brief:
-            asyncio.get_running_loop().call_soon(self._write_brief)
-        began = time.monotonic()
-        if began < self._busy_until or not self._begins():
-            self.hand_over(orders)
-            return
-        outcomes = self._perform(self._brief_db, [work for work, _ in orders], has_begun=True)
-        settle([future for _, future in orders], outcomes)
-        if time.monotonic() - began > _SLOW:
-            self._busy_until = time.monotonic() + _PAUSE
 
-    def _begins(self) -> bool:
-        """Begin a transaction in the event loop; return False if another connection has one."""
-        try:
-            self._brief_db.execute("BEGIN IMMEDIATE")
-        except sqlite3.Error:
-            return False
-        return True
+def _settle(futures: Sequence[asyncio.Future[Any]], outcomes: Sequence[_Outcome]) -> None:
+    """Give futures their outcomes, in the event loop."""
+    for future, (result, error) in zip(futures, outcomes, strict=True):
+        if future.done():  # the request was cancelled
+            continue
+        if error is None:
+            future.set_result(result)
+        else:
+            future.set_exception(error)
 
 
-def _outcome(db: sqlite3.Connection, work: Callable[..., Any]) -> Outcome:
+def _outcome(db: sqlite3.Connection, work: _Work) -> _Outcome:
     """Return what work(db) returns or raises.
 
     Raises sqlite3.Error if SQLite has undone the whole transaction.

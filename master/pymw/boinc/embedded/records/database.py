@@ -86,14 +86,10 @@ def _open(path: Path) -> sqlite3.Connection:
 
 
 @contextmanager
-def transaction(connection: sqlite3.Connection, has_begun: bool = False) -> Iterator[sqlite3.Connection]:
-    """Commit what is written in this block, or undo all of it after an exception. Raises ProjectError.
-
-    has_begun: whether the caller has begun it already.
-    """
+def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+    """Commit what is written in this block, or undo all of it after an exception. Raises ProjectError."""
     with error_context("written"):
-        if not has_begun:
-            connection.execute("BEGIN IMMEDIATE")
+        connection.execute("BEGIN IMMEDIATE")
         try:
             yield connection
             connection.execute("COMMIT")

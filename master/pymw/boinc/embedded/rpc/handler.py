@@ -22,9 +22,9 @@ from starlette.responses import FileResponse, HTMLResponse, Response
 from starlette.routing import Route
 
 from pymw.boinc.embedded.http import request_limits
+from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.request_limits import Handler
 from pymw.boinc.embedded.http.uploads import Uploads
-from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import app_versions, input_files

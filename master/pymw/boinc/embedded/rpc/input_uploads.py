@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import BinaryIO
 
 from pymw.boinc.embedded.http import uploads
+from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
-from pymw.boinc.embedded.http.work_queue import Disk
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import input_files

@@ -26,9 +26,14 @@ BUILT = "wasi"  # the folder of all built files, named after its first use
 MOST_KEPT = 3
 
 
+def root() -> Path:
+    """Return PyMW's folder in the user's cache."""
+    return Path(platformdirs.user_cache_dir("pymw", appauthor=False))
+
+
 def folder(kind: str) -> Path:
     """Return the cache's folder for one kind of file, and create it if it does not exist."""
-    path = Path(platformdirs.user_cache_dir("pymw", appauthor=False), kind)
+    path = root() / kind
     path.mkdir(parents=True, exist_ok=True)
     return path
 

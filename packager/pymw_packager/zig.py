@@ -1,11 +1,10 @@
 """Finds the ziglang wheel's compiler, and defines the flags for the wasi runtime and native programs."""
 
-import importlib.metadata
 from pathlib import Path
 
 import platformdirs
 
-from pymw_packager.errors import MissingToolError
+from pymw_packager import tools
 
 # Compiler flags for programs of each system.
 SYSTEM_FLAGS = {
@@ -17,15 +16,13 @@ SYSTEM_FLAGS = {
 
 
 def zig_version() -> str:
-    """Return the version of the compiler.
+    """Return the version of the compiler."""
+    return tools.version("ziglang")
 
-    Raises:
-        MissingToolError: it is not installed.
-    """
-    try:
-        return importlib.metadata.version("ziglang")
-    except importlib.metadata.PackageNotFoundError as error:
-        raise MissingToolError("the compiler is not installed; run: pip install ziglang.") from error
+
+def zig_program() -> str:
+    """Return the path of the compiler, which is installed on first use."""
+    return str(tools.program("ziglang", "zig"))
 
 
 def zig_cache() -> Path:

@@ -5,7 +5,6 @@ whole standard library is added as in the other runtimes, since a task may impor
 unpacked, as pip installs them.
 """
 
-import importlib.util
 import os
 import platform as host
 import shutil
@@ -16,8 +15,8 @@ from pathlib import Path
 
 from pymw_platforms import Platform
 
-from pymw_packager import subprocesses
-from pymw_packager.errors import InterpreterError, MissingToolError
+from pymw_packager import subprocesses, tools
+from pymw_packager.errors import InterpreterError
 from pymw_packager.interpreters import library, requirements, runtime
 
 INSIDE = "_internal"  # where PyInstaller puts everything except the program
@@ -35,8 +34,7 @@ def assemble(
     Raises:
         InterpreterError: the platform is not this host's, the version is not the running Python's, or
             PyInstaller fails.
-        MissingToolError: PyInstaller is not installed.
-        FetchError: a package could not be fetched.
+        FetchError: a package or PyInstaller could not be fetched.
     """
     if not platform.is_this_host():
         raise InterpreterError(
@@ -48,11 +46,10 @@ def assemble(
             f"--interpreter freeze uses the running Python, {library.RUNNING}, not {minor}; "
             f"run pymw-package with Python {minor}."
         )
-    if importlib.util.find_spec("PyInstaller") is None:
-        raise MissingToolError("--interpreter freeze needs PyInstaller; run: pip install pyinstaller.")
+    pyinstaller = tools.folder("pyinstaller", progress)
     progress(f"freezing Python {host.python_version()}")
     with tempfile.TemporaryDirectory(prefix="pymw-freeze-") as work:
-        shutil.copytree(_freeze(Path(work), platform), tree, dirs_exist_ok=True)
+        shutil.copytree(_freeze(Path(work), platform, pyinstaller), tree, dirs_exist_ok=True)
     inside = tree / INSIDE
     # PyInstaller's zip of that name has only what Python needs to start; it comes first in sys.path.
     modules = library.running(its_own_system=True) | library.time_zones()
@@ -62,7 +59,7 @@ def assemble(
     return host.python_version()
 
 
-def _freeze(work: Path, platform: Platform) -> Path:
+def _freeze(work: Path, platform: Platform, pyinstaller: Path) -> Path:
     """Run PyInstaller in a folder, and return the folder that it creates."""
     options = [
         "--onedir",
@@ -85,6 +82,7 @@ def _freeze(work: Path, platform: Platform) -> Path:
         [sys.executable, "-m", "PyInstaller", *options, *places, *settings, *modules, *excluded, main],
         InterpreterError,
         "PyInstaller could not freeze the running Python",
+        environment={**os.environ, "PYTHONPATH": str(pyinstaller)},
     )
     return work / "dist" / "python"
 

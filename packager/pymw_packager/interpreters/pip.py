@@ -13,6 +13,7 @@ import os
 import re
 import shutil
 import sys
+import sysconfig
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -114,9 +115,14 @@ def without_passwords(text: str) -> str:
 
 def _pip() -> list[str]:
     """Return the command line that starts pip."""
-    if importlib.util.find_spec("pip") is None:
-        raise MissingToolError(f"fetching wheels needs pip: run {sys.executable} -m ensurepip first.")
-    return [sys.executable, "-m", "pip"]
+    if importlib.util.find_spec("pip"):
+        return [sys.executable, "-m", "pip"]
+    # The environments of uv and pixi have none. Python has it as a wheel, which runs as it is.
+    bundled = Path(sysconfig.get_path("stdlib"), "ensurepip", "_bundled")
+    for folder in (sysconfig.get_config_var("WHEEL_PKG_DIR"), bundled):
+        for wheel in Path(folder).glob("pip-*.whl") if folder else ():
+            return [sys.executable, str(wheel / "pip")]
+    raise MissingToolError(f"fetching wheels needs pip: install it for {sys.executable} first.")
 
 
 def _explained(error: FetchError, problem: str, text: str) -> FetchError:

@@ -6,7 +6,6 @@ The bytes depend only on the sources, the flags and zig's version.
 import hashlib
 import os
 import re
-import sys
 import tempfile
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -17,7 +16,7 @@ from pathlib import Path
 from pymw_packager import cache, subprocesses
 from pymw_packager.errors import PackagerError
 from pymw_packager.progress import Progress
-from pymw_packager.zig import zig_cache, zig_version
+from pymw_packager.zig import zig_cache, zig_program, zig_version
 
 # No names of this machine, no dates, no warnings about other people's code; and nothing that gives one target
 # other bits than another: no a*b+c in one step, no check of undefined behaviour that some targets lack.
@@ -112,7 +111,7 @@ def _zig(arguments: Sequence[str], problem: str, folder: Path | None = None) -> 
     with tempfile.TemporaryDirectory(prefix="pymw-zig-") as work:
         caches = {"ZIG_LOCAL_CACHE_DIR": work, "ZIG_GLOBAL_CACHE_DIR": str(zig_cache())}
         subprocesses.run(
-            [sys.executable, "-m", "ziglang", *arguments],
+            [zig_program(), *arguments],
             PackagerError,
             problem,
             environment={**os.environ, **caches},

@@ -3,10 +3,9 @@
 import tempfile
 from collections.abc import Sequence
 from functools import partial
-from importlib import resources
 from pathlib import Path
 
-from pymw_packager import cache
+from pymw_packager import cache, tools
 from pymw_packager.progress import Progress
 from pymw_packager.wasi import module, sources
 from pymw_packager.zig import zig_version
@@ -52,7 +51,7 @@ def build(packages: Sequence[str], progress: Progress) -> Path:
 
 def _write(names: Sequence[str], progress: Progress, result: Path) -> None:
     """Write the licence of each source, one after the other."""
-    compiler = resources.files("ziglang")
+    compiler = tools.folder("ziglang") / "ziglang"
     texts = [f"ziglang: {path}\n\n{compiler.joinpath(path).read_text('utf-8')}" for path in C_LIBRARY]
     for name in names:
         with tempfile.TemporaryDirectory(prefix="pymw-licence-") as work:

@@ -9,27 +9,20 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from pymw_packager.errors import MissingToolError, PackagerError
+from pymw_packager import tools
+from pymw_packager.errors import PackagerError
 
 # Bytes for the calls of a program, as many as wasmtime takes; Python's compiler calls itself deeply.
 STACK = (2 << 20) - (64 << 10)
 THREAD_STACK = 8 << 20
-MISSING = (
-    "building the wasi runtime needs {}, which is not installed; run: pip install 'pymw-boinc[wasi]', or "
-    "take what another machine has built, with --runtime-from."
-)
 
 
 class Program:
     """A program or reactor for WASI, compiled for this machine."""
 
     def __init__(self, file: Path) -> None:
-        """Compile it.
-
-        Raises:
-            MissingToolError: wasmtime is not installed.
-        """
-        self._wasmtime = _wasmtime()
+        """Compile it."""
+        self._wasmtime = tools.load("wasmtime", "wasmtime")
         config = self._wasmtime.Config()
         config.max_wasm_stack = STACK
         self._engine = self._wasmtime.Engine(config)
@@ -93,12 +86,3 @@ def threads() -> Iterator[ThreadPoolExecutor]:
             yield pool
     finally:
         threading.stack_size(before)
-
-
-def _wasmtime() -> Any:
-    """Return the package wasmtime."""
-    try:
-        import wasmtime  # noqa: PLC0415 - only builds of this runtime need it
-    except ImportError as error:
-        raise MissingToolError(MISSING.format("wasmtime")) from error
-    return wasmtime

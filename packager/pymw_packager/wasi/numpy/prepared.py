@@ -20,7 +20,7 @@ from pymw_packager.errors import PackagerError
 from pymw_packager.interpreters import pip
 from pymw_packager.progress import Progress
 from pymw_packager.wasi import module, sources
-from pymw_packager.zig import zig_cache, zig_version
+from pymw_packager.zig import zig_cache, zig_program, zig_version
 
 HOME = module.HOME / "numpy"
 VERSION = "2.3.5"
@@ -154,7 +154,7 @@ def _configure(folder: Path, tools: Path) -> None:
     meson = folder / "vendored-meson/meson"
     introspection = PYTHON_INFO.format(include=str(include))
     (meson / "mesonbuild/scripts/python_info.py").write_text(introspection, encoding="utf-8")
-    zig = [sys.executable, "-m", "ziglang"]
+    zig = [zig_program()]
     cross = CROSS_FILE.format(
         c=[*zig, "cc", "-target", "wasm32-wasi"],
         cpp=[*zig, "c++", "-target", "wasm32-wasi"],

@@ -120,9 +120,8 @@ class Checkpoints(SlotCase):
         self.assertEqual(checkpoint.load(), "before")
         self.assertEqual(os.listdir(self.folder), [names.CHECKPOINT])
 
+    @running.only_if(os.name != "nt")
     def test_a_file_system_without_links_does(self):
-        if os.name == "nt":
-            return
         from pymw_worker.posix import seals, short_path
         from pymw_worker.supervisor import workspace
 
@@ -141,9 +140,8 @@ class Checkpoints(SlotCase):
         finally:
             os.symlink = real
 
+    @running.only_if(os.name != "nt")
     def test_a_link_that_a_client_makes_for_the_server_is_no_note(self):
-        if os.name == "nt":
-            return
         from pymw_worker.supervisor import workspace
 
         path = self.path(names.STATE)

@@ -7,6 +7,7 @@ import sys
 import tempfile
 import unittest
 
+import running
 from pymw_worker import command, errors, text
 
 SHOW = "import sys; sys.stdout.write(repr(sys.argv[1:])); sys.stderr.write('careful')"
@@ -31,9 +32,8 @@ class CommandTest(unittest.TestCase):
         os.chdir(self.before)
         shutil.rmtree(self.folder)
 
+    @running.only_if(text.PYTHON_3)  # the master sends programs only to Python 3
     def test_each_argument_is_one_word(self):
-        if not text.PYTHON_3:
-            return  # the master sends programs only to Python 3
         show = command.Command([sys.executable, "-c", SHOW, "{x}", "{1}"])
         for value in HARD:
             ended = show.run((7,), {"x": value})
@@ -52,9 +52,8 @@ class CommandTest(unittest.TestCase):
         else:
             self.fail("it has not failed")
 
+    @running.only_if(text.PYTHON_3)
     def test_its_lines_are_shown_at_once(self):
-        if not text.PYTHON_3:
-            return
         wait = (
             "import os, time\nprint('first', flush=True)\nwhile not os.path.exists('seen'): time.sleep(0.01)"
         )
@@ -75,18 +74,16 @@ class CommandTest(unittest.TestCase):
         self.assertEqual([os.path.join(self.folder, name)], found)
         self.assertRaises(errors.ModuleMissing, command.Command(["show"], {"other": name}))
 
+    @running.only_if(text.PYTHON_3)
     def test_files_of_a_call_are_there_and_gone_afterwards(self):
-        if not text.PYTHON_3:
-            return
         read = "import sys; sys.stdout.write(open(sys.argv[1]).read())"
         sent = {"data/in.txt": "sent".encode("ascii")}
         ended = command.Command([sys.executable, "-c", read])("data/in.txt", pymw_files=sent)
         self.assertEqual("sent", ended.stdout)
         self.assertEqual([], os.listdir("data"))
 
+    @running.only_if(text.PYTHON_3)
     def test_the_shell_obeys_no_argument(self):
-        if not text.PYTHON_3:
-            return
         shell = command.Command(["echo {x}"], {}, (), True)
         if os.name == "nt":
             self.assertRaises(ValueError, shell.run, (), {"x": "a & b"})
@@ -94,9 +91,8 @@ class CommandTest(unittest.TestCase):
         else:
             self.assertEqual("a & $b", shell.run((), {"x": "a & $b"}).stdout.strip())
 
+    @running.only_if(text.PYTHON_3)
     def test_quotes_around_an_argument_of_the_shell_are_as_good_as_none(self):
-        if not text.PYTHON_3:
-            return
         lines = ["echo {x}", 'echo "{x}"', 'echo "it is {x}"']
         expected = ["a  *", "a  *", "it is a  *"]
         if os.name == "nt":

@@ -134,9 +134,8 @@ class Checkpoints(SlotCase):
         container.write(self.path(names.CHECKPOINT), checkpoint.KIND, {}, {"state": state})
         self.assertEqual(checkpoint.load(), {"i": 7})
 
+    @running.only_if(sys.version_info >= (3, 8))
     def test_large_buffers_stand_beside_the_pickle(self):
-        if sys.version_info < (3, 8):
-            return
         import pickle
 
         data = bytearray(os.urandom(1 << 20)) * 5

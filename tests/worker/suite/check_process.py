@@ -26,6 +26,13 @@ COUNT = (
 PATIENCE = 20.0  # seconds; computers that test are busy
 
 
+def has_ps():
+    try:
+        return subprocess.Popen(["ps"], stdout=subprocess.PIPE).communicate()[0] != ""
+    except EnvironmentError:
+        return False
+
+
 def counts_no_memory():
     """Whether this is Wine, whose job objects always say that they have used 0 bytes. Windows' count them."""
     if os.name != "nt":
@@ -131,9 +138,8 @@ class Tree(TreeCase):
         self.tree.kill(0.0)
         self.assertTrue(self.tree.cpu_time() >= first)
 
+    @running.only_if(not counts_no_memory())
     def test_memory_is_that_of_all_processes_together(self):
-        if counts_no_memory():
-            return
         child = (
             "x = 'x' * 30000000; import sys, time; sys.stdout.write('y'); sys.stdout.flush(); time.sleep(60)"
         )
@@ -147,16 +153,14 @@ class Tree(TreeCase):
         self.tree.cpu_time()
         self.assertTrue(60e6 < self.tree.memory < 300e6, self.tree.memory)
 
+    @running.only_if(not counts_no_memory())
     def test_memory_of_a_process_that_has_ended_soon_is_known(self):
-        if counts_no_memory():
-            return
         self.start("x = 'x' * 50000000")
         self.ended()
         self.assertTrue(50e6 < self.tree.memory < 300e6, self.tree.memory)
 
+    @running.only_if(os.name == "nt")
     def test_a_tree_that_is_gone_leaves_no_handles(self):
-        if os.name != "nt":
-            return
         from pymw_worker.windows import process as trees
 
         self.start("pass")
@@ -169,9 +173,8 @@ class Tree(TreeCase):
 
 
 class Fork(TreeCase):
+    @running.only_if(os.name != "nt")
     def test_a_folder_that_is_not_there_is_an_environment_error_and_leaves_nothing(self):
-        if os.name == "nt":
-            return
         from pymw_worker.posix import census, forking
         from pymw_worker.supervisor import interruption
 
@@ -183,9 +186,8 @@ class Fork(TreeCase):
             self.assertEqual(error.errno, errno.ENOENT)
         self.assertEqual(census.children(), before)
 
+    @running.only_if(os.name != "nt")
     def test_it_leaves_no_guard_behind(self):
-        if os.name == "nt":
-            return
         from pymw_worker.posix import census, forking
         from pymw_worker.supervisor import interruption
 
@@ -211,9 +213,8 @@ class WithPs(TreeCase):
         if os.name != "nt":
             self.census._PROC = self.proc
 
+    @running.only_if(os.name != "nt" and has_ps())
     def test_a_process_that_has_left_the_group_is_held_and_killed(self):
-        if os.name == "nt" or not self.has_ps():
-            return
         self.start("if os.fork() == 0:\n    os.setsid()\n    exec(sys.argv[1])\ntime.sleep(60)", COUNT)
         self.count()
         self.assertTrue(self.tree.cpu_time() >= 0.0)
@@ -226,16 +227,10 @@ class WithPs(TreeCase):
         self.tree.kill(1.0)
         self.assertEqual(self.count(), held)
 
-    def has_ps(self):
-        try:
-            return subprocess.Popen(["ps"], stdout=subprocess.PIPE).communicate()[0] != ""
-        except EnvironmentError:
-            return False
-
+    @running.only_if(os.name != "nt")
     def test_the_times_of_ps_are_seconds(self):
-        if os.name != "nt":
-            times = [self.census._seconds(text) for text in ("1:02", "0:00.25", "01:00:00", "2-00:00:01")]
-            self.assertEqual(times, [62.0, 0.25, 3600.0, 172801.0])
+        times = [self.census._seconds(text) for text in ("1:02", "0:00.25", "01:00:00", "2-00:00:01")]
+        self.assertEqual(times, [62.0, 0.25, 3600.0, 172801.0])
 
 
 class Capture(TreeCase):

@@ -32,13 +32,12 @@ if __name__ == "__main__":
 
 
 class Sandbox(running.FolderCase):
+    @running.only_if(os.name == "nt" or landlock.version())
     def test_a_task_can_work_in_it(self):
         if os.name == "nt":  # as Wine has no labels, this is only half of it
             expected = "no privileges, network\n[2, 4]\n"
-        elif landlock.version():
-            expected = "landlock %d, seccomp, no network\n[2, 4]\nrefused\n" % landlock.version()
         else:
-            return
+            expected = "landlock %d, seccomp, no network\n[2, 4]\nrefused\n" % landlock.version()
         path = self.path("work.py")
         durable.write_in_place(path, text.to_bytes(WORK % (running.archive(), self.folder)))
         process = subprocess.Popen([sys.executable, path], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
@@ -49,9 +48,8 @@ class Sandbox(running.FolderCase):
 class ProfileOfMacOS(unittest.TestCase):
     """Only a Mac can tell whether it keeps a task in: here, that a folder's name cannot add rules."""
 
+    @running.only_if(os.name != "nt")
     def test_names_are_quoted_and_the_last_rules_open_the_slot(self):
-        if os.name == "nt":
-            return
         rules = seatbelt.profile('/a")(b\\/slots/0', ["/python"], False).splitlines()
         self.assertTrue("(deny network*)" in rules)
         self.assertEqual(

@@ -18,6 +18,11 @@ CLOUDPICKLE = os.environ.get("PYMW_TEST_CLOUDPICKLE")  # the folder of the cloud
 HAS_CLOUDPICKLE = CLOUDPICKLE is not None and sys.version_info >= (3, 8)
 
 
+def only_if(condition):
+    """Leave a test out where it doesn't apply. The unittest of Python 2.5 can't skip."""
+    return lambda test: condition and test or None
+
+
 class FolderCase(unittest.TestCase):
     """A test with a new, empty folder."""
 

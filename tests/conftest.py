@@ -10,7 +10,7 @@ pytest_plugins = [
     "tests.bench.fixtures",
     "tests.bench.limits",
     "tests.bench.prepare",
-    "tests.bench.quick",
+    "tests.bench.selection",
     "tests.faults.plugin",
     "tests.reach.plugin",
     "pytester",
@@ -34,7 +34,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     Those that need the wasi runtime go later, as it may still be being built; MPI goes last: it leaves a
     daemon and threads in this process, where others count children and fork.
     """
-    from tests.bench.quick import is_slow  # pytest must import it first
+    from tests.bench.selection import is_slow  # pytest must import it first
 
     slow = {item.path for item in items if is_slow(item)}
     wasi = {item.path for item in items if "wasi_runtime" in getattr(item, "fixturenames", ())}

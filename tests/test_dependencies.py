@@ -20,7 +20,7 @@ def run(*command, seconds):
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not SOAKING, reason="installs everything anew: for make soak")
+@pytest.mark.only_if(SOAKING, reason="installs everything anew")
 @pytest.mark.parametrize(("resolution", "choose"), [("lowest-direct", min), ("highest", max)])
 def test_the_main_programs_run(resolution, choose, pythons, tmp_path):
     chosen = choose((one for one in pythons if one.version >= (3, 10)), key=lambda one: one.version)

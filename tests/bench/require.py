@@ -1,19 +1,18 @@
-"""Skips or fails a test when this machine lacks something that it needs."""
+"""Skips a test when this machine lacks something that it needs. In CI that is a failure (selection.py)."""
 
 import os
 
 import pytest
 
+IN_CI = os.environ.get("CI", "").lower() not in ("", "0", "false")
+
 
 def require(there: object, what: str) -> None:
-    """Do nothing if the component exists. Otherwise skip the test on a user's machine, and fail it in CI.
+    """Skip the test unless a component exists.
 
     Args:
         there: any true value if the component exists.
         what: names the component and says how to get it.
     """
-    if there:
-        return
-    if os.environ.get("CI", "").lower() in ("", "0", "false"):
-        pytest.skip(f"needs {what}")
-    pytest.fail(f"this machine lacks {what}", pytrace=False)
+    if not there:
+        pytest.skip(f"this machine lacks {what}")

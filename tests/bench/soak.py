@@ -14,4 +14,4 @@ def rounds(usually: int, soaking: int) -> int:
 
 def only_soaking(reason: str) -> list[pytest.MarkDecorator]:
     """Return the marks of tests that are always too slow for `make test`. reason: why they take so long."""
-    return [pytest.mark.soak, pytest.mark.skipif(not SOAKING, reason=f"{reason}: for make soak")]
+    return [pytest.mark.soak, pytest.mark.only_if(SOAKING, reason=reason)]

@@ -18,7 +18,7 @@ from pymw_platforms import Platform, all_platforms, load
 from platforms.launcher import build
 from tests.bench.chroot import Chroot
 from tests.bench.require import require
-from tests.bench.soak import SOAKING
+from tests.bench.soak import SOAKING, only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -48,12 +48,16 @@ def test_the_repository_has_the_programs_that_were_built_and_no_others() -> None
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("name", build.commands())
+@pytest.mark.parametrize(
+    "name",
+    [  # built.txt says which programs these sources and this compiler have made
+        pytest.param(name, marks=[] if name in build.outdated() else only_soaking("it is up to date"))
+        for name in build.commands()
+    ],
+)
 def test_the_sources_make_the_same_program_in_another_folder_and_cache(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if not SOAKING and name not in build.outdated():
-        return  # built.txt says that these sources and this compiler have made it
     elsewhere = tmp_path / "another folder"
     shutil.copytree(build.SOURCES, elsewhere)
     if SOAKING:

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.usefixtures("boinc_client")
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not SOAKING, reason="unpacks whole systems: for make soak")
+@pytest.mark.only_if(SOAKING, reason="unpacks whole systems")
 @pytest.mark.parametrize("python", ["found", "embedded"])
 @pytest.mark.parametrize(("suite", "platform"), SYSTEMS)
 def test_a_client_alone(

@@ -25,8 +25,8 @@ Open = Callable[..., BOINCInterface]
 
 needs_server = [
     pytest.mark.boinc_server,
-    pytest.mark.skipif(
-        real_server.wanted() is None, reason=f"{real_server.VARIABLE} names no project of a BOINC server"
+    pytest.mark.only_if(
+        real_server.wanted(), reason=f"{real_server.VARIABLE} names a project of a BOINC server"
     ),
 ]
 

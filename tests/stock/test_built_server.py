@@ -21,7 +21,7 @@ SECONDS = 2 * 3600
 
 pytestmark = [
     pytest.mark.soak,
-    pytest.mark.skipif(not SOURCES, reason="PYMW_BOINC_SOURCES names no archive of BOINC's sources"),
+    pytest.mark.only_if(SOURCES, reason="PYMW_BOINC_SOURCES names an archive of BOINC's sources"),
     pytest.mark.timeout(SECONDS),
 ]
 

@@ -213,12 +213,12 @@ class Apart:
 
     @pytest.mark.filterwarnings("ignore:.* uses a random generator")
     @pytest.mark.parametrize("seed", range(rounds(1, 30)))
+    @pytest.mark.needs("own_processes")
     def test_a_call_computes_what_it_would_as_the_only_one(self, master: pymw.Master, seed: int) -> None:
-        self.needs("own_processes")
         assert wrong_calls(master, seed) == []
 
+    @pytest.mark.needs("own_processes")
     def test_arguments_start_anew_with_each_call(self, master: pymw.Master) -> None:
-        self.needs("own_processes")
         for chunksize in (None, 4):
             map_them = functools.partial(master.map, chunksize=chunksize)
             assert list(map_them(add, itertools.repeat(np.zeros(2)), [1] * 9)) == [[1.0, 1.0]] * 9

@@ -119,23 +119,23 @@ class Transport(HardEnds, LongTasks, Files):
         if self.returns_code:
             assert master.submit(lambda: lambda x: x + y).result(SOON)(2) == 7
 
+    @pytest.mark.needs("trusts")
     def test_classes_of_the_program_s_main_travel_both_ways(
         self, master: pymw.Master, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        self.needs("trusts")
         Point = main_class()
         monkeypatch.setattr(sys.modules["__main__"], "Point", Point, raising=False)
         found = master.submit(lambda p: Point(p.x + 1), Point(1)).result(SOON)
         assert type(found) is Point and found.x == 2
 
+    @pytest.mark.needs("own_processes")
     def test_what_cannot_be_returned_says_so(self, master: pymw.Master) -> None:
-        self.needs("own_processes")
         error = master.submit(returns_a_lock).exception(SOON)
         assert isinstance(error, errors.ValueLost)
         assert "lock" in str(error)
 
+    @pytest.mark.needs("own_processes")
     def test_arguments_that_cannot_be_pickled_are_refused_at_once(self, master: pymw.Master) -> None:
-        self.needs("own_processes")
         with pytest.raises(errors.ArgumentError, match="same"):
             master.submit(same, threading.Lock())
 
@@ -150,22 +150,22 @@ class Transport(HardEnds, LongTasks, Files):
         assert "pymw/interfaces/pool" not in future.traceback
 
     @pytest.mark.parametrize("kind", [SystemExit, KeyboardInterrupt])
+    @pytest.mark.needs("trusts")
     def test_exits_that_the_function_raises_are_exceptions_of_it(
         self, master: pymw.Master, kind: type[BaseException]
     ) -> None:
-        self.needs("trusts")
         assert type(master.submit(raise_it, kind).exception(SOON)) is kind
         assert master.submit(same, 1).result(SOON) == 1
 
+    @pytest.mark.needs("own_processes")
     def test_an_exception_comes_without_what_cannot_be_pickled(self, master: pymw.Master) -> None:
-        self.needs("own_processes")
         error = master.submit(fail_unpicklably).exception(SOON)
         assert (type(error), str(error)) == (ValueError, "deep down")
 
     # What a task prints.
 
+    @pytest.mark.needs("own_streams")
     def test_each_task_has_its_own_stdout_and_stderr(self, master: pymw.Master) -> None:
-        self.needs("own_streams")
         futures = [master.submit(say, number) for number in range(min(50, self.many))]
         for number, future in enumerate(futures):
             future.result(SOON)
@@ -174,8 +174,8 @@ class Transport(HardEnds, LongTasks, Files):
 
     # Order.
 
+    @pytest.mark.needs("in_order")
     def test_higher_priorities_go_first(self, narrow: pymw.Master, tmp_path: Path) -> None:
-        self.needs("in_order")
         blocker = narrow.submit(wait_for, tmp_path / "go")
         eventually(blocker.running)
         low = [narrow.submit(moment) for _ in range(20)]
@@ -220,8 +220,8 @@ class Transport(HardEnds, LongTasks, Files):
 
     # What comes along.
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_data_files_lie_in_the_current_folder(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("takes_files", "own_processes")
         (tmp_path / "table.txt").write_text("7")
         with_file = master.options(files={"data/table.txt": tmp_path / "table.txt"})
         futures = [with_file.submit(read_and_spoil, "data/table.txt") for _ in range(6)]
@@ -243,32 +243,32 @@ class Transport(HardEnds, LongTasks, Files):
         lines = master.map(pymw.command("echo {1}-{2:.2f}"), "ab", [1, 2.345])
         assert [value.stdout for value in lines] == ["a-1.00\n", "b-2.35\n"]
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_modules_of_one_s_own_are_sent(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("takes_files", "own_processes")
         (tmp_path / "pymw_test_helper.py").write_text("def twice(x):\n    return 2 * x\n")
         with_module = master.options(modules=[tmp_path / "pymw_test_helper.py"])
         assert with_module.submit(use_helper, 4).result(SOON) == 8
 
+    @pytest.mark.needs("takes_files")
     def test_portable_functions_run(self, master: pymw.Master) -> None:
-        self.needs("takes_files")
         portable = master.options(portable=True, dep_funcs=[square])
         assert portable.submit(sum_of_squares, 3).result(SOON) == 14
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_a_function_for_another_python_is_refused(self, master: pymw.Master) -> None:
-        self.needs("takes_files", "own_processes")
         other = master.options(portable=True, python="2.5-2.7")
         assert isinstance(other.submit(square, 3).exception(SOON), errors.VersionMismatch)
 
     # Status and end.
 
+    @pytest.mark.needs("own_processes")
     def test_the_log_tells_where_a_task_ran(self, master: pymw.Master) -> None:
-        self.needs("own_processes")
         future = master.submit(platform.python_version)
         assert future.result(SOON) == future.log["python"]
         assert future.execution_time is not None and future.execution_time < SOON
 
+    @pytest.mark.needs("has_workers")
     def test_the_status_counts_workers(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("has_workers")
         running = master.submit(wait_for, tmp_path / "go")
         eventually(running.running)
         status = master.status()["interface"]
@@ -278,8 +278,8 @@ class Transport(HardEnds, LongTasks, Files):
         running.result(SOON)
         eventually(lambda: master.status()["interface"]["num_active_workers"] == 0)
 
+    @pytest.mark.needs("stops_tasks")
     def test_closing_during_work_leaves_no_process(self, tmp_path: Path) -> None:
-        self.needs("stops_tasks")
         interface = self.make(2)
         master = pymw.Master(interface)
         for number in range(8):

@@ -81,8 +81,8 @@ def fail_first(path):
 class Files:
     """A part of Conformance."""
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_files_come_back_that_the_program_has_asked_for(self, master, tmp_path):
-        self.needs("takes_files", "own_processes")
         asking = master.options(outputs=["*.csv", "plots/"])
         futures = [asking.submit(leave_files, seed, seed == 2) for seed in range(3)]
         assert [future.result(SOON) for future in futures[:2]] == [[], []]
@@ -97,8 +97,8 @@ class Files:
         assert len(folders) == 3 and len({folder.parent for folder in folders}) == 1
         assert not any(path.name == "scratch.tmp" for folder in folders for path in folder.rglob("*"))
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_input_files_come_back_only_if_the_task_has_changed_them(self, master, tmp_path):
-        self.needs("takes_files", "own_processes")
         for name in "ab":
             (tmp_path / f"{name}.csv").write_text(name)
         both = master.options(files=[tmp_path / "a.csv", tmp_path / "b.csv"], outputs="*")
@@ -107,20 +107,20 @@ class Files:
             assert future.result(SOON) == "a"
             assert {name: path.read_text() for name, path in future.files.items()} == {"a.csv": "changed"}
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_a_file_name_that_other_computers_cannot_have_is_refused(self, master):
-        self.needs("takes_files", "own_processes")
         error = master.options(outputs="*").submit(leave_by, "what?.csv").exception(SOON)
         assert isinstance(error, errors.ValueLost) and "what?.csv" in str(error)
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_another_attempt_leaves_no_files_of_the_first(self, master, tmp_path):
-        self.needs("takes_files", "own_processes")
         future = master.options(outputs="*.csv", retries=1).submit(fail_first, tmp_path / "flag")
         assert future.result(SOON) == "went"
         assert list(future.files) == ["second.csv"]
         assert [path.name for path in future.files["second.csv"].parent.iterdir()] == ["second.csv"]
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_a_file_that_nobody_has_asked_for_is_named_once(self, master, tmp_path, monkeypatch, caplog):
-        self.needs("takes_files", "own_processes")
         name = f"pymw_unsaid_{os.getpid()}.txt"
         try:
             with caplog.at_level(logging.WARNING, "pymw"):
@@ -131,27 +131,21 @@ class Files:
         said = [record.getMessage() for record in caplog.records if name in record.getMessage()]
         assert len(said) == 1 and "leave_unsaid" in said[0] and f"outputs=['{name}']" in said[0]
 
+    @pytest.mark.needs("takes_files", "own_processes", "survives_death")
     def test_nothing_is_said_of_the_files_of_a_dead_task(self, master, caplog):
-        self.needs("takes_files", "own_processes", "survives_death")
         with caplog.at_level(logging.WARNING, "pymw"):
             future = master.options(outputs="*.csv").submit(leave_and_die, "half.csv")
             assert isinstance(future.exception(SOON), errors.WorkerDied)
         assert future.files == {} and "half.csv" not in caplog.text
 
     @pytest.mark.skipif(sys.version_info < (3, 11), reason="needs notes of exceptions")
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_a_file_that_only_the_program_has_is_explained(self, master):
-        self.needs("takes_files", "own_processes")
         error = master.options(outputs="*").submit(read_relative, "README.md").exception(SOON)
         assert isinstance(error, FileNotFoundError) and "send it with files=" in error.__notes__[0]
 
-    def test_threads_cannot_have_output_files(self, master):
-        if self.own_processes:
-            pytest.skip("tasks have separate processes")
-        with pytest.raises(errors.FunctionError, match="another interface"):
-            master.options(outputs="*.csv").submit(leave_by, "out.csv")
-
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_input_files_are_as_they_were_and_folders_come_whole(self, master, tmp_path):
-        self.needs("takes_files", "own_processes")
         (tmp_path / "data/deep").mkdir(parents=True)
         (tmp_path / "data/deep/run.sh").write_text("#!/bin/sh\necho ran $1\n")
         (tmp_path / "data/deep/run.sh").chmod(0o755)
@@ -159,8 +153,8 @@ class Files:
         future = master.options(files=[f"{tmp_path}/data/"]).submit(run_program, "data/deep/run.sh")
         assert future.result(SOON) == ("ran well\n", 1e9)
 
+    @pytest.mark.needs("takes_files", "own_processes")
     def test_a_large_input_file_is_read_where_it_is(self, master, tmp_path, monkeypatch):
-        self.needs("takes_files", "own_processes")
         monkeypatch.setattr("pymw.programs.data_files.LARGE", 1000)
         (tmp_path / "large 1.bin").write_bytes(b"large" * 1000)
         (tmp_path / "small").write_text("small")

@@ -39,22 +39,16 @@ class HardEnds:
     returns_code = True  # values may be functions of the program
     many = 300  # tasks that are done within a few seconds
 
-    def needs(self, *flags: str) -> None:
-        """Skip a test if the interface does not promise what it is about."""
-        for flag in flags:
-            if not getattr(self, flag):
-                pytest.skip(f"this interface does not promise it: {flag}")
-
     # Death.
 
     @pytest.mark.parametrize(
         ("way", "word"),
         [("exit", "exit status 3"), ("SIGKILL", "SIGKILL"), ("SIGSEGV", "SIGSEGV"), ("SIGABRT", "SIGABRT")],
     )
+    @pytest.mark.needs("survives_death")
     def test_a_task_that_kills_its_process_fails_alone(
         self, master: pymw.Master, way: str, word: str
     ) -> None:
-        self.needs("survives_death")
         before = [master.submit(same, number) for number in range(self.many // 3)]
         bad = master.submit(die, way)
         after = [master.submit(same, number) for number in range(self.many // 3)]
@@ -63,8 +57,8 @@ class HardEnds:
         assert word in str(error)
         assert [future.result(SOON) for future in before + after] == [*range(self.many // 3)] * 2
 
+    @pytest.mark.needs("survives_death")
     def test_many_deaths_are_survived(self, master: pymw.Master) -> None:
-        self.needs("survives_death")
         count = min(60, self.many)
         futures = [master.submit(die_if, number % 10 == 0, number) for number in range(count)]
         for number, future in enumerate(futures):
@@ -73,15 +67,15 @@ class HardEnds:
             else:
                 assert future.result(SOON) == number
 
+    @pytest.mark.needs("survives_death", "own_streams")
     def test_the_last_words_of_a_task_that_died_are_kept(self, master: pymw.Master) -> None:
-        self.needs("survives_death", "own_streams")
         future = master.submit(die, "exit")
         future.exception(SOON)
         assert "last words" in future.stderr
 
     @pytest.mark.parametrize("end", ["exit", "raise", "return"])
+    @pytest.mark.needs("own_processes")
     def test_of_forked_processes_only_the_first_answers(self, master: pymw.Master, end: str) -> None:
-        self.needs("own_processes")
         futures = [master.submit(fork_and, end, number) for number in range(5)]
         assert [future.result(SOON)[0] for future in futures] == list(range(5))
 
@@ -101,10 +95,10 @@ class HardEnds:
         # What stops no task cannot take back the one that its engine has fetched in advance either.
         assert len(ran) <= (0 if self.stops_tasks else 1)
 
+    @pytest.mark.needs("stops_tasks")
     def test_a_running_task_is_cancelled_and_its_process_is_gone(
         self, narrow: pymw.Master, tmp_path: Path
     ) -> None:
-        self.needs("stops_tasks")
         running = narrow.submit(announce_and_sleep, tmp_path / "pid")
         pid = int(eventually(lambda: read(tmp_path / "pid")))
         others = [narrow.submit(same, number) for number in range(10)]
@@ -112,15 +106,15 @@ class HardEnds:
         assert [future.result(SOON) for future in others] == list(range(10))
         eventually(lambda: not is_alive(pid))
 
+    @pytest.mark.needs("stops_tasks")
     def test_a_cancelled_task_s_own_processes_are_gone_too(self, narrow: pymw.Master, tmp_path: Path) -> None:
-        self.needs("stops_tasks")
         running = narrow.submit(start_a_sleeper, tmp_path / "pid")
         pid = int(eventually(lambda: read(tmp_path / "pid")))
         running.cancel()
         eventually(lambda: not is_alive(pid))
 
+    @pytest.mark.needs("stops_tasks")
     def test_a_time_limit_ends_a_task(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("stops_tasks")
         master.submit(same, 1).result(SOON)
         started = time.monotonic()
         late = master.options(timeout=0.5).submit(announce_and_sleep, tmp_path / "pid")
@@ -132,8 +126,8 @@ class HardEnds:
         eventually(lambda: not any(map(is_alive, pids)))
         assert master.submit(same, 1).result(SOON) == 1
 
+    @pytest.mark.needs("stops_tasks")
     def test_waiting_does_not_count_towards_a_time_limit(self, narrow: pymw.Master) -> None:
-        self.needs("stops_tasks")
         futures = [narrow.options(timeout=5).submit(nap, 1.0) for _ in range(6)]
         assert [future.result(SOON) for future in futures] == [1.0] * 6
 
@@ -142,6 +136,6 @@ class HardEnds:
         assert future.result(SOON) == 2
         assert future.attempts == 3
 
+    @pytest.mark.needs("survives_death")
     def test_a_task_whose_process_died_is_tried_again(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("survives_death")
         assert master.options(retries=2).submit(die_times, tmp_path, 1).result(SOON) == 1

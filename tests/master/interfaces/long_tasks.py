@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pymw
+import pytest
 
 from tests.master.interfaces.tasks import SOON, eventually, wait_for
 
@@ -60,8 +61,8 @@ class LongTasks:
     shows_output = True  # so does the end of what it prints, if the options say so
     needs: Any
 
+    @pytest.mark.needs("hears")
     def test_a_running_task_is_heard(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("hears")
         future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
         expected = [State(0, 0.0), {"step": 0}, State(1, 0.5), {"step": 1}]
         eventually(lambda: future.reports == expected)
@@ -88,8 +89,8 @@ class LongTasks:
         assert isinstance(future.exception(SOON), ValueError)
         assert future.reports == [1]
 
+    @pytest.mark.needs("hears")
     def test_another_attempt_reports_anew(self, master: pymw.Master, tmp_path: Path) -> None:
-        self.needs("hears")
         future = master.options(retries=1).submit(report_twice, tmp_path / "first", tmp_path / "go")
         eventually(lambda: future.reports == ["first"])
         (tmp_path / "go").touch()

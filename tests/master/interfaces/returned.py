@@ -148,16 +148,16 @@ class Returned:
         future.result(SOON)
         assert 0 <= float(future.log["elapsed"]) < SOON
 
+    @pytest.mark.needs("own_processes")
     def test_what_cannot_be_written_concerns_no_other(self, master):
-        self.needs("own_processes")
         futures = [master.submit(odd_if_7, number) for number in range(20)]
         assert isinstance(futures[7].exception(SOON), errors.ValueLost)
         assert type(futures[8].exception(SOON)) in (Stubborn, errors.TaskError)
         assert [future.result(SOON) for future in futures[9:]] == list(range(9, 20))
 
     @pytest.mark.parametrize("kind", [SystemExit, KeyboardInterrupt, RecursionError])
+    @pytest.mark.needs("own_processes")
     def test_a_value_that_cannot_be_read_concerns_no_other(self, master, kind):
-        self.needs("own_processes")
         futures = [master.submit(exits_if_7, number, kind) for number in range(20)]
         error = futures[7].exception(SOON)
         assert isinstance(error, errors.ResultLost | errors.UntrustedResult)

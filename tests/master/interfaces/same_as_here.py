@@ -177,10 +177,10 @@ class SameAsHere:
         sys.setrecursionlimit(limit)
         logging.getLogger("pymw.x").setLevel(level)
 
+    @pytest.mark.needs("own_processes")
     def test_the_program_s_settings_hold_in_its_tasks(
         self, master: pymw.Master, made_settings: Callable[[int], None]
     ) -> None:
-        self.needs("own_processes")  # type: ignore[attr-defined]
         for number in (3, 4, 3):
             made_settings(number)
             future = master.submit(settings)
@@ -220,16 +220,16 @@ class SameAsHere:
         assert type(error) is program["Several"]
         assert [*map(repr, error.exceptions)] == ["ValueError(1)", "KeyError(2)"]
 
+    @pytest.mark.needs("own_processes")
     def test_what_an_argument_raises_when_it_is_loaded_is_the_cause(
         self, master: pymw.Master, program: dict[str, Any]
     ) -> None:
-        self.needs("own_processes")  # type: ignore[attr-defined]
         error = master.submit(str, program["Refuses"]()).exception(SOON)
         assert type(error) is pymw.LoadError and "not like this" in str(error)
         assert type(error.__cause__) is ValueError and error.__cause__.args == ("not like this",)
 
+    @pytest.mark.needs("own_processes")
     def test_functions_whose_value_can_never_travel_are_refused_at_once(self, master: pymw.Master) -> None:
-        self.needs("own_processes")  # type: ignore[attr-defined]
 
         def numbers() -> Iterator[int]:
             yield 1

@@ -51,6 +51,10 @@ class TestThreads(OnExecutor):
     def executor(self, workers: int) -> Executor:
         return ThreadPoolExecutor(workers)
 
+    def test_threads_cannot_have_output_files(self, master):
+        with pytest.raises(errors.FunctionError, match="another interface"):
+            master.options(outputs="*.csv").submit(same, 1)
+
     def test_values_are_the_objects_themselves(self, master: pymw.Master) -> None:
         lock = threading.Lock()
         assert master.submit(same, lock).result(SOON) is lock

@@ -41,7 +41,7 @@ def test_numpy_works_under_32_bit_windows(wine: Wine) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not SOAKING, reason="the 32-bit one below is harder: for make soak")
+@pytest.mark.only_if(SOAKING, reason="the 32-bit one below is harder")
 def test_numpy_works_on_linux_without_a_c_library(empty_chroot: Chroot) -> None:
     runtime = build("x86_64-pc-linux-gnu", empty_chroot.path / "runtime")
     done = empty_chroot.run(["/runtime/python", "-E", "-c", PROGRAM])

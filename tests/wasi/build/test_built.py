@@ -12,11 +12,10 @@ from tests.bench.soak import SOAKING
 
 
 @pytest.mark.soak
+@pytest.mark.only_if(SOAKING or not built.is_current(), reason="else these sources have made it")
 def test_the_sources_make_the_same_module_and_licences_in_another_cache(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if not SOAKING and built.is_current():
-        return  # these sources and this compiler have made it
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     module.compiled((), Progress(), tmp_path / "pymw.wasm")
     assert built.unpacked().read_bytes() == (tmp_path / "pymw.wasm").read_bytes(), "run make programs"

@@ -163,7 +163,7 @@ def test_a_task_that_nobody_has_signed_does_not_run(lab: Lab, browser: Browser) 
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not SOAKING, reason="a third browser takes another minute: for make soak")
+@pytest.mark.only_if(SOAKING, reason="a third browser takes another minute")
 def test_the_engine_of_safari_takes_part(lab: Lab) -> None:
     with webkit() as safari, pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master:
         future = master.submit(everywhere.look, 1000)
@@ -183,7 +183,7 @@ def solve(size: int) -> tuple[float, bytes]:
 
 @pytest.mark.soak
 @pytest.mark.timeout(3600)
-@pytest.mark.skipif(not SOAKING, reason="building numpy takes many minutes: for make soak")
+@pytest.mark.only_if(SOAKING, reason="building numpy takes many minutes")
 def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_path: Path) -> None:
     version = packages.get(BROWSER, "none", runtime="wasi", runtime_packages=("numpy",))
     with opened(tmp_path, packages, version=version) as lab, chromium() as one, firefox() as other:
@@ -199,7 +199,7 @@ def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_pa
 
 @pytest.mark.soak
 @pytest.mark.memory(10_000_000_000)
-@pytest.mark.skipif(not SOAKING, reason="many browsers take minutes: for make soak")
+@pytest.mark.only_if(SOAKING, reason="many browsers take minutes")
 def test_all_tasks_end_though_people_close_their_pages(lab: Lab) -> None:
     url = httpx.URL(lab.project.settings.url).join("browser/")
     chance = random.Random(40)

@@ -1,0 +1,74 @@
+"""Decides which tests run. What is left out on purpose is deselected; in CI, any skip is a failure.
+
+A skip says that a machine lacks something. CI installs everything, so a skip there would hide a promise that
+nothing checks.
+"""
+
+from collections.abc import Generator
+
+import pytest
+
+from tests.bench.require import IN_CI
+
+# Tests with one of these fixtures wait for clients' own clocks, for Wine, or for a build.
+SLOW_FIXTURES = {
+    "boinc_client",
+    "chroot",
+    "empty_chroot",
+    "guest",
+    "mariadb",
+    "packages",
+    "small_disk",
+    "wasi_runtime",
+    "wheel",
+    "windows_python",
+}
+MARKERS = (
+    "slow: not in make quick; for files that take 3 s of CPU time or more",
+    "needs(flag, ...): only for test classes in which these attributes are true",
+    "only_if(condition, reason=...): deselected otherwise; for what no installation can change",
+)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--quick", action="store_true", help="only tests that take no time: make quick")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    for marker in MARKERS:
+        config.addinivalue_line("markers", marker)
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    quick = config.getoption("--quick")
+    left_out = {item for item in items if not _applies(item) or (quick and is_slow(item))}
+    config.hook.pytest_deselected(items=list(left_out))
+    items[:] = [item for item in items if item not in left_out]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    return _without_skip((yield))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    return _without_skip((yield))
+
+
+def is_slow(item: pytest.Item) -> bool:
+    """Return whether `make quick` leaves a test out."""
+    marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server"))
+    return marked or not SLOW_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
+
+
+def _applies(item: pytest.Item) -> bool:
+    promised = all(getattr(item.cls, flag) for mark in item.iter_markers("needs") for flag in mark.args)
+    return promised and all(mark.args[0] for mark in item.iter_markers("only_if"))
+
+
+def _without_skip(report):
+    if IN_CI and report.skipped and not hasattr(report, "wasxfail"):
+        reason = report.longrepr[2].removeprefix("Skipped: ")
+        report.outcome, report.longrepr = "failed", f"CI skips no test: {reason}"
+    return report

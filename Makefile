@@ -9,7 +9,7 @@ run := .venv/bin/python -m
 # Much of the tests' time is waiting, for clients' own clocks: four files at a time, each file in one process, in order.
 side_by_side := -n 4 --dist loadfile --no-loadscope-reorder
 
-.PHONY: help demo quick test soak fault-matrix reach check docs programs clean
+.PHONY: help demo quick test soak coverage fault-matrix reach check docs programs clean
 .DEFAULT_GOAL := help
 
 help:
@@ -18,6 +18,7 @@ help:
 	@echo 'make quick   run the fast tests: no BOINC client, no Wine, no chroot'
 	@echo 'make test    run every test (ARGS="-k checkpoint" for some)'
 	@echo 'make soak    repeat what depends on chance much more often (an hour at most)'
+	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/reach.md'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
@@ -43,6 +44,10 @@ soak:
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
 endif
+
+coverage:
+	@scripts/setup test
+	$(run) tests.bench.coverage $(side_by_side) $(ARGS)
 
 fault-matrix:
 	@scripts/setup test

@@ -77,7 +77,7 @@ def assemble(
         for path, content in library.time_zones().items():
             runtime.write(packages / path, content)
     requirements.install(
-        platform, own_minor, pip_arguments, runtime.prefix(tree, platform, own_minor), progress
+        platform, version, pip_arguments, runtime.prefix(tree, platform, own_minor), progress
     )
     if platform.is_this_host():
         _try(tree / platform.python, source)
@@ -308,6 +308,6 @@ def assemble_mac32(
     library.write_sources(library.sources(modules), tree / layout.library)
     runtime.mark_library(tree, platform.system, MAC32_MINOR)
     requirements.install(
-        platform, MAC32_MINOR, pip_arguments, runtime.prefix(tree, platform, MAC32_MINOR), progress
+        platform, version, pip_arguments, runtime.prefix(tree, platform, MAC32_MINOR), progress
     )
     return version

@@ -77,6 +77,9 @@ def assemble(
         own = None if pip_arguments and platform.bits == 32 else library.RUNNING
         minor = _choose(source, minor, own, platform)
         packages = _packages(source, minor)
+        version = next(
+            re.split(r"[^\d.]", p.version)[0] for p in packages if p.name == f"python{minor}-minimal"
+        )
         progress(f"fetching {len(packages)} packages for {platform.debian_architecture}")
         system = System(source, Path(work), tree)
         system.unpack([package.name for package in packages])
@@ -88,7 +91,7 @@ def assemble(
         glibc = next(package.version.split("-")[0] for package in packages if package.name == "libc6")
         prefix = runtime.Prefix(tree, tree / DIST_PACKAGES, tree / platform.python)
         try:
-            requirements.install(platform, minor, pip_arguments, prefix, progress, glibc=glibc)
+            requirements.install(platform, version, pip_arguments, prefix, progress, glibc=glibc)
         except NoWheelError:
             names = _debian_names(source, requirements.without_constraints(pip_arguments), minor)
             if not names:
@@ -96,13 +99,13 @@ def assemble(
             progress(f"taking {' '.join(names)} from Debian, since PyPI has no wheels for {platform.name}")
             needed = [package.name for package in source.closure(names)]
             complete = [COMPLETE_ON_PYPI[name] for name in needed if name in COMPLETE_ON_PYPI]
-            requirements.install(platform, minor, complete, prefix, progress, glibc=glibc)
+            requirements.install(platform, version, complete, prefix, progress, glibc=glibc)
             system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages)
             installation.finish(prefix.packages, minor)
         system.install_libraries(loader)
         system.install_licences()
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
-    return next(re.split(r"[^\d.]", p.version)[0] for p in packages if p.name == f"python{minor}-minimal")
+    return version
 
 
 def install_licences(tree: Path) -> None:

@@ -55,8 +55,11 @@ def assemble(
     modules = library.running(its_own_system=True) | library.time_zones()
     library.write(modules, library.RUNNING, inside / "base_library.zip", progress)
     prefix = runtime.Prefix(inside, inside / "site-packages", tree / platform.python)
-    requirements.install(platform, library.RUNNING, pip_arguments, prefix, progress)
-    return host.python_version()
+    version = ".".join(map(str, sys.version_info[:3]))
+    requirements.install(
+        platform, version, pip_arguments, prefix, progress, free_threaded=library.FREE_THREADED
+    )
+    return version
 
 
 def _freeze(work: Path, platform: Platform, pyinstaller: Path) -> Path:

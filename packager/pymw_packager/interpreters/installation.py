@@ -9,8 +9,12 @@ import io
 import os
 import shutil
 import warnings
+import zipfile
+from collections.abc import Iterator
+from functools import cached_property
+from importlib import metadata
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO
+from typing import TYPE_CHECKING, BinaryIO, cast
 
 import installer
 from installer.destinations import SchemeDictionaryDestination
@@ -24,10 +28,12 @@ from pymw_packager.interpreters import library, package_imports
 from pymw_packager.interpreters.runtime import Prefix
 
 if TYPE_CHECKING:
-    from installer.scripts import LauncherKind, ScriptSection
+    from installer.scripts import LauncherKind
+    from installer.sources import WheelContentElement
     from installer.utils import Scheme
 
 WINDOWS: "dict[str, LauncherKind]" = {"win32": "win-ia32", "win_amd64": "win-amd64", "win_arm64": "win-arm64"}
+COMMANDS = ("console_scripts", "gui_scripts")
 
 # A runtime is in another folder on each computer, so sh finds its Python. To sh, the form feed and `#` are a
 # command that is not found; to Python, the line is a comment. The usual trick, a string, would displace the
@@ -53,16 +59,40 @@ def unpack(wheel: Path, platform: Platform, prefix: Prefix) -> None:
     if kind != "posix":
         python = "<launcher_dir>\\" + python.replace("/", "\\")
     destination = _Relocatable(schemes, python, kind, overwrite_existing=True)
-    with WheelFile.open(wheel) as source, warnings.catch_warnings():
+    with _AsPipReads.open(wheel) as source, warnings.catch_warnings():
         warnings.simplefilter("ignore")  # it skips bytecode, which is compiled anyway
         installer.install(source, destination, {})
 
 
+class _AsPipReads(WheelFile):
+    """Accepts the wheels that pip accepts: `installer` insists on the specification, and many deviate."""
+
+    @cached_property
+    def dist_info_dir(self) -> str:
+        tops = {name.partition("/")[0] for name in self._zipfile.namelist()}
+        (folder,) = (name for name in tops if name.endswith(".dist-info"))
+        return folder
+
+    def read_dist_info(self, filename: str) -> str:
+        if filename != "entry_points.txt":
+            return super().read_dist_info(filename)
+        package = metadata.PathDistribution(zipfile.Path(self._zipfile, f"{self.dist_info_dir}/"))
+        commands = {one.name: one for one in package.entry_points if one.group in COMMANDS}  # the last counts
+        lines = [f"{name} = {one.module}:{one.attr}" for name, one in commands.items()]
+        return "\n".join(["[console_scripts]", *lines])  # a runtime has no pythonw.exe
+
+    def get_contents(self) -> "Iterator[WheelContentElement]":
+        """Yield the files of the archive, whatever RECORD says; any top folder `*.data` is the wheel's."""
+        for member in self._zipfile.infolist():
+            top, slash, rest = member.filename.partition("/")
+            path = f"{self.data_dir}/{rest}" if slash and top.endswith(".data") else member.filename
+            if not member.is_dir():
+                with self._zipfile.open(member) as stream:
+                    yield (path, "", ""), cast(BinaryIO, stream), bool(member.external_attr >> 16 & 0o111)
+
+
 class _Relocatable(SchemeDictionaryDestination):
     """Lets commands find their Python by the folder that they are in."""
-
-    def write_script(self, name: str, module: str, attr: str, section: "ScriptSection") -> RecordEntry:
-        return super().write_script(name, module, attr, "console")  # a runtime has no pythonw.exe
 
     def write_to_fs(self, scheme: "Scheme", path: str, stream: BinaryIO, is_executable: bool) -> RecordEntry:
         first_line = b"#!" + self.interpreter.encode() + b"\n"

@@ -8,6 +8,7 @@ that is not there. docs/packaging.md has the figures.
 import os
 import shutil
 import sys
+import sysconfig
 import tempfile
 import warnings
 import zipfile
@@ -56,6 +57,7 @@ AS_IN_AN_ENVIRONMENT = {
 }
 
 RUNNING = f"{sys.version_info.major}.{sys.version_info.minor}"
+FREE_THREADED = bool(sysconfig.get_config_var("Py_GIL_DISABLED"))  # whether the running Python is
 
 
 def is_wanted_extension(name: str, *, lean: bool = False) -> bool:

@@ -3,7 +3,6 @@
 Requirements are read from command lines, files in pip's format, and the metadata of what is installed.
 """
 
-import platform as host
 import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,7 +15,6 @@ from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
 
 from pymw_packager.files import read_text, sha256_of, straight_quotes
-from pymw_packager.interpreters import library
 
 SYSTEMS = {
     "windows": {"os_name": "nt", "sys_platform": "win32", "platform_system": "Windows"},
@@ -37,10 +35,11 @@ EXTRAS = re.compile(r"\[[^]]*\]$")
 MARKER = re.compile(r"\s+;\s*|;\s+")
 
 
-def environment(platform: Platform, minor: str) -> dict[str, str]:
-    """Return a platform's values for markers; the release of a volunteer's system is unknown."""
+def environment(platform: Platform, version: str) -> dict[str, str]:
+    """Return the values of markers for a Python such as ``3.11.9``; the release of the system is unknown."""
     tag = platform.wheel_tags[0]
-    full = host.python_version() if minor == library.RUNNING else f"{minor}.0"
+    numbers = [*version.split("."), "0"]
+    full, minor = ".".join(numbers[:3]), ".".join(numbers[:2])
     return {
         **SYSTEMS[platform.system],
         "platform_machine": WINDOWS_MACHINES.get(tag) or re.sub(r"^[a-z]+_?\d+(_\d+)?_", "", tag),

@@ -9,6 +9,7 @@ import re
 import tempfile
 import zipfile
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from installer.exceptions import InstallerError
@@ -18,7 +19,7 @@ from pymw_platforms import Platform
 
 from pymw_packager.errors import FetchError, FormatError, NoWheelError
 from pymw_packager.interpreters import installation, library, markers, pip
-from pymw_packager.interpreters.runtime import Prefix
+from pymw_packager.interpreters.runtime import Prefix, minor_of
 
 # Before PEP 600 the tags of the oldest C libraries had their own names.
 OLDEST_GLIBC = 5
@@ -31,22 +32,24 @@ MOST_ROUNDS = 20
 
 def install(
     platform: Platform,
-    minor: str,
+    version: str,
     pip_arguments: Sequence[str],
     prefix: Prefix,
     progress: Callable[[str], None],
     *,
     glibc: str | None = None,
+    free_threaded: bool = False,
 ) -> None:
     """Install packages and what they need into a runtime.
 
     Args:
         platform: the target of the wheels.
-        minor: the version of Python that they must support, such as ``3.11``.
+        version: of the runtime's Python, such as ``3.11.9``; packages may need a certain patch release.
         pip_arguments: pip's arguments, such as ``numpy>=2`` or ``-r FILE``; none: do nothing.
         prefix: where the runtime's Python looks for them.
         progress: called with each step, in a few words.
         glibc: the version of the C library that travels along, if one does.
+        free_threaded: whether the runtime's Python is such a build.
 
     Raises:
         NoWheelError: the index has no such package for this platform and version.
@@ -55,23 +58,24 @@ def install(
     """
     if not pip_arguments:
         return
+    minor = minor_of(version)
     package_list = pip.without_passwords(" ".join(without_constraints(pip_arguments)))
     progress(f"fetching {package_list} for {platform.name}")
     # Not in the output folder: requirements may hold passwords, and a killed build leaves them behind.
     with tempfile.TemporaryDirectory(prefix="pymw-packages-") as work:
         problem = f"pip has no {package_list} for Python {minor} on {platform.name}"
-        tags = _tags(platform, glibc)
+        target = _Target(platform, version, _abi(minor, free_threaded), _tags(platform, glibc))
         try:
-            wheels = _Order(platform, minor, pip_arguments, tags, problem, Path(work)).wheels(progress)
+            wheels = _Order(target, pip_arguments, problem, Path(work)).wheels(progress)
         except NoWheelError:
             free = without_constraints(pip_arguments)
             if free == list(pip_arguments):
                 raise
-            wheels = _Order(platform, minor, free, tags, problem, Path(work)).wheels(progress)
+            wheels = _Order(target, free, problem, Path(work)).wheels(progress)
         for wheel in wheels:
             try:
                 installation.unpack(wheel, platform, prefix)
-            except (InstallerError, ValueError, KeyError, zipfile.BadZipFile) as error:
+            except (InstallerError, ValueError, KeyError, AttributeError, zipfile.BadZipFile) as error:
                 raise FormatError(f"{wheel.name} is not a wheel as it should be: {error}.") from error
     if prefix.packages.is_dir():
         installation.finish(prefix.packages, minor)
@@ -86,27 +90,29 @@ def without_constraints(pip_arguments: Sequence[str]) -> list[str]:
     ]
 
 
+@dataclass(frozen=True)
+class _Target:
+    """The Python that wheels must fit: its version, and the tags of its ABI and its platform."""
+
+    platform: Platform
+    version: str
+    abi: str
+    tags: Sequence[str]
+
+
 class _Order:
     """The wheels that a platform needs of what was asked for."""
 
-    def __init__(
-        self,
-        platform: Platform,
-        minor: str,
-        pip_arguments: Sequence[str],
-        tags: Sequence[str],
-        problem: str,
-        work: Path,
-    ) -> None:
-        self._platform = platform
-        self._minor = minor
+    def __init__(self, target: _Target, pip_arguments: Sequence[str], problem: str, work: Path) -> None:
+        self._target = target
+        self._platform = target.platform
         self._pip_arguments = list(pip_arguments)
-        self._tags = list(tags)
+        self._tags = list(target.tags)
         self._problem = problem
         self._work = work
         self._built: dict[str, Path] = {}
         self._dependencies: list[str] = []  # that the last `_fetch` has requested by name
-        self._environment = markers.environment(platform, minor)
+        self._environment = markers.environment(target.platform, target.version)
         # pip would judge their markers by this machine.
         constraints = pip.settings().get("PIP_CONSTRAINT", "").split()
         self._constraints = [file for file in constraints if Path(file).is_file()]
@@ -188,7 +194,8 @@ class _Order:
         pip.run(command, f"pip could not build {shown}", self._variables)
         (wheel,) = folder.glob("*.whl")
         tags = sorted({tag.platform for tag in parse_wheel_filename(wheel.name)[3]} - {"any"})
-        if tags and not (self._platform.is_this_host() and self._minor == library.RUNNING):
+        own_abi = _abi(library.RUNNING, library.FREE_THREADED)
+        if tags and not (self._platform.is_this_host() and self._target.abi == own_abi):
             raise NoWheelError(
                 f"{self._problem}: {wheel.name.split('-')[0]} has compiled parts, and what is built here "
                 f"does not run on {self._platform.name}; name a wheel of it, as cibuildwheel makes them, "
@@ -199,7 +206,7 @@ class _Order:
 
     def _fetch(self, selection: markers.Selection, *more_options: str) -> tuple[list[Path], bool]:
         """Fetch the wheels that the platform needs; also return whether pip rejected a newest version."""
-        options = [*_options(self._tags, self._minor), *more_options]
+        options = [*_options(self._tags, self._target.version, self._target.abi), *more_options]
         for wheel in self._built.values():  # for the packages that need them
             options += ["--find-links", str(wheel.parent)]
         self._dependencies = []
@@ -228,7 +235,7 @@ def download(pinned: Path, tag: str, minor: str, folder: Path) -> None:
     """
     arguments = ["--no-deps", "--require-hashes", "-r", str(pinned), "--dest", str(folder)]
     pip.run(
-        ["download", *arguments, *_options([tag], minor)],
+        ["download", *arguments, *_options([tag], minor, _abi(minor))],
         f"pip could not fetch the wheel of Python {minor} for {tag}",
     )
 
@@ -251,6 +258,12 @@ def _manylinux(architecture: str, newest: int) -> list[str]:
     return tags
 
 
-def _options(tags: Sequence[str], minor: str) -> list[str]:
-    options = ["--only-binary", ":all:", "--implementation", "cp", "--python-version", minor]
+def _abi(minor: str, free_threaded: bool = False) -> str:
+    """Return the tag of a CPython's ABI. Without it pip takes that of the running Python's kind of build."""
+    flag = "t" if free_threaded else "m" if int(minor.split(".")[1]) < 8 else ""
+    return f"cp{minor.replace('.', '')}{flag}"
+
+
+def _options(tags: Sequence[str], version: str, abi: str) -> list[str]:
+    options = ["--only-binary", ":all:", "--implementation", "cp", "--python-version", version, "--abi", abi]
     return options + [option for tag in tags for option in ("--platform", tag)]

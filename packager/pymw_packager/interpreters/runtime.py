@@ -43,7 +43,12 @@ class Runtime:
     @property
     def minor(self) -> str:
         """The minor version, such as ``3.11``."""
-        return ".".join(self.version.split(".")[:2])
+        return minor_of(self.version)
+
+
+def minor_of(version: str) -> str:
+    """Return the minor version of a version of Python: ``3.11`` for ``3.11.9``."""
+    return ".".join(version.split(".")[:2])
 
 
 @dataclass(frozen=True)

@@ -82,7 +82,7 @@ def assemble(
         modules = contents.without(modules, contents.UNIX_ONLY)
     library.write(modules, minor, tree / layout.library, progress, is_lean=lean)
     runtime.mark_library(tree, platform.system, minor)
-    requirements.install(platform, minor, pip_arguments, runtime.prefix(tree, platform, minor), progress)
+    requirements.install(platform, version, pip_arguments, runtime.prefix(tree, platform, minor), progress)
     if platform.system == "windows":
         install_visual_cpp(platform, tree / layout.packages, tree, wheel, progress)
         stable_abi.install(tree / layout.packages, tree, minor)

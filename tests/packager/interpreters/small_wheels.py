@@ -17,7 +17,7 @@ def installed(folder: Path, name: str, *wanted: str) -> set[str]:
     platform = pymw_platforms.load(name)
     packages = folder / name / "site-packages"
     prefix = Prefix(folder / name, packages, folder / name / platform.python)
-    requirements.install(platform, library.RUNNING, wanted, prefix, lambda step: None)
+    requirements.install(platform, f"{library.RUNNING}.9", wanted, prefix, lambda step: None)
     return {path.name for path in packages.glob("*") if not path.name.endswith(".dist-info")}
 
 
@@ -27,6 +27,7 @@ def make(
     version: str = "1.0",
     *,
     needs: Sequence[str] = (),
+    python: str = ">=3",
     tag: str = "py3-none-any",
     files: Mapping[str, str] | None = None,
 ) -> Path:
@@ -37,6 +38,7 @@ def make(
         name: the project's, and its package's.
         version: the project's.
         needs: its requirements, with markers.
+        python: the versions of Python that it supports.
         tag: of Python, ABI and platform.
         files: more than an empty package: path -> text.
     """
@@ -50,12 +52,14 @@ def make(
                 "Metadata-Version: 2.1",
                 f"Name: {name}",
                 f"Version: {version}",
+                f"Requires-Python: {python}",
                 *(f"Requires-Dist: {need}" for need in needs),
             ]
         ),
         f"{notes}/WHEEL": f"Wheel-Version: 1.0\nGenerator: tests\nRoot-Is-Purelib: true\nTag: {tag}\n",
     }
-    record = "".join(f'"{member}",,\n' for member in [*members, f"{notes}/RECORD"])
+    # Without quotes around names with a comma, as some tools write it.
+    record = "".join(f"{member},,\n" for member in [*members, f"{notes}/RECORD"])
     wheel = folder / f"{name}-{version}-{tag}.whl"
     folder.mkdir(exist_ok=True)
     with zipfile.ZipFile(wheel, "w") as archive:

@@ -7,7 +7,7 @@ import pymw_platforms
 import pytest
 from pymw_packager.errors import FetchError, FormatError, InterpreterError
 from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import markers
+from pymw_packager.interpreters import library, markers
 
 from tests.packager.interpreters import small_wheels
 from tests.packager.interpreters.small_wheels import installed
@@ -65,6 +65,26 @@ def test_a_package_finds_its_own_files_and_none_that_stayed_behind(wheels: Path,
         "../lib/libdata.so",
     }
     assert all(Path(path.locate()).is_file() for path in project.files)
+
+
+def test_a_wheel_that_pip_installs_is_installed_the_same_way(wheels: Path, tmp_path: Path) -> None:
+    commands = "[console_scripts]\nrun = odd:first\nrun = odd:last [more]\n[other]\na = 100%\n[other]\n"
+    files = {"ODD-1.0.data/purelib/extra.py": "", "odd-1.0.dist-info/entry_points.txt": commands}
+    small_wheels.make(wheels, "odd", files=files)
+    assert installed(tmp_path, LINUX, "odd") == {"odd", "extra.py", "__pycache__"}
+    assert "from odd import last" in (tmp_path / LINUX / "bin/run").read_text()
+
+
+def test_packages_are_chosen_for_the_patch_release_and_the_build_of_the_runtime(
+    wheels: Path, tmp_path: Path
+) -> None:
+    minor, abi = library.RUNNING, f"cp{library.RUNNING.replace('.', '')}"
+    needs = [f'everywhere ; python_full_version == "{minor}.9"']
+    small_wheels.make(wheels, "picky", python=f">={minor}.8", needs=needs, tag=f"{abi}-{abi}-win_amd64")
+    small_wheels.make(wheels, "picky", "2.0", python=f">={minor}.10")
+    small_wheels.make(wheels, "picky", "3.0", tag=f"{abi}-{abi}t-win_amd64")
+    assert installed(tmp_path, WINDOWS, "picky") == {"picky", "everywhere"}
+    assert (tmp_path / WINDOWS / "site-packages/picky-1.0.dist-info").is_dir()
 
 
 def test_a_package_that_cannot_be_imported_is_refused(wheels: Path, tmp_path: Path) -> None:

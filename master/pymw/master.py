@@ -9,7 +9,7 @@ from functools import partial
 from os import PathLike
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, ClassVar, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, ParamSpec, TypeVar
 
 from pymw_packager.user_path import user_path
 
@@ -192,12 +192,14 @@ class Master(concurrent.futures.Executor):
         timeout: float | None = None,
         chunksize: int | None = None,
         buffersize: int | None = None,
+        errors: Literal["raise", "return"] = "raise",
+        ordered: bool = True,
     ) -> Iterator[T]:
         """Call the function as the built-in map does, in tasks, and return the values in order.
 
-        An exception of a call is raised in place of its value. If you leave the iterator early, the remaining
-        calls are cancelled; if you never read it, all calls are made. Iterables without a length, such as
-        generators, are read only as far as the values are, so they may be endless.
+        If you leave the iterator early, the remaining calls are cancelled; if you never read it, all calls
+        are made. Iterables without a length, such as generators, are read only as far as the values are, so
+        they may be endless.
 
         With the option outputs, what is returned has an attribute `files`: the output files of the call whose
         value came last, as Future.files has them.
@@ -210,8 +212,10 @@ class Master(concurrent.futures.Executor):
                 together where a task costs more than a call.
             buffersize: How many tasks are submitted ahead of the reader. None: as many as keep all workers
                 busy without filling the memory with unread values.
+            errors: "raise": the exception of a call is raised in place of its value, and ends the map.
+                "return": it is yielded in place of the value, and the map continues.
+            ordered: False yields the values as their tasks end.
         """
-        chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
         if buffersize is not None:
             # The words of Python's own executors, whose programs may look for them.
             if isinstance(buffersize, bool) or not isinstance(buffersize, int):
@@ -219,12 +223,44 @@ class Master(concurrent.futures.Executor):
             if buffersize < 1:
                 raise ValueError(f"buffersize must be None or > 0, not {buffersize}")
         end = deadline_after(checks.waiting_time("timeout", timeout))
-        shares_jobs = chunksize is None and buffersize is None
-        if buffersize is None and self._sees_each_call():
+        if (
+            checks.flag("ordered", ordered)
+            and errors == "raise"
+            and not buffersize
+            and self._sees_each_call()
+        ):
             return super().map(fn, *iterables, timeout=timeout)
-        source = CallSource(iterables)
+        return self._map(fn, CallSource(iterables), end, chunksize, buffersize, errors, ordered)
+
+    def starmap(
+        self,
+        fn: Callable[..., T],
+        iterable: Iterable[Iterable[Any]],
+        chunksize: int | None = None,
+        *,
+        errors: Literal["raise", "return"] = "raise",
+    ) -> list[T]:
+        """Return the list of fn(*arguments) for all items, as multiprocessing.Pool does. See `map`."""
+        return list(self._map(fn, CallSource((iterable,), star=True), None, chunksize, None, errors, True))
+
+    def _map(
+        self,
+        fn: Callable[..., T],
+        source: CallSource,
+        end: float | None,
+        chunksize: int | None,
+        buffersize: int | None,
+        errors: str,
+        ordered: bool,
+    ) -> Iterator[T]:
+        chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
+        if errors not in ("raise", "return"):
+            raise ValueError(f'errors is {errors!r}: it must be "raise" or "return"')
+        shares_jobs = chunksize is None and buffersize is None
         at_once = self._collects and buffersize is None and not source.collect()
-        if isinstance(fn, Command) or self._keeps_variables():  # a command cannot be part of another function
+        sees_calls = buffersize is None and self._sees_each_call()
+        # A command cannot be part of another function.
+        if isinstance(fn, Command) or sees_calls or self._keeps_variables():
             chunksize = 1
         if chunksize is None:
             may_chunk = (
@@ -237,11 +273,12 @@ class Master(concurrent.futures.Executor):
         chunk = pack = None
         if chunking.in_chunks:
             # If the user sets the number of calls in a task, one that raises ends it, as in other executors.
-            chunk = SeveralCalls(fn, stops=not chunking.learns)
+            chunk = SeveralCalls(fn, stops=errors == "raise" and not chunking.learns)
             if not self._interface.in_process:
                 pack = partial(self._interface.pack_one, other._functions.get(chunk, other._options))
-        tasks = Tasks(partial(Master.submit, other), fn, chunk, pack, self._interface.read)
-        calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach)
+        submit = self.submit if sees_calls else partial(Master.submit, other)
+        tasks = Tasks(submit, fn, chunk, pack, self._interface.read, errors == "return")
+        calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 

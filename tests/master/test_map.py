@@ -4,6 +4,7 @@ import concurrent.futures
 import gc
 import itertools
 import operator
+import os
 import threading
 import time
 import types
@@ -242,3 +243,52 @@ def test_progress_counts_the_tasks_that_a_map_has_not_submitted_yet(monkeypatch)
         assert master.status()["submitted"] < 10
         assert states[0]()["submitted"] == 1000
         master.cancel()
+
+
+def inverse(number):
+    if number == 7:
+        os._exit(3)
+    return 1 / number
+
+
+@pytest.mark.parametrize("chunksize", [None, 1, 4])
+def test_errors_can_take_the_place_of_values(chunksize):
+    numbers = [(n for n in ()), 1, 0, 0, 2, 0, 4, 0, 5, 7, 8]
+    with pymw.Master(1) as master:
+        values = list(master.map(inverse, numbers, errors="return", chunksize=chunksize))
+    zero = ZeroDivisionError
+    expected = [pymw.ArgumentError, 1, zero, zero, 0.5, zero, 0.25, zero, 0.2, pymw.WorkerDied, 0.125]
+    assert [value if isinstance(value, float) else type(value) for value in values] == expected
+
+
+def test_a_stored_chunk_that_stopped_at_an_error_loses_no_values(tmp_path):
+    with pymw.Master(1, run=tmp_path) as master, pytest.raises(ZeroDivisionError):
+        list(master.map(inverse, [1, 0, 2], chunksize=3))
+    with pymw.Master(1, run=tmp_path) as master:
+        assert list(master.map(inverse, [1, 0, 2], chunksize=3, errors="return"))[::2] == [1, 0.5]
+
+
+def test_unordered_values_do_not_wait_for_a_slow_call():
+    release = threading.Event()
+
+    def call(number):
+        assert number or release.wait(60)
+        return number
+
+    with concurrent.futures.ThreadPoolExecutor(2) as threads, pymw.Master(threads) as master:
+        values = master.map(call, (number for number in range(200)), ordered=False, chunksize=1)
+        assert sorted(itertools.islice(values, 199)) == list(range(1, 200))
+        release.set()
+        assert list(values) == [0]
+
+
+@pytest.mark.parametrize("buffersize", [None, 3])
+def test_unordered_values_are_complete(interface, buffersize):
+    with pymw.Master(interface) as master:
+        assert sorted(master.map(abs, range(500), ordered=False, buffersize=buffersize)) == list(range(500))
+        assert list(master.map(abs, [], ordered=False)) == []
+
+
+def test_starmap_takes_the_arguments_of_each_call_from_one_item():
+    with pymw.Executor(1) as executor:
+        assert executor.starmap(int, iter([("11", 2), ["7"], ()])) == [3, 7, 0]

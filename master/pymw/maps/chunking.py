@@ -15,7 +15,7 @@ Arguments = tuple[Any, ...]
 
 MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator may be endless
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
-_MOST = 4096  # calls in a task
+_MAX_CHUNK = 4096  # calls in a task
 _GROWTH = 8  # the maximum ratio of a task's size to that of the one before
 _ROUNDS = 4  # tasks that remain for each worker, so that all of them end at about the same time
 _AHEAD = 1 << 27  # bytes of arguments and values that have not been read yet
@@ -37,7 +37,8 @@ class CallSource:
     an iterable raised instead of returning its next value.
     """
 
-    def __init__(self, iterables: tuple[Iterable[Any], ...]) -> None:
+    def __init__(self, iterables: tuple[Iterable[Any], ...], star: bool = False) -> None:
+        """star: whether the only iterable yields the arguments of each call, as for itertools.starmap."""
         iterables_now = [_as_now(iterable) for iterable in iterables]
         lengths = [len(iterable) for iterable in iterables_now if isinstance(iterable, Sized)]
         others = [iterable for iterable in iterables_now if not isinstance(iterable, Sized)]
@@ -48,6 +49,8 @@ class CallSource:
         self.is_over = False
         self.error: BaseException | None = None
         self._calls: Iterator[Arguments] = zip(*iterables_now)  # noqa: B905  as map does
+        if star:
+            self._calls = map(tuple, *iterables_now)
 
     def collect(self) -> bool:
         """Read the calls now while nothing can change their arguments; return whether that is all to do.
@@ -156,7 +159,7 @@ class Chunking:
         """Submit everything now, regardless of memory."""
         self.is_free = True
         self._most = sys.maxsize
-        self._size = _MOST if self.learns else self._size
+        self._size = _MAX_CHUNK if self.learns else self._size
 
     def begin(self, weight: int) -> None:
         """Record a submitted task, whose arguments take `weight` bytes until it ends."""
@@ -172,7 +175,7 @@ class Chunking:
         if not self.learns and not self._is_eager:
             self._most = min(_TASKS, self._most + 1)
         if self.learns and seconds is not None:
-            self._size = int(max(1, min(_ENOUGH / max(seconds, 1e-9), _MOST, calls * _GROWTH)))
+            self._size = int(max(1, min(_ENOUGH / max(seconds, 1e-9), _MAX_CHUNK, calls * _GROWTH)))
         self._per_call = size // calls
         size += _TASK + calls * _CALL
         self._unread += size - weight

@@ -35,7 +35,10 @@ _ENDED: Any = None
 class Tasks:
     """Makes tasks of the calls of one function.
 
-    chunk: what makes several of them; None if each task makes one.
+    Attributes:
+        chunk: Makes several calls in one task; None if each task makes one.
+        read: Reads a pickle.
+        returns_errors: Whether the exception of a call takes the place of its value.
     """
 
     def __init__(
@@ -45,8 +48,9 @@ class Tasks:
         chunk: SeveralCalls | None,
         pack: Pack | None,
         read: Reader,
+        returns_errors: bool = False,
     ) -> None:
-        """pack: makes what the chunk takes of a call; None if that is the call. read: reads a pickle."""
+        self.returns_errors = returns_errors
         self.chunk = chunk
         self.read = read
         self.is_stopped = False
@@ -101,9 +105,14 @@ class Tasks:
 class Piece:
     """Some calls of a map.
 
-    size: how many calls. weight: bytes that it takes, at first those of its arguments. refused: what is wrong
-    with the arguments of a call. is_over: for who waits. seconds: of work for each call, once all is known of
-    them; None if that is not. sent: bytes of its arguments. stored: number and size of its large data.
+    Attributes:
+        size: The number of calls.
+        weight: The bytes that it takes in memory; at first those of its arguments.
+        refused: Why the arguments of a call cannot be sent.
+        is_over: Whether all calls have ended.
+        seconds: The run time of one call, if it is known.
+        sent: The bytes of its arguments.
+        stored: The number and size of each of its large arrays.
     """
 
     __slots__ = (
@@ -160,7 +169,7 @@ class Piece:
             future.cancel()
 
     def result_size(self) -> int:
-        """Return the bytes of the values, about."""
+        """Return the approximate size of the values in bytes."""
         size = 0
         for future in self._futures:
             data = getattr(getattr(future, "end", None), "data", None)
@@ -176,23 +185,27 @@ class Piece:
         return getattr(self._futures[0], "files", {}) if len(self._futures) == 1 else {}
 
     def result(self) -> tuple[list[Any], BaseException | None]:
-        """Return the values of the calls until one has failed, and its exception. Raises CancelledError."""
+        """Return the values, and the exception that ends the map after them. Raises CancelledError."""
         values: list[Any] = []
         for future in self._futures:
             error = future.exception()
+            failures: dict[int, Any] = {}
             if error is not None:
-                return values, error
-            if not self._is_chunk:
-                values.append(future.result())
-                continue
-            values, failures, *others = future.result()
-            if failures:
-                number = min(failures)
+                if not self._tasks.returns_errors:
+                    return values, error
+                values += [error] * (self.size if self._is_chunk else 1)
+            elif self._is_chunk:
+                values, failures, *others = future.result()
                 trace = others[0] if others else getattr(future, "traceback", "")
-                end = job.ending_of(
-                    Ending(ending.EXCEPTION), failures[number], job.traces(trace).get(number, "")
-                )
-                return values[:number], results.value_of(end, self._tasks.read)[1]
+                traces = job.traces(trace) if failures else {}
+            else:
+                values.append(future.result())
+            for number in sorted(failures):
+                end = job.ending_of(Ending(ending.EXCEPTION), failures[number], traces.get(number, ""))
+                error = results.value_of(end, self._tasks.read)[1]
+                if not self._tasks.returns_errors:
+                    return values[:number], error
+                values[number] = error
         return values, None
 
     def _ended(self, future: AnyFuture[Any]) -> None:
@@ -209,10 +222,15 @@ class Piece:
 
     def _is_replaced(self, future: AnyFuture[Any]) -> bool:
         """Look at the end of a chunk; returns whether other tasks have taken its place."""
-        if future.exception() is None:
-            _, _, *others = future.result()
+        error = future.exception()
+        if error is None:
+            values, _, *others = future.result()
             self.seconds = others[1] if others else None
-        elif isinstance(future.exception(), _SHARED) and self.size > 1 and not self._tasks.is_stopped:
+            # A run may have stored a chunk that stopped at its first failure.
+            must_split = self._tasks.returns_errors and len(values) < self.size
+        else:
+            must_split = self._tasks.returns_errors or isinstance(error, _SHARED)
+        if must_split and self.size > 1 and not self._tasks.is_stopped:
             with suppress(*_CLOSED):  # it stays as it is
                 self._futures = self._tasks.each(self._calls)
                 self._is_chunk = False

@@ -7,7 +7,7 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import repeat
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,7 @@ from pymw.maps.chunking import MOST_AT_ONCE, CallSource, Chunking
 from pymw.maps.map_piece import Piece, Tasks
 from pymw.system import interrupts
 
-_BREAK_PATIENCE = 2.0  # seconds in which a program that ends closes its master
+_BREAK_DELAY = 2.0  # seconds in which a program that ends closes its master
 _BYTES_AT_ONCE = 1 << 30
 
 
@@ -36,18 +36,26 @@ class Map:
         chunking: Chunking,
         unfinished: set[Map],
         can_detach: bool = False,
+        ordered: bool = True,
     ) -> None:
         """Prepare the calls.
 
-        tasks: makes tasks of the calls. unfinished: where this is while there is more to submit or to stop.
-        can_detach: whether tasks may continue when the program ends.
+        Args:
+            tasks: Makes tasks of the calls.
+            source: The calls.
+            chunking: Decides how many calls form a task, and how many tasks run ahead.
+            unfinished: The set that holds this map while it has more to submit or to stop.
+            can_detach: Whether tasks may continue when the program ends.
+            ordered: Whether values come in the order of the calls; otherwise as they end.
         """
         self._tasks = tasks
         self._source = source
         self._chunking = chunking
         self._unfinished = unfinished
         self._can_detach = can_detach
-        self._pieces: deque[Piece] = deque()  # not read yet
+        self._ordered = ordered
+        self._pieces: dict[Piece, None] = {}  # not read yet
+        self._turns: deque[Piece] = deque()  # the same in the order of reading, as far as that is known
         self._awaited: Piece | None = None  # by the reader
         # The reader may be collected as garbage by a thread that has the lock, and stops us then.
         self._lock = threading.RLock()
@@ -146,6 +154,7 @@ class Map:
         if not self._is_read and self._chunking.buffersize is None:
             self._is_dropped = True
             self._pieces.clear()
+            self._turns.clear()
 
     # Submitting.
 
@@ -183,7 +192,8 @@ class Map:
         try:
             if calls:
                 piece = Piece(self._tasks, calls, self._note_end)
-                if not self._is_started:  # the user hears of it at once, not after all other calls
+                # The user hears of it at once, not after all other calls.
+                if not self._is_started and not self._tasks.returns_errors:
                     error = piece.refused or error
         except Exception as problem:  # the function cannot be sent, the master is closed
             error = problem
@@ -191,7 +201,9 @@ class Map:
             if piece is not None:
                 self._chunking.begin(piece.weight)
                 if not self._is_dropped:
-                    self._pieces.append(piece)
+                    self._pieces[piece] = None
+                    if self._ordered:
+                        self._turns.append(piece)
             if error is not None or self._source.is_over:
                 self._error = error
                 self._is_submitted = True
@@ -210,7 +222,10 @@ class Map:
             piece.weight = self._chunking.end(piece.size, piece.weight, size, piece.seconds)
             piece.is_over = True
             self._let_go()
-            if piece is self._awaited or self._chunking.is_free or not self._source.any_thread:
+            if not self._ordered and piece in self._pieces:
+                self._turns.append(piece)
+                self._changed.notify_all()
+            elif piece is self._awaited or self._chunking.is_free or not self._source.any_thread:
                 self._changed.notify_all()
         if self._source.any_thread:
             self._feed()
@@ -248,7 +263,7 @@ class Map:
         self._is_left = True
         self.leave()
         self._unfinished.add(self)
-        timer = threading.Timer(_BREAK_PATIENCE, self.stop)
+        timer = threading.Timer(_BREAK_DELAY, self.stop)
         timer.daemon = True
         timer.start()
 
@@ -261,15 +276,14 @@ class Map:
             raise self._failures.pop()
         if not self._pieces:
             self._feed()
+        if not self._ordered:
+            self._wait_for(self._has_turn, end)
         piece = self._take()
         if piece is None:
             return None
         self._feed()  # there is room for another one now, which should begin before the reader continues
-        while not piece.is_over:
-            with self._lock:
-                if not self._changed.wait_for(lambda: piece.is_over or self._waits(), seconds_until(end)):
-                    raise NotFinished("the next value of the map was not there in time")
-            self._feed()
+        if not piece.is_over:
+            self._wait_for(lambda: piece.is_over, end)
         self._awaited = None
         with self._lock:
             self._chunking.read(piece.weight)
@@ -280,13 +294,29 @@ class Map:
         values.reverse()
         return values
 
+    def _wait_for(self, condition: Callable[[], bool], end: float | None) -> None:
+        """Wait until a condition holds, and submit calls meanwhile. Raises NotFinished."""
+        while True:
+            with self._lock:
+                if not self._changed.wait_for(lambda: condition() or self._waits(), seconds_until(end)):
+                    raise NotFinished("the next value of the map was not there in time")
+                is_met = condition()
+            self._feed()
+            if is_met:
+                return
+
+    def _has_turn(self) -> bool:
+        """Return whether it is known which piece comes next, or that none does."""
+        return bool(self._turns) or (not self._pieces and (self._is_submitted or self._is_stopped))
+
     def _take(self) -> Piece | None:
         """Return the next piece, for which the reader waits from now on; None after the last."""
         with self._lock:
             # Where there is none, another thread is about to submit it.
-            self._changed.wait_for(lambda: self._pieces or self._is_submitted or self._is_stopped)
-            if self._pieces:
-                self._awaited = self._pieces.popleft()
+            self._changed.wait_for(self._has_turn)
+            if self._turns:
+                self._awaited = self._turns.popleft()
+                del self._pieces[self._awaited]
                 return self._awaited
             if self._error is not None:
                 raise self._error

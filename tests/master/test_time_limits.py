@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import sys
 import time
 import weakref
 from types import SimpleNamespace
@@ -91,3 +92,42 @@ def test_a_program_that_was_stopped_gives_its_tasks_their_time(interface, also_w
                 process.suspend()
             os.kill(os.getpid(), signal.SIGSTOP)
             assert task.result() == 0.2
+
+
+def print_and_hang(handler):
+    if handler is None:
+        return
+    signal.signal(signal.SIGTERM, handler)
+    child = subprocess.Popen(["timeout", "600", "sleep", "600"])  # which leaves the process group
+    orphan = subprocess.check_output("timeout 600 sleep 600 > /dev/null & echo $!", shell=True, text=True)
+    print(child.pid, orphan, end="")
+    time.sleep(600)
+
+
+def say_goodbye(*_):
+    print("goodbye", file=sys.stderr)
+    sys.exit()
+
+
+def is_alive(pid):
+    try:
+        return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
+
+
+if os.name == "posix":
+
+    @pytest.mark.timeout(120)
+    def test_a_late_task_on_multicore_is_asked_to_end_keeps_its_output_and_leaves_no_process():
+        handlers = {signal.SIG_DFL: "", signal.SIG_IGN: "", say_goodbye: "goodbye\n"}
+        with pymw.Master(1) as master:
+            for handler, stderr in handlers.items():
+                master.submit(print_and_hang, None).result()  # loading the function would count for the limit
+                future = master.options(timeout=3).submit(print_and_hang, handler)
+                assert isinstance(future.exception(), pymw.TimeLimitExceeded)
+                child, orphan = map(int, future.stdout.split())
+                assert future.stderr.startswith(stderr)
+                while is_alive(child) or is_alive(orphan):
+                    time.sleep(0.01)
+            assert master.submit(abs, -1).result() == 1

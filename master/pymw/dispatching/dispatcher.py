@@ -1,7 +1,23 @@
 """Gives tasks to the interface when it has room for them, and settles them when they have ended.
 
-One thread starts tasks and watches time limits. The thread that reports a task's end also settles the task,
-or, in a run that keeps its results, the thread that has written them to the disk.
+     the program's threads      the thread "pymw dispatcher"        the interface's threads
+    add ───► TaskQueue ───────► _start ───► Interface.start ──────► started ───► Limits
+                 ▲              _enforce_limits ───► time_out ────► ended
+                 └────────────────────── another attempt ───────────┤
+    result ◄─── Future ◄─── settle ◄─── keep ◄──────────────────────┘
+
+The thread that reports a task's end also reads its value and settles it, so the program's callbacks run
+there. In a run, `keep` leaves that to the thread that writes to the disk: values are saved first.
+
+The threads share the queue, the limits, the set `_running` and the counts, under one lock. The rules:
+
+* Never call the interface or settle a future with the lock held. Interfaces report from their own threads,
+  and callbacks may submit or cancel: either would deadlock.
+* Only the thread that removes a task from `_running` handles its end. So an attempt ends once, even if a
+  result, a time limit and `cancel` meet.
+* Every change that may let a task start calls `_tell`. The thread sleeps only if the count of those calls is
+  the same as before it looked, so no wakeup is lost.
+* No exception may end the thread while tasks are open: nothing else would settle them (`_fail_all`).
 """
 
 from __future__ import annotations
@@ -33,10 +49,10 @@ Settled = tuple[Task, Any, BaseException | None, Ending]
 log = logging.getLogger("pymw")
 
 Match = Callable[[list[Any], list[Any]], tuple[Any, Any]]
-_START_PATIENCE = 10.0  # seconds
-_END_PATIENCE = 5.0  # seconds for the thread to end: the interface may be slow to take a task
+_START_TIMEOUT = 10.0  # seconds
+_END_TIMEOUT = 5.0  # seconds for the thread to end: the interface may be slow to take a task
 _MATCH_PAUSE = 1.0  # seconds until a scheduler that found no match is called again
-_MOST = 100_000  # tasks that are handed over together
+_MAX_HANDED_OVER = 100_000  # tasks in one call of the interface
 _SAMPLE = 100  # tasks that are checked for why they have not ended
 _QUEUED = "all workers are busy with other tasks"
 # Another attempt would end in the same way.
@@ -190,7 +206,7 @@ class Dispatcher(Settler):
         """Accept no more tasks, and keep the program from exiting until the others have ended."""
         self.finish()
         program_end.wait_for(self)
-        end = time.monotonic() + _START_PATIENCE
+        end = time.monotonic() + _START_TIMEOUT
         while self._interface.must_start_early and time.monotonic() < end:
             tasks = self.tasks()
             if not tasks or any(task.running() or task.done() for task in tasks):
@@ -204,7 +220,7 @@ class Dispatcher(Settler):
             self._tell()
         try:
             if self._thread is not threading.current_thread():
-                self._thread.join(_END_PATIENCE)
+                self._thread.join(_END_TIMEOUT)
         finally:  # even if Ctrl-C is pressed again
             self._end()
 
@@ -453,7 +469,7 @@ class Dispatcher(Settler):
         if room <= 0:
             return self._has_waiting() and self._interface.no_match()
         with self._lock:
-            tasks = self._queue.take(min(room, _MOST))
+            tasks = self._queue.take(min(room, _MAX_HANDED_OVER))
             self._running.update(tasks)
         return self._start(tasks)
 
@@ -520,10 +536,11 @@ class Dispatcher(Settler):
         with self._lock:
             late = self._limits.expired()
         for task in late:
-            records = self._interface.records(task)
-            self._interface.cancel(task)
             message = f"the task ran for more than its limit of {task.options.timeout:g} s, and was stopped"
-            self.ended([(task, Ending(ending.LATE, message=message, records=records))])
+            end = Ending(ending.LATE, message=message, records=self._interface.records(task))
+            if not self._interface.time_out(task, end):
+                self._interface.cancel(task)
+                self.ended([(task, end)])
 
 
 def _not_computed(refused: UntrustedResult | None) -> UntrustedResult:

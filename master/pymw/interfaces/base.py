@@ -143,6 +143,13 @@ class Interface(OriginalMethods, ABC):
     def cancel(self, task: Task) -> None:
         """Stop a task that was started. After this returns, its end is no longer reported."""
 
+    def time_out(self, task: Task, end: Ending) -> bool:
+        """Begin to stop a task that has exceeded its time limit, and report it later with `end`.
+
+        Returns False if the interface cannot do that: then the master cancels the task.
+        """
+        return False
+
     @abstractmethod
     def close(self) -> None:
         """Stop all tasks, end all processes, and remove all temporary files. May be called twice."""

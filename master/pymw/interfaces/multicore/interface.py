@@ -182,6 +182,13 @@ class MulticoreInterface(Interface):
         with self._pool.lock:
             self._pool.drop(task)
 
+    def time_out(self, task: Task, end: Ending) -> bool:
+        """Ask the task's processes to end; it is reported with its output when they have."""
+        with self._pool.lock:
+            is_stopping = self._pool.time_out(task, end)
+        self._feed()
+        return is_stopping
+
     def progress(self, task: Task) -> float:
         """Return what the running task says (pymw_worker.progress)."""
         return self._ask(task, lambda process: process.state.progress, 0.0)

@@ -258,8 +258,8 @@ class Loop:
                 ended += pool.take_death(worker, process)
                 self._freed = True
                 process.close()
-            elif process.cut_at is not None:
-                pause = _SOON
+            elif process.cut_at is not None or process.kill_at is not None:
+                pause = min(pause, _SOON if process.kill_at is None else _OFTEN)
             elif worker.batches:
                 pause = min(pause, self._look_at(worker, process, now, begun, ended))
             else:

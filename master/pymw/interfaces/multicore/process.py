@@ -7,18 +7,20 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import time
 from contextlib import suppress
 from pathlib import Path
 
+from pymw_worker.posix import census
 from pymw_worker.supervisor.process import describe
 
 from pymw.interfaces.multicore.launching import Settings, no_standard_descriptors, start
 from pymw.interfaces.pool.frames import Line
 from pymw.interfaces.pool.shared import SharedState, memory_file, new_file
 
-_PATIENCE = 1.0  # seconds for a process to exit after it has closed its line
-_MOST_GROWTH = 300_000_000  # bytes, as in loky
+_EXIT_TIMEOUT = 1.0  # seconds for a process to exit after SIGTERM, or after it has closed its socket
+_MAX_GROWTH = 300_000_000  # bytes, as in loky
 
 
 class Process:
@@ -29,7 +31,9 @@ class Process:
         self.served = 0  # batches that were sent to it
         self.was_killed = False
         self._first_size = 0  # bytes of memory after the first batch
-        self.cut_at: float | None = None  # when its line was cut
+        self.cut_at: float | None = None  # when its socket was closed
+        self.kill_at: float | None = None  # when SIGKILL follows SIGTERM
+        self._descendants: list[census.Member] = []
         with no_standard_descriptors() as closed, new_file() as shared:
             self._crash = memory_file()
             master_end, worker_end = socket.socketpair()
@@ -56,9 +60,12 @@ class Process:
     @property
     def is_over(self) -> bool:
         """Return whether the process has ended, or must be given up because it no longer answers."""
+        if self.kill_at is not None:  # the task's programs may still run their handlers after it has ended
+            has_ended = self.status is not None and not census.refresh(self._descendants)
+            return has_ended or time.monotonic() >= self.kill_at
         if self.status is not None:
             return True
-        if self.cut_at is None or time.monotonic() - self.cut_at < _PATIENCE:
+        if self.cut_at is None or time.monotonic() - self.cut_at < _EXIT_TIMEOUT:
             return False
         self.kill()
         return True
@@ -67,14 +74,42 @@ class Process:
         """Return whether it uses much more memory than after its first batch: tasks leak."""
         size = _own_memory(self.pid)
         self._first_size = self._first_size or size
-        return size - self._first_size > _MOST_GROWTH
+        return size - self._first_size > _MAX_GROWTH
 
-    def kill(self) -> None:
-        """Kill the process and all processes that its task has started."""
-        if hasattr(os, "killpg"):
-            with suppress(ProcessLookupError, PermissionError):
-                os.killpg(self.pid, signal.SIGKILL)
+    def terminate(self) -> None:
+        """Send SIGTERM to the process and to all that its task has started; Windows can only kill."""
+        self.kill_at = time.monotonic() + _EXIT_TIMEOUT
+        if sys.platform == "win32":
+            self.kill()
+        else:
+            self._find_descendants()
+            self._signal(signal.SIGTERM)
+
+    def kill(self, is_idle: bool = False) -> None:
+        """Kill the process and all that its task has started; if it is idle only its group: that is cheap."""
+        if sys.platform != "win32":
+            if not is_idle:
+                self._find_descendants()
+            self._signal(signal.SIGKILL)
         self._popen.kill()
+
+    if sys.platform != "win32":
+
+        def _find_descendants(self) -> None:
+            """Find the processes that have left its group, as `timeout` does, or even lost their parent."""
+            session = []
+            for path in Path("/proc").glob("[0-9]*"):
+                with suppress(OSError, ValueError):
+                    if os.getsid(int(path.name)) == self.pid:
+                        session.append(int(path.name))
+            known = self._descendants + census.living(session)
+            self._descendants = census.take(self.pid, self.pid, known, ())
+
+        def _signal(self, number: int) -> None:
+            strays = [one.pid for one in census.refresh(self._descendants) if one.group != self.pid]
+            for target in (-self.pid, *strays):
+                with suppress(ProcessLookupError, PermissionError):
+                    os.kill(target, number)
 
     def how(self) -> str:
         """Describe how the process ended; kill the processes that it left behind."""
@@ -107,7 +142,7 @@ class Process:
         """Wait until it ends, and kill it if that takes too long."""
         with suppress(subprocess.TimeoutExpired):
             self._popen.wait(max(0.0, timeout))
-        self.kill()
+        self.kill(is_idle=self.status is not None)
         self._popen.wait()
 
     def close(self) -> None:

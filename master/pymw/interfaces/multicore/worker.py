@@ -16,11 +16,12 @@ from pymw.interfaces.pool import output_files
 from pymw.interfaces.pool.shared import NO_LIMIT
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system.temporary_folder import TemporaryFolder
+from pymw.tasks.ending import Ending
 
 BATCH = 0.03  # seconds of work in a batch, which make its overhead (some 0.5 ms) negligible
 SHORT = 0.1  # seconds: a worker with a longer batch gets no second one, which would have to wait
 TINY = 0.0005  # seconds of work that are not worth sharing between workers
-_MOST = 4096  # tasks in a batch
+_MAX_BATCH = 4096  # tasks
 _GROWTH = 8  # the maximum ratio of a batch's size to that of the one before
 _SMOOTHING = 0.3  # weight of the latest measurement
 _KEPT = 10_000  # functions whose times are kept
@@ -33,10 +34,10 @@ class Entry:
     number: its position in the order of arrival. batch: its batch, None while it waits. position: its
     position among its worker's tasks. told: whether the listener knows that it has started. worker: name of
     the worker that must run it, None for any. is_special: whether not every worker can run it at every
-    moment.
+    moment. late: how it ends, once it has exceeded its time limit.
     """
 
-    __slots__ = ("batch", "is_special", "number", "position", "task", "told", "wanted", "worker")
+    __slots__ = ("batch", "is_special", "late", "number", "position", "task", "told", "wanted", "worker")
 
     def __init__(self, task: Task, number: int) -> None:
         self.task = task
@@ -45,6 +46,7 @@ class Entry:
         self.position = -1
         self.told = False
         self.wanted = True
+        self.late: Ending | None = None
         self.worker: str | None = task.worker
         options = task.options
         self.is_special = options.fresh or options.timeout is not None or task.worker is not None
@@ -91,7 +93,7 @@ class TaskTimes:
 
     def most(self) -> int:
         """Return the maximum number of tasks in a batch: not many more than in the last one."""
-        return min(_MOST, self._largest * _GROWTH)
+        return min(_MAX_BATCH, self._largest * _GROWTH)
 
     def learn(self, times: list[tuple[str, float]]) -> None:
         """Learn from ended tasks. times: for each the digest of its function's bundle, and its seconds."""
@@ -101,7 +103,7 @@ class TaskTimes:
             before = self._seconds.get(digest, seconds)
             self._seconds[digest] = before + _SMOOTHING * (seconds - before)
         latest = self._seconds[times[-1][0]]
-        self._largest = min(_MOST, max(self._largest, len(times)))
+        self._largest = min(_MAX_BATCH, max(self._largest, len(times)))
         self.typical = max(1, min(self.most(), int(BATCH / max(latest, 1e-6))))
         while len(self._seconds) > _KEPT:
             del self._seconds[next(iter(self._seconds))]

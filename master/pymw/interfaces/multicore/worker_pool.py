@@ -12,6 +12,7 @@ import threading
 import time
 from collections import deque
 from contextlib import suppress
+from dataclasses import replace
 from itertools import count
 
 from pymw.errors import InterfaceError
@@ -84,6 +85,18 @@ class WorkerPool:
             if worker.process is not None and worker.current() is entry:
                 worker.process.was_killed = True
                 worker.process.kill()
+
+    def time_out(self, task: Task, end: Ending) -> bool:
+        """Ask the process that runs a task to end; return False if no process runs it."""
+        entry = self.entries.get(task)
+        for worker in self.workers:
+            if entry is not None and worker.process is not None and worker.current() is entry:
+                worker.limit(entry.position + 1)  # the signal must not reach the next task
+                if worker.current() is entry:
+                    entry.late = end
+                    worker.process.terminate()
+                    return True
+        return False
 
     def close(self) -> list[Process]:
         """Accept nothing more, and kill the processes that have a task. Return all that are still ending."""
@@ -252,7 +265,11 @@ class WorkerPool:
                 continue
             entry.batch = None
             end = pool_call.ending_of(report, worker.facts)
-            if entry.task.bundle is not None:
+            if entry.late is not None and worker.process is not None:  # its handler of SIGTERM has ended it
+                end = replace(entry.late, stdout=end.stdout, stderr=end.stderr, records=end.records)
+                worker.process.was_killed = True
+                worker.process.kill()
+            elif entry.task.bundle is not None:
                 times.append((entry.task.bundle.digest, (end.finished or 0.0) - (end.started or 0.0)))
             if entry.wanted and self.entries.pop(entry.task, None) is entry:
                 entry.task.worker = worker.name
@@ -276,14 +293,16 @@ class WorkerPool:
             return self.fail(worker.broken)
         ended = self.take_early(worker, process.state.reports())
         had_work = bool(worker.batches)
-        guilty = None if process.was_killed else worker.current()
+        guilty = worker.current()
+        if guilty is not None and process.was_killed and guilty.late is None:
+            guilty = None
         how, output, records = process.how(), process.last_words(), process.state.records
         for entry in worker.drop_process():
             if entry is not guilty and entry.wanted:
                 self._put(entry)
         if guilty is not None and guilty.wanted:
             self.entries.pop(guilty.task, None)
-            ended.append((guilty.task, _death(guilty.task, how, output, records)))
+            ended.append((guilty.task, _death(guilty, how, output, records)))
         if guilty is not None or process.was_killed:
             worker.failures = 0
         elif had_work:
@@ -349,7 +368,7 @@ class WorkerPool:
         worker.drop_process()
 
 
-def _death(task: Task, how: str, output: tuple[str, str], records: bytes) -> Ending:
-    name = task.work.name if task.work is not None else "a task"
-    message = f"the process that ran the task {name} {how}"
-    return Ending(ending.DIED, message=message, stdout=output[0], stderr=output[1], records=records)
+def _death(entry: Entry, how: str, output: tuple[str, str], records: bytes) -> Ending:
+    name = entry.task.work.name if entry.task.work is not None else "a task"
+    end = entry.late or Ending(ending.DIED, message=f"the process that ran the task {name} {how}")
+    return replace(end, stdout=output[0], stderr=output[1], records=records)

@@ -165,7 +165,8 @@ class Master(concurrent.futures.Executor):
         if isinstance(fn, Command) and not self._interface.in_process:
             if self._interface.in_place and not (options.outputs or options.files):
                 fn = fn.in_place
-            args, kwargs = fn.sendable(args, kwargs)
+            args, kwargs, large = fn.sendable(args, kwargs)
+            options = options.changed(files=(*options.files, *large.items())) if large else options
         if options.outputs and self._interface.in_process:
             raise FunctionError(
                 "the option outputs needs a separate folder for each task, which threads of this program "

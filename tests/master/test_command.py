@@ -37,6 +37,8 @@ def shown(*words: str) -> Any:
             ["{print $1}", "{x}", '{"a": {"b": 1}}'],
         ),
         (["{x}"], (), {"x": ""}, [""]),
+        (["{1:.2f}", "{2:03}", "{2:0>3}", "{3:>4}"], ("1e-1", "7", "07"), {}, ["0.10", "007", "007", "  07"]),
+        (["${HOME}", "${x}"], (), {"x": 5}, ["${HOME}", "$5"]),
     ],
 )
 def test_a_call_fills_the_command_line(
@@ -73,6 +75,26 @@ def test_an_argument_is_one_word_whatever_it_contains(value: str) -> None:
 def test_the_shell_obeys_the_line_but_no_argument(line: str, value: str) -> None:
     program = pymw.command(line, shell=True)
     assert (program(x=value) if "{x}" in line else program(value)).stdout == value
+
+
+def test_the_shell_is_bash_and_runs_nothing_in_arithmetic(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("WHO", "me")
+    program = pymw.command("set -o pipefail; cat <(echo ${WHO} ${NO:-x} $(({x} + 1)))", shell=True)
+    assert program(x=1).stdout == "me x 2\n" and program.names() == ["x"]
+    with pytest.raises(ValueError, match="bash could run a part of the argument"):
+        program(x="a[$(echo 1)]")
+
+
+def test_a_large_argument_is_not_read_into_memory_and_the_task_has_its_own_copy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pymw.programs.data_files.LARGE", 1000)
+    (tmp_path / "large").write_bytes(b"x" * 100_000)
+    program = pymw.command("echo >> {}; wc -c < {}", shell=True)
+    assert list(program.sendable((tmp_path / "large",), {})[1]["pymw_files"].values()) == [None]
+    with pymw.Master("generic") as master:
+        assert int(master.submit(program, tmp_path / "large").result().stdout) == 100_001
+    assert (tmp_path / "large").stat().st_size == 100_000
 
 
 def test_a_line_is_split_as_a_shell_does_but_nothing_is_expanded() -> None:

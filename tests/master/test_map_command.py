@@ -165,3 +165,59 @@ def test_any_text_is_an_argument(here: Path) -> None:
     long = "a" * 5000
     (found,) = results(pymw(here, "map", "--", "./sim", long, ":::", long))
     assert found["stdout"] == f"<{long}><{long}>"
+
+
+def test_a_run_repeats_a_task_only_if_the_user_has_changed_its_files(here: Path) -> None:
+    (here / "d").mkdir()
+    for name in ("a", "b", "c", "d/x"):
+        (here / name).write_text("b")
+    (here / "t.csv").write_text("do,name\nsed -i s/b/bb/,a\ngzip,b\ncat,c\ngrep -rh .,d\n")
+    command = ["map", "-n", 1, "--run", "r", "--from", "t.csv", "--shell", "eval {do} {name}"]
+    first = results(pymw(here, *command))
+    assert [line["error"] for line in first] == [None] * 4
+    for name in ("c", "d/x"):
+        (here / name).write_text("new")
+    done = pymw(here, *command)
+    assert results(done)[:2] == first[:2] and (here / "a").read_text() == "bb"
+    assert [line["stdout"] for line in results(done)[2:]] == ["new", "new\n"]
+    assert "a and 1 more changed while the run's tasks ran" in done.stderr
+
+
+def test_programs_and_folders_among_the_arguments_are_sent(here: Path) -> None:
+    (here / "samples" / "a").mkdir(parents=True)
+    (here / "samples" / "a" / "reads.txt").write_text("ACGT")
+    (here / "t.csv").write_text("program,folder\n./sim,./samples/a/\n")
+    line = "{program} {folder}; cat {folder}reads.txt"
+    done = pymw(here, "map", "-i", "generic", "--raw", "--from", "t.csv", "--shell", line)
+    assert done.stdout == "<./samples/a/>ACGT", done.stderr
+
+
+def test_output_that_is_not_text_arrives_unchanged(here: Path) -> None:
+    words = ["--run", "r", "printf", ":::", r"\377\r\n", r"ä\r\n"]
+    binary, text = results(pymw(here, "map", *words))
+    assert (binary["stdout_base64"], text["stdout"]) == ("/w0K", "ä\n") and "stdout_base64" not in text
+    command = [sys.executable, "-m", "pymw.cli.main", "map", "--raw", "-k", *words]
+    assert subprocess.check_output(command, cwd=here, timeout=60) == b"\xff\r\n\xc3\xa4\r\n"
+    assert len(load_run(here / "pymw_runs" / "r")) == 2
+
+
+def test_results_keep_their_order_and_a_failure_halts(here: Path) -> None:
+    wait = "until [ -e flag ]; do sleep 0.05; done; echo first"
+    words = ["map", "-n", 2, "--raw", "--shell", "eval {}", ":::"]
+    done = pymw(here, words[0], "-k", *words[1:], wait, "seq 5000", "touch flag")
+    assert done.stdout.split() == ["first", *map(str, range(1, 5001))]
+    done = pymw(here, words[0], "--halt", *words[1:], "sleep 600", "exit 3", "touch late")
+    assert done.returncode == 1 and "task 2: exit status 3" in done.stderr and not (here / "late").exists()
+
+
+@pytest.mark.timeout(120)
+def test_tasks_end_before_standard_input_does_and_each_name_has_its_own_encoding(here: Path) -> None:
+    command = [sys.executable, "-m", "pymw.cli.main", "map", "--raw", "cat", "::::", "-"]
+    with subprocess.Popen(command, cwd=here, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdin is not None and process.stdout is not None
+        for name in (b"\xe9\n", "ä\n".encode()):
+            (here / os.fsdecode(name.strip())).write_bytes(name)
+            process.stdin.write(name)
+            process.stdin.flush()
+            assert process.stdout.readline() == name
+    assert process.returncode == 0

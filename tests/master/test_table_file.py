@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import ArgumentError
-from pymw.cli import table_file
+from pymw.cli import map_arguments, table_file
 
 ROWS = [{"temperature": "3.5", "name": "Müller, A."}, {"temperature": "1234.25", "name": "x"}]
 PLAIN = 'Temperature,n,Name\n3.5,1,"Müller, A."\n1234.25,2,x\n'
@@ -33,6 +33,10 @@ def read(path: Path, content: bytes, *wanted: str, **how: str) -> list[dict[str,
         PLAIN.replace("3.5,", " 3.5 ,").encode(),
         GERMAN.encode(),
         GERMAN.replace(";", "\t").encode("utf-16"),
+        GERMAN.replace("1.234", "1\xa0234").encode("cp1252"),
+        GERMAN.replace("1.234", "1\u202f234").encode(),
+        GERMAN.replace("1.234", "1 234").encode(),
+        PLAIN.replace("1234", "1'234").encode(),
         ("sep=;\r\n" + GERMAN).encode(),
         ("Versuch 7;;;;\r\n;;;;\r\n" + GERMAN.replace("\r\n", ";;\r\n") + ";;;;\r\n").encode(),
     ],
@@ -47,6 +51,22 @@ def test_only_numbers_change(tmp_path: Path) -> None:
         {"a": "1.5", "b": "1,5 m", "c": "007", "d": "1,2,3"},
         {"a": "2.5", "b": "x", "c": "1e5", "d": "4"},
     ]
+
+
+def test_a_column_with_text_among_decimal_commas_is_reported(tmp_path: Path) -> None:
+    (tmp_path / "t").write_text("a;b\n1,5;100 200\nn/a;300\n")
+    table = table_file.read(tmp_path / "t", ["a", "b"])
+    assert table.rows[0] == {"a": "1,5", "b": "100 200"}
+    assert "has n/a, so it counts as text: 1,5 stays as it is" in table.note
+
+
+@settings(max_examples=200, deadline=None, derandomize=True)
+@given(st.lists(st.text("aä \r\n", max_size=5).map(str.encode)), st.integers(1, 5))
+def test_a_list_has_the_same_lines_however_it_arrives(parts: list[bytes], size: int) -> None:
+    data = b"".join(parts)
+    pieces = (data[start : start + size] for start in range(0, len(data), size))
+    expected = [line for line in data.decode().splitlines() if line.strip()]
+    assert list(map_arguments.lines("list", pieces)) == expected
 
 
 @pytest.mark.parametrize(

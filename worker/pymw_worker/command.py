@@ -7,6 +7,7 @@ import codecs
 import os
 import platform
 import re
+import shutil
 import stat
 import subprocess
 import sys
@@ -17,6 +18,12 @@ from pymw_worker import errors, text
 
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
+EXACT = "exact"  # in the place of is_text: output is text if it is UTF-8, and otherwise bytes
+# In arithmetic, bash runs the command in a value such as a[$(ls)], even if it comes from a variable.
+_ARITHMETIC = re.compile(r"\(\(|\[\[|\$\[|\$\{\w+[:\[]|\]=|\b(let|declare|typeset|local|read|unset)\b|\s-v\s")
+_SUBSCRIPT = re.compile(r"\[.*(\$[({]|`)", re.DOTALL)
+_FOR_NUMBERS = re.compile(r"^(.?[<>^])?[-+ #0](?![<>^])|[=,_bdeEfFgGnoxX%]$")  # formats; see str.format
+_PROGRAMS = ("#!", "\x7fELF", "\xcf\xfa\xed\xfe", "\xca\xfe\xba\xbe")  # how scripts, ELF and Mach-O begin
 _OBEYED_BY_CMD = re.compile('["%!^&|<>\\r\\n]')
 # Parts before a field that are complete for a shell: escaped characters, quoted texts, comments.
 _CLOSED = re.compile("\\\\.|'[^']*'|\"(?:\\\\.|[^\"\\\\])*\"|(?<!\\S)#[^\\n]*", re.DOTALL)
@@ -56,10 +63,14 @@ class Command(object):
 
     def __call__(self, *args, **kwargs):
         """Run it in a task's folder; write its output to the task's own as well. See `run`."""
-        # An existing file is the user's own: some interfaces run tasks in the program's folder.
-        files = [each for each in kwargs.pop("pymw_files", {}).items() if not os.path.exists(each[0])]
-        for name, content in files:
-            _write(name, content)
+        files = []
+        # Text is only a part of the task's key; None is a large file, which has come with the code bundle.
+        for name, content in kwargs.pop("pymw_files", {}).items():
+            if content is None and os.path.islink(name):
+                _copy_link(name)
+            elif isinstance(content, text.BYTES) and not os.path.exists(name):  # or it is the user's own
+                _write(name, content)
+                files.append((name, content))
         for name in self.runnable:
             mode = os.stat(name).st_mode
             if not mode & stat.S_IXUSR:  # the master runs on Windows, or this worker is older
@@ -84,7 +95,9 @@ class Command(object):
             except EnvironmentError:
                 reason = text.message_of(sys.exc_info()[1])  # the program for the next platform may run here
                 continue
-            if self.is_text:
+            if self.is_text == EXACT:
+                outputs = [_exact(output) for output in outputs]
+            elif self.is_text:
                 outputs = [_decode(output) for output in outputs]
             return self._result(status, *outputs)
         # Another computer may have it. Older workers lack this exception.
@@ -101,9 +114,11 @@ class Command(object):
             literal, name, form = match.groups()
             if name is None:
                 return "{%s}" % literal
+            if name not in kwargs and is_variable(match):
+                return match.group()
             value = self._argument(name, args, kwargs)
             used.add(name.isdigit() and int(name) or name or 1)
-            value = form and format(value, form[1:]) or _as_text(value)  # novm
+            value = _as_text(form and _formatted(value, form[1:]) or value)
             return add(value, match.string[: match.start()])
 
         def add(value, before=""):
@@ -111,6 +126,8 @@ class Command(object):
                 return value
             if os.name == "nt":
                 return _quoted_for_windows(value, before)
+            if _SUBSCRIPT.search(value) and _ARITHMETIC.search(self.words[0]):
+                raise ValueError("bash could run a part of the argument %r: use no shell" % (value,))
             values.append(value)
             return _IN_QUOTES[_open_quote(before)] % len(values)
 
@@ -124,14 +141,15 @@ class Command(object):
         if self.shell and os.name == "nt":
             return [" ".join(line)]
         if self.shell:  # the shell gets the arguments separately from the script, so it never interprets them
-            return ["/bin/sh", "-c", " ".join(line), self.__name__] + values
+            return [_shell(), "-c", " ".join(line), self.__name__] + values
         return line
 
     def _argument(self, name, args, kwargs):
         """Return the argument that a field names: by name, by number from 1 on, or "" for the only one."""
         if name and not name.isdigit():
             if name not in kwargs:
-                raise TypeError("%s needs the argument %s" % (self.__name__, name))
+                hint = "if {%s} is text for the program, write {{%s}}" % (name, name)
+                raise TypeError("%s needs the argument %s; %s" % (self.__name__, name, hint))
             return kwargs[name]
         if not name and len(args) != 1:
             raise TypeError("%s has {} for one argument, but got %d" % (self.__name__, len(args)))
@@ -154,6 +172,30 @@ class Command(object):
         failed = _error_class()("%s %s%s" % (self.__name__, how, last_output and ": " + last_output))
         failed.returncode, failed.stdout, failed.stderr = status, stdout, stderr
         raise failed
+
+
+def is_variable(field):
+    """Return whether a match of FIELD looks like a variable of the shell, such as ${HOME}."""
+    before = field.string[: field.start()]
+    return bool(re.search(r"(?<!\\)\$\Z", before) and re.match("[A-Za-z_]", field.group(2) or ""))
+
+
+def _shell():
+    """Return bash, whose syntax most people type, if this computer has it."""
+    folders = ["/bin"] + os.environ.get("PATH", "").split(os.pathsep)
+    paths = [os.path.join(folder, "bash") for folder in folders if os.path.isabs(folder)]
+    return ([path for path in paths if os.access(path, os.X_OK)] + ["/bin/sh"])[0]
+
+
+def _formatted(value, form):
+    """Return an argument in a format. The shell and tables have only text, which may stand for a number."""
+    if isinstance(value, str) and _FOR_NUMBERS.search(form):
+        try:
+            value = (re.match(r"[-+]?\d+\Z", value) and int or float)(value)
+        except ValueError:
+            if form[-1].isalpha():
+                raise ValueError("the format %s needs a number, but the argument is %r" % (form, value))
+    return format(value, form)  # novm
 
 
 def _run(line, program, is_for_shell, to_repeat):
@@ -230,11 +272,22 @@ def _write(name, content):
     """Put a file that the call needs into the task's folder."""
     if os.path.dirname(name) and not os.path.isdir(os.path.dirname(name)):
         os.makedirs(os.path.dirname(name))
+    if name.endswith("/"):
+        return
     stream = open(name, "wb")
     try:
         stream.write(content)
     finally:
         stream.close()
+    if content[:4].decode("latin-1").startswith(_PROGRAMS):
+        os.chmod(name, os.stat(name).st_mode | stat.S_IXUSR)
+
+
+def _copy_link(name):
+    """Replace the link to a large file by a copy: programs may change their arguments, or refuse links."""
+    original = os.path.realpath(name)
+    os.remove(name)
+    shutil.copy(original, name)
 
 
 def _as_text(value):
@@ -261,6 +314,15 @@ def _quoted_for_windows(value, before):
     if before.count('"') % 2:
         return value
     return '"%s"' % value
+
+
+def _exact(output):
+    """Return output as text if that loses nothing, except the line endings of Windows: results must agree."""
+    try:
+        decoded = output.decode("utf-8")
+    except UnicodeError:
+        return output
+    return os.name == "nt" and _decode(decoded) or decoded
 
 
 def _decode(output):

@@ -3,25 +3,30 @@
 from __future__ import annotations
 
 import argparse
-import itertools
-import json
+import queue
 import re
 import sys
+import threading
 from collections.abc import Iterable, Iterator, Sequence
-from pathlib import Path
+from contextlib import closing, suppress
+from functools import partial
 from typing import Any
 
 from pymw_packager import command
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.user_path import user_path
+from pymw_worker.command import EXACT
 
-from pymw.cli import table_file
+from pymw.cli import map_arguments, table_file
+from pymw.cli.map_inputs import Inputs
+from pymw.cli.map_output import Printer
 from pymw.cli.retry import add_interface_to, chosen
-from pymw.errors import ArgumentError, CommandFailed
+from pymw.errors import ArgumentError
 from pymw.future import Future
 from pymw.interfaces import registry
+from pymw.interfaces.base import Interface
 from pymw.master import Master
-from pymw.programs.command import Command, is_file
+from pymw.programs.command import Command, FileName, is_file, is_folder
 
 DESCRIPTION = """\
 Runs a program once for each argument after `:::`, or for all combinations if there are several `:::`.
@@ -29,7 +34,7 @@ Runs a program once for each argument after `:::`, or for all combinations if th
 the lines of a file (- is standard input). With --from, {NAME} stands for the column NAME of a table.
 
 The command and its arguments do not go through a shell, except with --shell. A program with a path, such as
-./sim, and arguments after ::: that name files are sent along.
+./sim, and the files and folders that arguments name are sent along.
 
 Each task prints one line of JSON when it ends, with these fields: task (its number), arguments, returncode,
 stdout, stderr, error (null if there is none), files, worker, seconds."""
@@ -42,8 +47,11 @@ examples:
 
 exit status: 0 success; 1 some tasks failed; 2 the command could not run; 130 interrupted"""
 
-_SOURCES = (":::", "::::")
-_OF_PARALLEL = re.compile(r"\{(\d*[./]+|#|%)\}")  # GNU parallel's fields that this command lacks
+Call = dict[str, str]  # the arguments by their fields: "1", "2", or the names of columns
+
+_MAX_TASKS = 100_000  # unfinished ones: standard input may be endless
+_MAX_BYTES = 1 << 27  # of their arguments, which hold the contents of files
+_OF_PARALLEL = re.compile(r"(?<!\$)\{(\d*[./]+|#|%)\}")  # GNU parallel's fields that this command lacks
 
 
 def add_to(commands: Any) -> None:
@@ -60,7 +68,7 @@ def add_to(commands: Any) -> None:
     parser.add_argument(
         "--from", metavar="TABLE", dest="table", type=user_path, help="a CSV file with a header"
     )
-    parser.add_argument("--encoding", default="", help="of the table; default: detected")
+    parser.add_argument("--encoding", default="", help="of the table or list; default: detected")
     parser.add_argument("--decimal", choices=[",", "."], default="", help="decimal separator of the table")
     parser.add_argument("--outputs", metavar="NAME", action="append", default=[], help="files to return")
     parser.add_argument(
@@ -72,48 +80,158 @@ def add_to(commands: Any) -> None:
     parser.add_argument(
         "--runtime", choices=["wasi"], default="", help="run a Python program in PyMW's own Python"
     )
-    parser.add_argument("--shell", action="store_true", help="pass the command to the computer's shell")
+    parser.add_argument(
+        "--shell", action="store_true", help="pass the command to bash, or the system's shell"
+    )
+    parser.add_argument("-k", "--keep-order", action="store_true", help="print in the order of the arguments")
+    parser.add_argument("--halt", action="store_true", help="stop all tasks at the first failure")
+    parser.add_argument("--raw", action="store_true", help="print the tasks' own output instead of JSON")
     parser.add_argument("words", nargs=argparse.REMAINDER, help=argparse.SUPPRESS)
     parser.set_defaults(command=_map)
 
 
 def _map(options: argparse.Namespace) -> int:
-    words, *sources = _parts(options.words)
+    words, sources = map_arguments.split(options.words, options.encoding)
     if unknown := next(filter(None, map(_OF_PARALLEL.search, words)), None):
         raise ArgumentError(f"{unknown[0]} is not supported: use {{}}, {{1}} or, with --from, {{NAME}}")
-    program = Command(" ".join(words) if options.shell else words, {}, options.shell, True)
+    if options.halt and re.match(r"(now|soon|never)(,|$)|\d$", words[0]):
+        raise ArgumentError(f"--halt takes no value such as {words[0]}: it stops at the first failure")
+    program = Command(" ".join(words) if options.shell else words, {}, options.shell, EXACT)
     calls = _rows(options, program, sources) if options.table else _combinations(sources)
-    with _master(options) as master:
-        names = [*program.named(), *itertools.chain(*sources)]
-        program.inputs = frozenset(_inputs(names, master, f"files of {words!r}"))
-        many = master.for_many_calls()
-        tasks = {_submit(many, program, args, kwargs): (args, kwargs) for args, kwargs in calls}
-        numbers = {task: number for number, task in enumerate(tasks, 1)}
-        failed = 0
-        for task in master.as_completed(tasks):
-            assert isinstance(task, Future)
-            print(json.dumps(_facts(task, numbers[task], *tasks.pop(task))), flush=True)
-            failed += task.exception() is not None
-    if failed:
-        command.complain("pymw", f"{failed:,} of {len(numbers):,} tasks have failed")
-    return FAULTY if failed else OK
+    interface = registry.named(**{"name": "multicore", **chosen(options)})
+    with closing(Printer(options.raw, options.keep_order)) as printer, _master(options, interface) as master:
+        inputs = Inputs(master, words, program.named())
+        program.inputs = inputs.of_line
+        tasks = _Tasks(master, interface, program, options, inputs, printer)
+        tasks.run(calls)
+    if inputs.changed:
+        first, *others = inputs.changed
+        command.complain(
+            "pymw",
+            f"{first}{f' and {len(others):,} more' if others else ''} changed while the run's tasks ran; "
+            "that counts as their output, so they were not repeated: to repeat them, name another --run",
+        )
+    if tasks.failed:
+        halted = "; --halt has stopped the others" if options.halt else ""
+        command.complain("pymw", f"{tasks.failed:,} of {tasks.submitted:,} tasks have failed{halted}")
+    return FAULTY if tasks.failed else OK
 
 
-def _inputs(names: Iterable[str], master: Master, setting: str) -> list[str]:
-    """Return the names that were files when the run first used them: its tasks may create the others."""
-    known: dict[str, bool] = json.loads(master.kept(setting) or "{}")
-    if new := set(names) - known.keys():
-        known.update((name, is_file(name)) for name in new)
-        master.keep(setting, json.dumps(known))
-    return [name for name, was_file in known.items() if was_file]
+class _Tasks:
+    """Submits the calls, and prints their results.
+
+    Standard input and tasks may both take long, so the main thread waits for one queue. A thread puts the
+    next call into it when asked; the threads in which tasks end put their numbers into it.
+    """
+
+    def __init__(
+        self,
+        master: Master,
+        interface: Interface,
+        program: Command,
+        options: argparse.Namespace,
+        inputs: Inputs,
+        printer: Printer,
+    ) -> None:
+        self.submitted = self.failed = 0
+        self._master = master.for_many_calls()
+        self._program, self._options, self._printer = program, options, printer
+        self._width = interface.chunk_width or interface.width
+        self._sends_files = not interface.in_place or bool(options.outputs or options.files)
+        self._inputs = inputs if options.run and not self._sends_files else None
+        self._events: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._asked = threading.Semaphore(0)
+        self._open: dict[int, tuple[Call, int]] = {}  # with the bytes of its arguments, by number
+        self._bytes = 0
+
+    def run(self, calls: Iterable[Call]) -> None:
+        """Run all calls. Raises ArgumentError, RunError, OSError."""
+        threading.Thread(target=self._read, args=(calls,), name="pymw arguments", daemon=True).start()
+        try:
+            self._serve()
+            if self._open:  # after --halt
+                self._master.cancel()
+        finally:
+            if self._inputs is not None:  # also after Ctrl-C: a finished task must not be repeated
+                self._master.cancel()
+            while not self._events.empty():
+                if isinstance(event := self._events.get(), tuple):
+                    self._end(*event)
+        self._printer.show_rest()
+
+    def _serve(self) -> None:
+        has_more, has_asked = True, False
+        while (has_more or self._open) and not (self.failed and self._options.halt):
+            if has_more and not has_asked and self._has_room():
+                has_asked = True
+                self._asked.release()
+            with suppress(queue.Empty):
+                event = self._events.get(timeout=1)  # Windows handles Ctrl-C only between waits
+                if isinstance(event, BaseException):
+                    raise event
+                if isinstance(event, tuple):
+                    self._end(*event)
+                    self._printer.show(event[0])
+                elif has_more := event is not None:
+                    has_asked = False
+                    self._submit(event)
+
+    def _read(self, calls: Iterable[Call]) -> None:
+        try:
+            for call in calls:
+                self._asked.acquire()
+                self._events.put(call)
+            self._events.put(None)
+        except Exception as error:
+            self._events.put(error)
+
+    def _has_room(self) -> bool:
+        if self._width and len(self._open) >= self._width:
+            # With --halt nothing waits in a queue, from which it would start right after a failure.
+            return not self._options.halt and self._bytes < _MAX_BYTES and len(self._open) < _MAX_TASKS
+        return len(self._open) < _MAX_TASKS
+
+    def _submit(self, call: Call) -> None:
+        values: dict[str, Any] = {field: self._argument(value) for field, value in call.items()}
+        args, kwargs = ((), values) if self._options.table else (tuple(values.values()), {})
+        if self._inputs is not None and (versions := self._inputs.begin(call.values())):
+            kwargs["pymw_files"] = versions
+        try:
+            task = self._master.submit(self._program, *args, **kwargs)
+        except (TypeError, ValueError) as error:  # they do not fit the command
+            raise ArgumentError(str(error)) from error
+        self.submitted += 1
+        size = len(packed) if isinstance(packed := task.call, bytes) else 0
+        self._open[self.submitted] = call, size
+        self._bytes += size
+        task.add_done_callback(partial(self._hold, self.submitted, call))
+
+    def _argument(self, value: str) -> str:
+        if self._sends_files:
+            return FileName(value) if is_file(value) or is_folder(value) else value
+        return str(user_path(value)) if value.startswith("~") and is_file(value) else value
+
+    def _hold(self, number: int, call: Call, task: Any) -> None:
+        assert isinstance(task, Future)
+        try:
+            if not task.cancelled():
+                self._printer.hold(task, number, call)
+                self._events.put((number, task.exception() is not None))
+        except Exception as error:  # such as MemoryError: the main thread would wait for ever
+            self._events.put(error)
+
+    def _end(self, number: int, has_failed: bool) -> None:
+        call, size = self._open.pop(number)
+        self._bytes -= size
+        self.failed += has_failed
+        if self._inputs is not None:
+            self._inputs.end(call.values(), has_failed)
 
 
-def _master(options: argparse.Namespace) -> Master:
-    interface = chosen(options)
-    interface.setdefault("name", "multicore")
+def _master(options: argparse.Namespace, interface: Interface) -> Master:
     try:
         return Master(
-            registry.named(**interface),
+            interface,
             run=options.run,
             progress=sys.stderr.isatty() and not sys.stdout.isatty(),
             outputs=options.outputs,
@@ -127,75 +245,22 @@ def _master(options: argparse.Namespace) -> Master:
         raise ArgumentError(str(error)) from error
 
 
-def _submit(master: Master, program: Command, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Future[Any]:
-    try:
-        return master.submit(program, *args, **kwargs)
-    except (TypeError, ValueError) as error:  # they do not fit the command
-        raise ArgumentError(str(error)) from error
-
-
-def _parts(words: Sequence[str]) -> list[list[str]]:
-    """Return the command's words, and the arguments of each source. Raises ArgumentError, OSError."""
-    parts: list[list[str]] = [[]]
-    is_file = False
-    for word in words[1:] if words[:1] == ["--"] else words:
-        if word in _SOURCES:
-            parts.append([])
-            is_file = word == "::::"
-        elif word.startswith(":::"):
-            raise ArgumentError(f"{word} is not supported: use ::: or ::::")
-        elif is_file:
-            parts[-1] += _lines(word)
-        else:
-            parts[-1].append(word)
-    if not parts[0]:
-        raise ArgumentError("name the program to run: pymw map -- ./sim --x {1} ::: 1 2 3")
-    return parts
-
-
-def _lines(name: str) -> list[str]:
-    """Return the non-empty lines of a file."""
-    data = sys.stdin.buffer.read() if name == "-" else user_path(name).read_bytes()
-    return [line for line in table_file.decoded(Path(name), data, "")[0].split("\n") if line.strip()]
-
-
-def _combinations(sources: Sequence[list[str]]) -> Iterator[tuple[tuple[Any, ...], dict[str, Any]]]:
+def _combinations(sources: list[Iterable[str]]) -> Iterator[Call]:
     if not sources:
         raise ArgumentError("arguments are missing: add ::: VALUE ... after the command, or --from TABLE")
-    for values in itertools.product(*sources):
-        yield tuple(Path(value) if is_file(value) else value for value in values), {}
+    fields = [str(number) for number in range(1, len(sources) + 1)]
+    return (dict(zip(fields, values, strict=True)) for values in map_arguments.combinations(sources))
 
 
-def _rows(
-    options: argparse.Namespace, program: Command, sources: Sequence[list[str]]
-) -> Iterator[tuple[tuple[Any, ...], dict[str, Any]]]:
+def _rows(options: argparse.Namespace, program: Command, sources: Sequence[object]) -> list[Call]:
     if sources:
         raise ArgumentError("use either --from or :::, not both")
     names = program.names()
     if not names:
         raise ArgumentError("the command names no column of the table: put one in braces: --x {temperature}")
     table = table_file.read(options.table, names, options.encoding, options.decimal)
-    if table.note:
-        command.complain("pymw", table.note)
+    for note in filter(None, table.note.split("\n")):
+        command.complain("pymw", note)
     if not table.rows:
         raise ArgumentError(f"{options.table} has no rows below its header")
-    for row in table.rows:
-        yield (), row
-
-
-def _facts(task: Future[Any], number: int, args: Sequence[Any], kwargs: dict[str, Any]) -> dict[str, Any]:
-    """Return the fields of a task's output line."""
-    error = task.exception()
-    ended: Any = task.result() if error is None else error
-    is_run = error is None or isinstance(error, CommandFailed)
-    return {
-        "task": number,
-        "arguments": {str(position): str(value) for position, value in enumerate(args, 1)} | kwargs,
-        "returncode": ended.returncode if is_run else None,
-        "stdout": ended.stdout if is_run else task.stdout,
-        "stderr": ended.stderr if is_run else task.stderr,
-        "error": None if error is None else str(error),
-        "files": {name: str(path) for name, path in task.files.items()},
-        "worker": None if task.worker is None else str(task.worker),
-        "seconds": float(task.log.get("elapsed", 0)),
-    }
+    return table.rows

@@ -22,6 +22,9 @@ _NUMBERS = {
     ".": re.compile(r"[+-]?(\d+|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?([eE][+-]?\d+)?"),
 }
 _EITHER = re.compile(r"[+-]?\d+([.,]\d+)?([eE][+-]?\d+)?")
+# Thousands as French and Swiss spreadsheets write them: with some kind of space, or an apostrophe.
+_GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([\s'\u2019])\d{3}(\1\d{3})*([.,]\d+)?")
+GUESSED = "{} is not UTF-8, and was read as Windows-1252: set --encoding if that is wrong"
 
 
 @dataclass(frozen=True)
@@ -69,6 +72,10 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
         name: _plain(path, name, _column(path, name, key, header, lines), sure, delimiter)
         for name, key in keys.items()
     }
+    for name, column in columns.items():
+        if number := next((cell for cell in column if _has_decimal_comma(cell)), ""):
+            text = next((cell for cell in column if cell and not _marks([cell])), number)
+            note += f"\nthe column {name} of {path} has {text}, so it counts as text: {number} stays as it is"
     rows = []
     for position, line in enumerate(lines):
         row = {name: column[position] for name, column in columns.items()}
@@ -79,6 +86,13 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
                 )
             rows.append(row)
     return Table(rows, note)
+
+
+def is_plain(start: bytes) -> bool:
+    """Return whether a file that begins like this has ASCII's line endings: it is no UTF-16 or workbook."""
+    return b"\0" not in start and not start.startswith(
+        (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, *_WORKBOOKS)
+    )
 
 
 def decoded(path: Path, data: bytes, encoding: str) -> tuple[str, str]:
@@ -104,7 +118,7 @@ def decoded(path: Path, data: bytes, encoding: str) -> tuple[str, str]:
                         f"line {line} of {path} is damaged: it is not UTF-8 like the rest"
                     ) from error
                 encoding = "cp1252"
-                note = f"{path} is not UTF-8, and was read as Windows-1252: set --encoding if that is wrong"
+                note = GUESSED.format(path)
     try:
         text = data.decode(encoding)
     except (UnicodeError, LookupError) as error:
@@ -165,9 +179,25 @@ def _column(path: Path, name: str, key: str, header: _Line, lines: Sequence[_Lin
     return [line.cells[places[0]] if places[0] < len(line.cells) else "" for line in lines]
 
 
+def _ungrouped(cells: Sequence[str]) -> list[str]:
+    """Return the cells with plain minus signs, and without spaces and apostrophes between thousands."""
+    # "100 200" may be two numbers, unless the column has decimals.
+    has_decimals = any("," in cell or "." in cell for cell in cells)
+    plain = []
+    for cell in (cell.replace("\u2212", "-") for cell in cells):
+        match = _GROUPED.fullmatch(cell)
+        plain.append(cell.replace(match[1], "") if match and (match[1] != " " or has_decimals) else cell)
+    return plain
+
+
 def _marks(cells: Sequence[str]) -> set[str]:
     """Return the possible decimal separators of these numbers: "," or "." or both; empty for text."""
-    return {mark for mark, number in _NUMBERS.items() if all(map(number.fullmatch, filter(None, cells)))}
+    numbers = [cell for cell in _ungrouped(cells) if cell]
+    return {mark for mark, number in _NUMBERS.items() if all(map(number.fullmatch, numbers))}
+
+
+def _has_decimal_comma(cell: str) -> bool:
+    return "," in cell and "," in _marks([cell])
 
 
 def _decimals_in(lines: Sequence[_Line]) -> set[str]:
@@ -182,6 +212,7 @@ def _plain(path: Path, name: str, cells: list[str], sure: set[str], delimiter: s
     sure: the decimal separators elsewhere in the table. Raises ArgumentError if the column is ambiguous.
     """
     marks = _marks(cells)
+    numbers = _ungrouped(cells)
     with_comma = next((cell for cell in cells if "," in cell), "")
     if len(marks) == 2:
         if len(sure) == 1:
@@ -190,11 +221,11 @@ def _plain(path: Path, name: str, cells: list[str], sure: set[str], delimiter: s
             marks = {"."}
         elif delimiter == ";" and not sure:  # programs write it where the comma is taken
             marks = {","}
-    if len(marks) == 2 or (not marks and with_comma and all(map(_EITHER.fullmatch, filter(None, cells)))):
+    if len(marks) == 2 or (not marks and with_comma and all(map(_EITHER.fullmatch, filter(None, numbers)))):
         raise ArgumentError(
             f"the column {name} of {path} has {with_comma}, which may be decimals or thousands: say "
             "--decimal , or --decimal ."
         )
     if marks == {","}:
-        return [cell.replace(".", "").replace(",", ".") for cell in cells]
-    return [cell.replace(",", "") for cell in cells] if marks == {"."} else cells
+        return [cell.replace(".", "").replace(",", ".") for cell in numbers]
+    return [cell.replace(",", "") for cell in numbers] if marks == {"."} else cells

@@ -30,6 +30,13 @@ from pymw.programs.data_files import DataFiles
 _MODULE = "pymw_command"  # the name of the worker's module in a bundle
 _PYTHON = "3.6-"
 _PLAIN = (type(None), bool, int, float, str)
+_MAX_FOLDER = 1_000_000_000  # bytes of small files in an argument, which are all in memory at once
+
+
+class FileName(str):
+    """An argument that names a file or folder to send. Unlike a Path, it keeps `./` and a final slash."""
+
+    __slots__ = ()
 
 
 class _Bundle(CodeBundle):
@@ -44,7 +51,11 @@ class Command:
     """A program that tasks run, created by pymw.command. Calling it runs the program here."""
 
     def __init__(
-        self, line: str | Iterable[Any], programs: Mapping[str, str | PathLike[str]], shell: bool, text: bool
+        self,
+        line: str | Iterable[Any],
+        programs: Mapping[str, str | PathLike[str]],
+        shell: bool,
+        text: bool | str,
     ) -> None:
         """See pymw.command."""
         if isinstance(line, str):
@@ -77,6 +88,7 @@ class Command:
     def names(self) -> list[str]:
         """Return the names of the arguments in the command line, in order."""
         fields = [match for word in self._words for match in worker.FIELD.finditer(word)]
+        fields = [match for match in fields if not (self._shell and worker.is_variable(match))]
         return list(dict.fromkeys(match[2] for match in fields if match[2] and not match[2].isdigit()))
 
     def named(self) -> list[str]:
@@ -98,16 +110,18 @@ class Command:
 
     def sendable(
         self, args: tuple[Any, ...], kwargs: dict[str, Any]
-    ) -> tuple[tuple[Any, ...], dict[str, Any]]:
-        """Return the arguments of a call in a form that any computer can read, with the contents of files.
+    ) -> tuple[tuple[Any, ...], dict[str, Any], dict[str, Path]]:
+        """Return a call in a form that any computer can read, and the large files to send beside it.
 
         Raises TypeError or ValueError for wrong arguments, FunctionError for a file that cannot be read.
         """
-        files: dict[str, bytes | str] = {}
+        kwargs = dict(kwargs)
+        files: dict[str, bytes | str | Path] = kwargs.pop("pymw_files", {})
         args = tuple(self._plain(value, files) for value in args)
         kwargs = {name: self._plain(value, files) for name, value in kwargs.items()}
         self._here.line(args, kwargs)
-        return args, {**kwargs, "pymw_files": files} if files else kwargs
+        large = {name: path for name, path in files.items() if isinstance(path, Path)}
+        return args, {**kwargs, "pymw_files": files | dict.fromkeys(large)} if files else kwargs, large
 
     def bundle(self, files: Mapping[str, str]) -> CodeBundle:
         """Return the code bundle with the program, the files that its command line names, and `files`.
@@ -133,7 +147,8 @@ class Command:
                     "save it with Unix ones"
                 )
         arguments = words, programs, sorted(runnable), self._shell, self._is_text
-        identity: list[str | bytes] = [ascii(arguments)]
+        # Stored runs of `pymw map` have True in the place of EXACT.
+        identity: list[str | bytes] = [ascii((*arguments[:-1], bool(self._is_text)))]
         for name, content in sorted(found.contents.items()):
             identity += name, content
         for file in found.large:
@@ -170,25 +185,18 @@ class Command:
             entry, bundle.SOURCE, _PYTHON, data, digest, identity, nothing, _PYTHON, large=files.large
         )
 
-    def _plain(self, value: Any, files: dict[str, bytes | str]) -> Any:
-        """Return an argument without types that other computers may lack.
-
-        files: receives the contents of paths, or their hashes, so that a run notices changes.
-        """
-        if isinstance(value, PurePath):
+    def _plain(self, value: Any, files: dict[str, bytes | str | Path]) -> Any:
+        """Return an argument without types that other computers may lack; add the files that it names."""
+        if isinstance(value, PurePath | FileName):
             path = user_path(value)
-            if not self._is_input(str(value)):
-                return str(path)
             try:
-                content = path.read_bytes()
-            except OSError as error:
-                raise FunctionError(f"the file {path} cannot be sent: {error.strerror}") from error
-            if self._is_in_place:
-                files[str(path)] = hashlib.sha256(content).hexdigest()
+                if not self._is_in_place:
+                    return _add_files(str(value), path, files)
+                for name, file in data_files.all_files({str(path): path}):
+                    files[name] = data_files.sha256(file)  # so that a run notices changes
                 return str(path)
-            inside = _name_inside(path)
-            files[inside] = content
-            return inside
+            except OSError as error:
+                raise FunctionError(f"the file {error.filename} cannot be sent: {error.strerror}") from error
         if isinstance(value, _PLAIN):
             return value
         item = getattr(value, "item", None)  # a numpy number
@@ -204,7 +212,7 @@ class Command:
             return word  # computers have it installed
         is_input = is_program or self._is_input(named)
         if worker.FIELD.search(named) or not is_input or not is_file(named):
-            if is_program:
+            if is_program and not worker.FIELD.search(named):
                 raise FunctionError(f"cannot find the program {word}")
             return word
         inside = _name_inside(path)
@@ -212,9 +220,37 @@ class Command:
         return option + equals + ("./" if is_program else "") + inside
 
 
+def _add_files(typed: str, path: Path, files: dict[str, bytes | str | Path]) -> str:
+    """Add a file, or those of a folder; return its name in the task. Raises OSError, FunctionError."""
+    inside, size = _name_inside(path), 0
+    small = {}
+    for name, file in data_files.all_files({inside: path}):
+        if (nbytes := file.stat().st_size) >= data_files.LARGE:
+            files[name] = file
+            continue
+        small[name] = file
+        if (size := size + nbytes) > _MAX_FOLDER:
+            raise FunctionError(
+                f"the folder {path} has more than 1 GB to send: name the files that tasks read"
+            )
+    files.update((name, file.read_bytes()) for name, file in small.items())
+    if path.is_dir():
+        files[f"{inside}/"] = b""  # it may be empty
+    typed = typed.replace(os.sep, "/")
+    if inside == path.as_posix() and not typed.startswith("~"):
+        return typed
+    return inside + "/" * typed.endswith("/")
+
+
 def is_file(name: str) -> bool:
     """Return whether a string names a file. The string may be anything, such as a very long text."""
     return os.path.isfile(user_path(name))  # noqa: PTH113  Path.is_file raises an error for some
+
+
+def is_folder(name: str) -> bool:
+    """Return whether a string names a folder to send: not `.` or one above it, which hold everything."""
+    path = user_path(name)
+    return os.path.isdir(path) and not Path.cwd().is_relative_to(path.resolve())  # noqa: PTH112
 
 
 def _split(line: str) -> list[str]:
@@ -232,7 +268,7 @@ def _split(line: str) -> list[str]:
 def _name_inside(path: Path) -> str:
     """Return a file's name in the folder of a task: the relative path, if it is below the current folder."""
     parts = Path(os.path.normpath(path)).parts
-    if not path.is_absolute() and parts[0] != "..":
+    if not path.is_absolute() and parts[:1] != ("..",):
         return "/".join(parts)
     folder = hashlib.sha256(os.fsencode(path.absolute().parent)).hexdigest()[:8]
     return f"{folder}/{path.name}"
@@ -261,7 +297,7 @@ def command(
             installed on the computers.
         programs: The program for several platforms, by BOINC's names, such as {"windows_intelx86": "sim.exe",
             "x86_64-pc-linux-gnu": "sim"}, instead of the first word.
-        shell: Pass the line to the computer's shell, for example for pipes.
+        shell: Pass the line to bash, or to the system's shell if there is none; for example for pipes.
         text: Whether the output is text (UTF-8), or bytes.
 
     Raises:

@@ -23,6 +23,7 @@ LARGE = 100_000_000
 PATHS = "paths"  # a fact of bundles that stay on this computer: the paths of the large files, in order
 
 _CACHE = "__pycache__"
+_QUICK = 1 << 20  # bytes that are hashed in a few milliseconds
 
 
 @dataclass(frozen=True)
@@ -55,12 +56,11 @@ def read(files: Files) -> DataFiles:
     named = files if isinstance(files, Mapping) else {Path(path).name: path for path in files}
     found = DataFiles()
     executable, times = [], []
-    for name, path in _all_files(named):
+    for name, path in all_files(named):
         try:
             status = path.stat()
             if status.st_size >= LARGE:
-                digest = _sha256(path, status.st_size, status.st_mtime_ns, status.st_ino)
-                found.large += (LargeFile(name, path.absolute(), status.st_size, digest),)
+                found.large += (LargeFile(name, path.absolute(), status.st_size, sha256(path)),)
             else:
                 found.contents[name] = path.read_bytes()
                 times.append(f"{int(status.st_mtime)} {name}")
@@ -74,7 +74,8 @@ def read(files: Files) -> DataFiles:
     return found
 
 
-def _all_files(named: Mapping[str, str | PathLike[str]]) -> Iterator[tuple[str, Path]]:
+def all_files(named: Mapping[str, str | PathLike[str]]) -> Iterator[tuple[str, Path]]:
+    """Yield the name and path of each file, and of each file in the folders."""
     for name, given in named.items():
         path = Path(given)
         if not path.is_dir():
@@ -87,9 +88,16 @@ def _all_files(named: Mapping[str, str | PathLike[str]]) -> Iterator[tuple[str, 
                 yield f"{name}/{file.relative_to(path).as_posix()}", file
 
 
+def sha256(path: Path) -> str:
+    """Return the SHA-256 of a file; a large one is read only once, unless it changes. Raises OSError."""
+    status = path.stat()
+    if status.st_size < _QUICK:  # two writes within a tick of the clock leave the same times
+        return hashlib.sha256(path.read_bytes()).hexdigest()
+    return _sha256(path, status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino)
+
+
 @functools.lru_cache(maxsize=1000)
-def _sha256(path: Path, nbytes: int, changed: int, number: int) -> str:
-    """Return the SHA-256 of a file; it is read only once, unless it changes."""
+def _sha256(path: Path, *state: int) -> str:
     digest = hashlib.sha256()
     with path.open("rb") as file:
         while piece := file.read(1 << 20):

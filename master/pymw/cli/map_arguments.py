@@ -1,0 +1,74 @@
+"""The arguments of `pymw map`: the values after `:::`, and the lines of the files after `::::`."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import re
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from pathlib import Path
+
+from pymw_packager import command
+from pymw_packager.user_path import user_path
+
+from pymw.cli import table_file
+from pymw.errors import ArgumentError
+
+
+def split(words: Sequence[str], encoding: str) -> tuple[list[str], list[Iterable[str]]]:
+    """Return the command's words, and the values of each source. Raises ArgumentError, OSError."""
+    parts: list[list[str]] = [[""]]
+    for word in words[1:] if words[:1] == ["--"] else words:
+        if word in (":::", "::::"):
+            parts.append([word])
+        elif word.startswith(":::"):
+            raise ArgumentError(f"{word} is not supported: use ::: or ::::")
+        else:
+            parts[-1].append(word)
+    (_, *program), *sources = parts
+    if not program:
+        raise ArgumentError("name the program to run: pymw map -- ./sim --x {1} ::: 1 2 3")
+    return program, [
+        values if mark == ":::" else itertools.chain(*[_list(name, encoding) for name in values])
+        for mark, *values in sources
+    ]
+
+
+def combinations(sources: list[Iterable[str]], level: int = 0) -> Iterator[tuple[str, ...]]:
+    """Yield what itertools.product yields, without reading the sources to their ends first."""
+    if level == len(sources):
+        yield ()
+        return
+    sources[level], values = itertools.tee(sources[level])
+    for value in values:
+        for others in combinations(sources, level + 1):
+            yield value, *others
+
+
+def _list(name: str, encoding: str) -> Iterable[str]:
+    if name != "-":
+        return list(lines(name, iter([user_path(name).read_bytes()]), encoding))
+    # Not sys.stdin: Python aborts at its exit if another thread still waits in a buffered stream.
+    return lines("standard input", iter(partial(os.read, sys.stdin.fileno(), 1 << 16), b""), encoding)
+
+
+def lines(name: str, pieces: Iterator[bytes], encoding: str = "") -> Iterator[str]:
+    """Yield the non-empty lines of a file as its pieces arrive. Raises ArgumentError."""
+    first = next(pieces, b"")
+    if encoding or not table_file.is_plain(first):
+        first, encoding = table_file.decoded(Path(name), first + b"".join(pieces), encoding)[0].encode(), ""
+    rest, has_told = b"", False
+    for piece in itertools.chain([first], pieces, [b"\n"]):
+        *complete, rest = re.split(b"[\r\n]", rest + piece)
+        for line in complete:
+            # Each by itself: `find` lists names in the encodings in which they were created.
+            text = line.decode("utf-8", "surrogateescape").removeprefix("\ufeff")
+            if re.search("[\udc80-\udcff]", text) and not os.path.lexists(text):
+                text = line.decode("cp1252", "surrogateescape")
+                if not has_told:
+                    has_told = True
+                    command.complain("pymw", table_file.GUESSED.format(f"{line!r} in {name}"))
+            if text.strip():
+                yield text

@@ -17,7 +17,6 @@ from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Validity
 from pymw.interfaces.boinc import BOINCInterface
-from pymw.interfaces.packing import calls_per_job
 from pymw.tasks.options import Options
 
 from tests.embedded import books
@@ -30,9 +29,6 @@ Play = Callable[..., Played]
 PROGRAM = """
 import sys
 import pymw
-from pymw.interfaces.packing import calls_per_job
-
-calls_per_job._AT_FIRST = calls_per_job._FOR_EACH = 1
 
 def square(x):
     return x * x
@@ -58,15 +54,12 @@ def has_job_with_the_rest(project: Project) -> bool:
 
 
 @pytest.fixture
-def few_jobs(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The first jobs, of one call each, are few."""
-    monkeypatch.setattr(calls_per_job, "_AT_FIRST", 1)
-    monkeypatch.setattr(calls_per_job, "_FOR_EACH", 1)
+def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
 
 
 @pytest.mark.parametrize("agreement", [pymw.Close(), math.isclose], ids=["close", "function"])
-@pytest.mark.usefixtures("few_jobs")
+@pytest.mark.usefixtures("quick_polls")
 def test_calls_that_share_a_job_agree_one_by_one(
     project: Project, play: Play, tmp_path: Path, agreement: Any
 ) -> None:
@@ -111,7 +104,7 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
     assert done.stdout == f"{sum(x * x for x in range(15))}\n"
 
 
-@pytest.mark.usefixtures("few_jobs")
+@pytest.mark.usefixtures("quick_polls")
 def test_what_the_project_s_owner_cancels_is_not_tried_again(
     project: Project, play: Play, tmp_path: Path
 ) -> None:

@@ -39,6 +39,7 @@ class Played(Interface):
 
     job_seconds = 600.0
     limit = 0
+    start_seconds = 0.5
 
     def __init__(self, seconds: float = 1.0, lost: Callable[[list[Any]], bool] = lambda _: False) -> None:
         self.seconds, self.lost = seconds, lost
@@ -84,7 +85,7 @@ class Played(Interface):
         self.sizes.append(len(given))
         if self.lost(given):
             return Ending(ending.LOST, message="it failed on too many computers", facts={"host": "1"})
-        facts = {"elapsed": str(0.5 + self.seconds * len(given)), "host": "1"}
+        facts = {"elapsed": str(self.start_seconds + self.seconds * len(given)), "host": "1"}
         try:
             data = values.dumps(called(*args, **kwargs))
         except Exception as error:
@@ -158,6 +159,26 @@ def test_results_that_are_compared_have_all_calls() -> None:
         interface.work()
         until(lambda: any(isinstance(job, Job) for job in interface.sent))
         assert {pickle.loads(job.call)[0][1] for job in interface.sent if isinstance(job, Job)} == {None}
+        master.cancel()
+
+
+def test_a_small_map_takes_three_jobs_with_one_volunteer() -> None:
+    interface = Played(seconds=0.005)
+    interface.start_seconds = 2
+    with pymw.Master(interface) as master:
+        master.map(square, range(24))
+        interface.finish(master)
+    assert interface.sizes == [1, 1, 22]
+
+
+def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._LONG_CALLS", 0)
+    interface = Played()
+    with pymw.Master(interface) as master:
+        master.map(square, range(24))
+        until(lambda: interface.sent)
+        interface.listener.started(next(iter(interface.sent)), "computer 1")
+        until(lambda: len(interface.sent) > 5)
         master.cancel()
 
 

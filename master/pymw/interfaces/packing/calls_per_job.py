@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import deque
 from itertools import islice
@@ -19,6 +20,7 @@ _TRIAL_PART, _TRIAL_MOST = 100, 1000
 _LEAST = 15.0  # seconds; shorter jobs cost more than other computers gain from them
 _GROWTH = 16  # the maximum ratio of a job's calls to those of the largest finished one
 _SHORT = 60.0  # seconds; but jobs that seem shorter than this may grow faster
+_START = 3.0  # seconds that the start of a job may take
 _UNMEASURED = 1.0  # assumed seconds of a job with an unknown run time
 _SHORTEST = 0.01  # seconds
 _PARTS = 2  # jobs for each processor that the remaining calls are divided into
@@ -27,11 +29,14 @@ _REMEMBERED = 16  # jobs
 
 # Jobs without a computer, for each processor plus for new ones: so every computer that asks gets work.
 _UNTAKEN, _FOR_OTHERS = 3, 4
-# While run times are unknown: unfinished jobs, plus the same number for each computer.
-_AT_FIRST, _FOR_EACH = 2, 1
+# Unfinished jobs for each computer while run times are unknown. So with one volunteer, a small map of short
+# calls takes three jobs: two that measure, and one for the rest.
+_WHILE_LEARNING = 2
 # The first jobs wait until no call has arrived for this time, but not much longer: a map is being submitted.
 FILLING, _FILLING_MOST = 0.1, 2.0  # seconds
-_LONG_CALLS = 30.0  # seconds without the end of a job, after which the calls are assumed to be long
+# Seconds in which computers have jobs and end none, after which the calls are assumed to be long. A client
+# with other projects needs 40 seconds to report even the shortest job.
+_LONG_CALLS = 60.0
 _ARGUMENTS = 16 << 20  # maximum bytes in a job
 _PIECES = 10  # jobs that replace a failed one
 
@@ -45,12 +50,13 @@ class _FinishedJob(NamedTuple):
 class Sizes:
     """Learns from the finished jobs of one function. Callers must hold a lock.
 
-    is_learning: whether the next jobs may be larger than the last result of `next`.
+    is_learning: whether the next jobs may be larger than the last result of `next`. has_failed: whether a
+    job with several calls has.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
         """may_stop: whether a job may return before making all of its calls."""
-        self.is_learning = True
+        self.is_learning, self.has_failed = True, False
         self._may_stop = may_stop
         self._ended: deque[_FinishedJob] = deque(maxlen=_REMEMBERED)
         self._largest = 0  # in the largest finished job
@@ -66,7 +72,9 @@ class Sizes:
             return max(1, min(_TRIAL_MOST, waiting // _TRIAL_PART)) if self._may_stop else 1
         ended, each = self._representative(), self.each()
         share = waiting * each / (_PARTS * max(1, processors))
-        wanted = min(self._most, waiting, int(min(seconds, max(share, _LEAST)) / each))
+        # A job with one short call mostly shows how long a busy computer takes to start Python.
+        least = _SHORT if self._largest == 1 and each < _START else _LEAST
+        wanted = min(self._most, waiting, int(min(seconds, max(share, least)) / each))
         if size_limit:
             size = sum(job.size for job in ended) / sum(job.calls for job in ended)
             wanted = min(wanted, int(size_limit / 2 / max(1.0, size)))
@@ -92,7 +100,7 @@ class Sizes:
 
     def note_failure(self, calls: int) -> None:
         """Record that a job with this many calls has failed: if more fail, the next ones get fewer calls."""
-        self._most = max(1, min(self._most, calls // 4))
+        self._most, self.has_failed = max(1, min(self._most, calls // 4)), True
 
 
 class Group:
@@ -112,8 +120,9 @@ class Group:
         self.speed = 1.0
         self._may_stop = may_stop
         self._failed: deque[list[Task]] = deque()  # calls of failed jobs, for smaller ones
-        self._made = self._last_end = self._last_call = time.monotonic()
-        self._has_begun = self._has_ended = False
+        self._made = self._last_call = time.monotonic()
+        self._long_after = math.inf  # the time from which the calls count as long
+        self._has_begun = False
         self._single = bundle
         self._several: CodeBundle | None = None
 
@@ -145,8 +154,8 @@ class Group:
         """
         self._has_begun = True
         calls = self.sizes.next(seconds, size_limit, len(self.waiting), processors)
-        if self.sizes.is_learning and time.monotonic() < self._last_end + _LONG_CALLS:
-            is_enough = len(self.sent) >= (0 if self._has_ended else _AT_FIRST) + _FOR_EACH * (1 + computers)
+        if self.sizes.is_learning and time.monotonic() < self._long_after:
+            is_enough = len(self.sent) >= _WHILE_LEARNING * max(1, computers)
         else:
             is_enough = len(self.untaken) >= _FOR_OTHERS + _UNTAKEN * processors
         if is_enough:
@@ -174,11 +183,16 @@ class Group:
         """Return calls to the queue for which a job had no time."""
         self.waiting.extendleft(reversed(tasks))
 
+    def note_taken(self, job: Task) -> None:
+        """Record that a computer has a job."""
+        self.untaken.discard(job)
+        self._long_after = min(self._long_after, time.monotonic() + _LONG_CALLS)
+
     def note_end(self, job: Task) -> None:
         """Record that a job has ended, or is no longer needed."""
         self.sent.discard(job)
         self.untaken.discard(job)
-        self._last_end, self._has_ended = time.monotonic(), True
+        self._long_after = time.monotonic() + _LONG_CALLS
 
     def take_all(self) -> list[Task]:
         """Take all calls that are not in a job."""

@@ -15,6 +15,8 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any
 
+from pymw_worker.errors import Unloadable
+
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, ResultsDisagree
@@ -168,7 +170,7 @@ class Packer(Interface):
         with self._lock:
             group = self._groups_of.get(task)
             if group is not None:
-                group.untaken.discard(task)
+                group.note_taken(task)
                 self._note_computer(worker, 0)
             tasks = list(task.tasks.values()) if isinstance(task, PackedJob) else [task]
         if isinstance(task, PackedJob):
@@ -344,11 +346,24 @@ class Packer(Interface):
                     made = {task for task, _ in ends}
                     group.give_back([task for task in tasks if task not in made])
                 return ends
-            if end.error is not None and not isinstance(end.error, ResultsDisagree):
+            if _concerns_all_calls(end):
                 return [(task, end) for task in tasks]
-            log.info("a job with %d calls failed, retrying them in smaller jobs: %s", len(tasks), end.message)
+            level = logging.INFO if group.sizes.has_failed else logging.WARNING
+            log.log(
+                level,
+                "a job with %d calls failed, retrying them in smaller jobs: %s",
+                len(tasks),
+                end.message,
+            )
             group.divide(tasks)
         return []
+
+
+def _concerns_all_calls(end: Ending) -> bool:
+    """Return whether a job has failed for a reason that smaller jobs would have, too."""
+    if end.error is not None:
+        return not isinstance(end.error, ResultsDisagree)
+    return end.status == ending.UNLOADABLE and end.type in (Unloadable.PYTHON, Unloadable.UNTRUSTED)
 
 
 def _may_share(task: Task) -> bool:

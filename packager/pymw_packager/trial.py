@@ -15,6 +15,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Literal
 
+from pymw_worker.boinc.exit_codes import STATED, true_status
+
 from pymw_packager import client_folder
 from pymw_packager.client_folder import Job
 from pymw_packager.client_process import ClientError as TrialError
@@ -174,9 +176,9 @@ class Trial(ClientProcess):
         outputs = {name: client_folder.output_path(self.folder, name) for name in self.job.outputs}
         return Ended(
             state=state,
-            exit_status=int(numbers["exit_status"]),
+            exit_status=true_status(int(numbers["exit_status"]), stderr[1] if stderr else ""),
             elapsed_seconds=float(numbers["final_elapsed_time"]),
             cpu_seconds=float(numbers["final_cpu_time"]),
-            stderr=stderr[1] if stderr else "",
+            stderr=re.sub(f"\n{STATED}.*", "", stderr[1]) if stderr else "",
             outputs={name: path for name, path in outputs.items() if path.is_file()},
         )

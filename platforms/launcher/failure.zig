@@ -2,6 +2,7 @@
 const std = @import("std");
 const small_files = @import("os/small_files.zig");
 const messages = @import("messages.zig");
+const stated_failure = @import("stated_failure.zig");
 const process = @import("os/system.zig").process;
 const isUnderClient = @import("context.zig").isUnderClient;
 
@@ -31,7 +32,9 @@ pub fn fail(arena: std.mem.Allocator, err: anyerror) noreturn {
     const may_pass = err == error.Temporary or lacks_memory;
     if (isUnderClient(arena)) {
         if (may_pass) exitForNow(arena);
-        messages.stateKind(messages.kind orelse if (err == error.Absent) "python" else "other");
+        const kind = messages.kind orelse if (err == error.Absent) "python" else "other";
+        messages.stateKind(kind);
+        if (stated_failure.deliver(arena, init_failure, kind)) process.exit(0) else |_| {}
     }
     process.exit(init_failure);
 }

@@ -63,7 +63,7 @@ def test_an_exception_of_the_function_is_a_result_and_a_success(
 def test_a_task_whose_process_dies_is_an_error_with_its_reason_in_stderr(volunteer: Volunteer) -> None:
     with volunteer(job_of(jobs.vanish, 7)) as trial:
         ended = trial.wait(60)
-    assert (ended.state, ended.exit_status) == ("compute error", 195)
+    assert (ended.state, ended.exit_status) == ("uploaded", 195), "after an error a client backs off"
     assert "7" in ended.stderr and "exit" in ended.stderr
 
 

@@ -67,6 +67,7 @@ class Played:
         self.computer, self.alone = "", False  # its name; whether it is the only client there
         self.no_new_tasks = False
         self.features = ""  # of its processor
+        self.disk_free = 0.0  # bytes, of a terabyte; 0: it does not report its disk
         self.hostid, self.seqno, self.code_sign_key = 0, 0, ""
         self.tasks: dict[str, Task] = {}
         self.done: list[str] = []
@@ -77,6 +78,7 @@ class Played:
         others = self.platforms[1:]
         platforms = "".join(f"<alt_platform><name>{name}</name></alt_platform>" for name in others)
         held = "".join(f"<other_result>\n<name>{name}</name>\n</other_result>\n" for name in self.tasks)
+        disk = f"<d_total>1e12</d_total>\n<d_free>{self.disk_free}</d_free>\n" if self.disk_free else ""
         key = f"<code_sign_key>\n{self.code_sign_key}\n</code_sign_key>\n" if self.code_sign_key else ""
         return (
             f"<scheduler_request>\n<authenticator>{self.key}</authenticator>\n<hostid>{self.hostid}</hostid>\n"
@@ -89,7 +91,7 @@ class Played:
             f"<host_info>\n<host_cpid>{self.cpid}</host_cpid>\n<domain_name>{self.computer}</domain_name>\n"
             f"<os_name>Linux</os_name>\n<p_ncpus>{self.ncpus}</p_ncpus>\n"
             f"<p_vendor>GenuineIntel</p_vendor>\n<p_features>{self.features}</p_features>\n"
-            f"<p_fpops>1000000000.0</p_fpops>\n<m_nbytes>8e9</m_nbytes>\n</host_info>\n"
+            f"<p_fpops>1000000000.0</p_fpops>\n<m_nbytes>8e9</m_nbytes>\n{disk}</host_info>\n"
             f"{''.join(self.done)}<other_results>\n{held}</other_results>\n{extra}</scheduler_request>\n"
         ).encode("latin-1")
 

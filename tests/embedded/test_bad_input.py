@@ -99,7 +99,7 @@ def test_all_tasks_are_reported_that_failed_and_printed_much(
     while len(client.tasks) < len(names):
         client.ask()
     for name in list(client.tasks):
-        client.fail(name, 1, "noise " * 10_900)
+        client.fail(name, 195, "noise " * 10_900)
     assert len(client.request()) > request_limits.SCHEDULER_BODY
     rounds = 0
     while client.done:
@@ -194,7 +194,7 @@ def test_many_reports_are_taken_in_portions_and_once(
     while len(client.tasks) < 90:
         client.ask()
     for name in list(client.tasks):
-        client.fail(name, 1, "noise " * 300)
+        client.fail(name, 195, "noise " * 300)
     client.done += client.done[:50]  # the same again
     reply = client.ask(0)
     assert len(set(reply.names("result_ack"))) == 90 and not client.done

@@ -15,16 +15,18 @@ Play = Callable[..., Played]
 Submit = Callable[..., Workunit]
 
 
-def lent(memory: int = 90, disk: float = 1e10, used: float = 0) -> str:
-    """A client's report: a percentage of its memory, which is 8 GB, and bytes of disk."""
+def lent(memory: int = 90, disk: float = 1e10, used: float = 0, keep_free: float = 0) -> str:
+    """A client's report: a percentage of its memory, which is 8 GB, and bytes of disk for twelve projects."""
     preferences = "".join(
         f"<ram_max_used_{when}_pct>{percent}</ram_max_used_{when}_pct>\n"
         for when, percent in (("busy", 1), ("idle", memory))
     )
+    preferences += f"<disk_max_used_gb>{disk / 2**30}</disk_max_used_gb>\n"
+    preferences += f"<disk_min_free_gb>{keep_free / 2**30}</disk_min_free_gb>\n"
     return (
         f"<working_global_preferences>\n<global_preferences>\n{preferences}\n</global_preferences>\n"
-        f"</working_global_preferences>\n<disk_usage>\n<d_boinc_used_project>{used}</d_boinc_used_project>\n"
-        f"<d_project_share>{disk}</d_project_share>\n</disk_usage>\n"
+        f"</working_global_preferences>\n<disk_usage>\n<d_boinc_used_total>{used}</d_boinc_used_total>\n"
+        f"<d_project_share>{disk / 12}</d_project_share>\n</disk_usage>\n"
     )
 
 
@@ -34,6 +36,7 @@ def lent(memory: int = 90, disk: float = 1e10, used: float = 0) -> str:
         ({"memory_bound": 3e9}, {"memory": 5}, "Tasks need 3 GB of memory, and this computer lends 400 MB"),
         ({"disk_bound": 5e9}, {"disk": 6e9, "used": 2e9}, "Tasks need 5 GB of disk space, and this computer"),
         ({"disk_bound": 5e9}, {"disk": 1e9, "used": 2e9}, "Tasks need 5 GB of disk space, and this computer"),
+        ({"disk_bound": 5e9}, {"keep_free": 99e9}, "disk space, and this computer lends 1 GB"),
     ],
 )
 def test_a_task_goes_where_there_is_room_for_it(
@@ -41,6 +44,7 @@ def test_a_task_goes_where_there_is_room_for_it(
 ) -> None:
     submit(**needed)
     small, large = play(), play()
+    small.disk_free = large.disk_free = 1e11
     assert said in small.ask(extra=lent(**little)).text  # type: ignore[arg-type]
     assert small.tasks == {}
     large.ask(extra=lent())
@@ -54,7 +58,9 @@ def test_what_no_known_computer_can_take_is_said(
     submit("cores", cores=64)
     submit("disk", disk_bound=1e14)
     submit("fits")
-    play().ask(0, extra=lent())
+    client = play()
+    client.disk_free = 1e11
+    client.ask(0, extra=lent())
     assert why(project, "memory") == (
         "no known computer can take it: it needs 2 TB of memory, and a computer lends 7.2 GB at most"
     )

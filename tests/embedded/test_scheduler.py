@@ -96,12 +96,12 @@ def test_a_task_s_own_errors_end_the_workunit_and_are_told(
     for number in range(2):
         client = play()
         client.ask()
-        client.fail(f"wu_{number}", 3)
+        client.fail(f"wu_{number}", 195)
         client.ask(0)
     outcome = only(project)
     assert isinstance(outcome, Failure)
     assert outcome.mask == ErrorMask.TOO_MANY_ERRORS
-    assert [(each.exit_status, each.host) for each in outcome.attempts] == [(3, 1), (3, 2)]
+    assert [(each.exit_status, each.host) for each in outcome.attempts] == [(195, 1), (195, 2)]
     assert all("words" in each.stderr for each in outcome.attempts)
 
 

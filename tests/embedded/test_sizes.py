@@ -98,7 +98,7 @@ def test_errors_are_counted_as_the_task_says(project: Project, play: Play) -> No
         future = master.submit(abs, 1)
         client = play()
         ask(project, client)
-        client.fail(next(iter(client.tasks)), 3)
+        client.fail(next(iter(client.tasks)), 197)
         client.ask(0)
         with pytest.raises(ResultLost):
             future.result(30)

@@ -106,8 +106,8 @@ def test_the_last_ones_under_way_may_still_complete_the_quorum() -> None:
 @pytest.mark.parametrize(
     ("status", "fault"),
     [
-        (1, Fault.TASK),
-        (191, Fault.TASK),
+        (13, Fault.HOST),
+        (191, Fault.HOST),
         (195, Fault.TASK),
         (196, Fault.TASK),
         (197, Fault.TASK),
@@ -123,8 +123,8 @@ def test_the_last_ones_under_way_may_still_complete_the_quorum() -> None:
         (194, Fault.HOST),
         (198, Fault.HOST),
         (200, Fault.HOST),
-        (205, Fault.HOST),
-        (206, Fault.HOST),
+        (205, Fault.UNFIT),
+        (206, Fault.UNFIT),
         (-185, Fault.HOST),
         (-226, Fault.HOST),
         (-186, Fault.HOST),

@@ -182,7 +182,7 @@ class Application:
             for name, content in files.items():
                 member = tarfile.TarInfo(name)
                 member.size = len(content)
-                member.mode = 0o755 if name in (python, "bin/python", "lib/ld.so") else 0o644
+                member.mode = 0o755 if name in (python, "lib/ld.so") or name.startswith("bin/") else 0o644
                 archive.addfile(member, io.BytesIO(content))
         return self.add_archive(plain.getvalue(), sum(map(len, files.values())), version, python)
 

@@ -6,9 +6,11 @@ import sys
 from pathlib import Path
 
 import pytest
+from pymw_packager import native_programs
 
 from tests.bench.chroot import Chroot
 from tests.launcher.application import Application
+from tests.launcher.embedded import VERSION
 from tests.launcher.test_embedded_worker import EmbeddedJob
 from tests.launcher.test_places import mounted
 
@@ -134,3 +136,37 @@ def test_a_portable_task_computes_by_the_embedded_libm_without_fma(
     environment = {"GLIBC_TUNABLES": tunables} if agreement else {}
     expected = subprocess.check_output([sys.executable, "-c", plain], env=environment)
     assert sines == json.loads(expected)
+
+
+@pytest.mark.parametrize("how", ["--symlinks", "--copies"])
+def test_it_makes_virtual_environments(linux_python: Path, tmp_path: Path, how: str) -> None:
+    subprocess.run([linux_python / "python", "-B", "-m", "venv", "--without-pip", how, tmp_path], check=True)
+    for command in (tmp_path / "bin" / "python", "python3"):
+        argv = [command, "-B", "-c", "import ssl, sys; print(sys.prefix)"]
+        prefix = subprocess.check_output(argv, env={"PATH": str(tmp_path / "bin")}, text=True)
+        assert prefix == f"{tmp_path}\n"
+
+
+COMMAND = """
+import subprocess, sys
+def task():
+    libraries = [line for line in open("/proc/self/maps") if "libc.so" in line]
+    return subprocess.check_output(["greet"]), all(sys.prefix in line for line in libraries)
+"""
+
+
+def test_with_a_colon_in_its_path_it_finds_its_libraries_and_commands(
+    tmp_path: Path, linux_python: Path
+) -> None:
+    application = Application(tmp_path / "a:b", "launcher")
+    application.install(native_programs.launcher("x86_64-pc-linux-gnu"))
+    files = {
+        p.relative_to(linux_python).as_posix(): p.read_bytes() for p in linux_python.rglob("*") if p.is_file()
+    }
+    application.add_payload({**files, "bin/greet": b"#!/bin/sh\necho hello\n"}, VERSION)
+    job = EmbeddedJob(application, COMMAND)
+    try:
+        assert job.run() == 0, job.stderr()
+        assert job.value() == (b"hello\n", True)
+    finally:
+        job.close()

@@ -3,6 +3,7 @@
 import random
 import shutil
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -345,3 +346,15 @@ def test_where_the_project_folder_takes_no_runtime_the_user_s_cache_does(
     assert windows.started() is not None, done.stderr
     assert content(windows.runtime(user_cache(windows))) == content(runtime)
     assert [name for name in done.stdout.split() if "pymw_runtime" in name and ".lock" not in name] == []
+
+
+@pytest.mark.soak
+def test_the_number_of_files_does_not_exhaust_32_bits(windows: WindowsApplication, runtime: Path) -> None:
+    """With 64 KiB for each path, 6,000 files have needed more than 2 GB."""
+    count = soak.rounds(6000, 100_000)
+    embed(windows, runtime, {f"Lib/site-packages/p{n // 100}/module_{n}.py": b"" for n in range(count)})
+    for _ in ("unpacks", "finds it"):
+        argv = [windows.program(), "--python", "{}.{}".format(*sys.version_info)]
+        done = windows.wine.run(argv, windows.slot, windows.variables(), timeout=500)
+        assert windows.started() is not None, (done.stderr, (windows.slot / "stderr.txt").read_text())
+        (windows.slot / "started.txt").unlink()

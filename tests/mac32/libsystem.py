@@ -28,7 +28,7 @@ STAT = struct.Struct("<iIHHIIi6iqqiIIiqq")
 FOLDER_ENTRY = struct.Struct("<IHBB256s")
 POLL = struct.Struct("<ihh")
 BROKEN_DOWN = struct.Struct("<9i")
-FD_CLOEXEC, F_SETFD = 1, 2
+FD_CLOEXEC, F_SETFD, F_FULLFSYNC = 1, 2, 51
 CPU_X86, LIBRARY = 7, 6  # CPU_TYPE_I386, MH_DYLIB
 
 
@@ -101,6 +101,8 @@ class LibSystem:
 
     @system_call
     def fcntl(self, handle: int, command: int, argument: int) -> None:
+        if command == F_FULLFSYNC:
+            return os.fsync(handle)
         assert command == F_SETFD
         os.set_inheritable(handle, not argument & FD_CLOEXEC)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -344,3 +345,26 @@ def test_wrong_options_and_places_are_one_sentence(
     assert capsys.readouterr().err == f"{sentence} BOINC_PROJECT_DIR.\n"
     monkeypatch.setenv("BOINC_PROJECT_DIR", str(stock_project.home.folder))
     assert cli.main(["--one_pass", "-p", str(stock_project.task_dir)]) == 0
+
+
+UNFIT = Attempt(files=VALUE.files, stderr=b"no numpy\npymw unloadable: module\npymw exit status: 206\n")
+
+
+@pytest.mark.parametrize("by_url", [False, True])
+@pytest.mark.parametrize(("other_seen", "mask"), [(60, ErrorMask.NONE), (7200, ErrorMask.TOO_MANY_ERRORS)])
+def test_a_stated_failure_becomes_an_error_and_fails_the_job_if_no_active_computer_is_left(
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass, by_url: bool, other_seen: int, mask: int
+) -> None:
+    now = int(time.time())
+    stock_project.database.change(
+        "INSERT INTO host (id, rpc_time) VALUES (7, %s), (8, %s)", (now, now - other_seen)
+    )
+    remote = stock_project.insert("batch", name="remote", state=1) if by_url else 0
+    stock_project.finished({f"{BATCH}_1": UNFIT}, batch=remote, max_error_results=2)
+    stock_project.finished({f"{BATCH}_2": VALUE})
+    assert one_pass() == 0
+    assert [job.name for job in batch.poll()] == [f"{BATCH}_2"]
+    query = """SELECT canonical_resultid, assimilate_state, error_mask, max_error_results, outcome,
+        exit_status FROM workunit w JOIN result ON workunitid = w.id WHERE w.name = %s"""
+    assert stock_project.database.rows(query, (f"{BATCH}_1",)) == [(0, 0, mask, 3, Outcome.CLIENT_ERROR, 206)]
+    assert transition_time(stock_project, f"{BATCH}_1") <= 0

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 from pymw_worker import outcome
+from pymw_worker.boinc.exit_codes import true_status
 
 from tests.bench.chroot import Chroot
 from tests.bench.packages import Packages, log_facts, value_in
@@ -82,7 +83,8 @@ def windows(chroot: Chroot, windows_python: Path, packages: Packages) -> Iterato
 def test_a_task_that_dies_is_an_error_that_explains_itself(
     windows: Played, name: str, code: int, words: str
 ) -> None:
-    assert windows.seen(name) == {"exit": code}, windows.stderr(name)
+    assert windows.seen(name) == {"exit": 0}, windows.stderr(name)
+    assert true_status(0, windows.stderr(name)) == code
     assert words in windows.stderr(name)
 
 
@@ -134,7 +136,8 @@ def test_a_stale_finish_file_ends_it_at_once(windows: Played) -> None:
     ],
 )
 def test_what_is_killed_ends_with_all_its_processes(windows: Played, name: str) -> None:
-    expected = 9 if name == "kill worker" else 195
+    expected = 9 if name == "kill worker" else 0
+    assert expected or true_status(0, windows.stderr(name)) == 195
     assert windows.seen(name) == {"exit": expected, "left": []}, windows.stderr(name)
 
 

@@ -6,6 +6,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
+from pymw_worker.boinc.exit_codes import true_status
 
 from tests.bench.packages import Packages, log_facts, value_in
 from tests.bench.wine import Wine
@@ -103,6 +104,7 @@ def test_a_damaged_payload_is_refused_in_one_sentence(windows: Windows) -> None:
     content = bytearray(payload.read_bytes())
     content[len(content) // 2] ^= 1
     payload.write_bytes(content)
-    assert windows.play("run", jobs.where) == {"exit": 206}
+    assert windows.play("run", jobs.where) == {"exit": 0}
+    assert true_status(0, windows.stderr()) == 206
     assert payload.name in windows.stderr()
     assert [path.name for path in windows.project.glob("pymw_runtime_*") if path.is_dir()] == []

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw_worker import arguments, bundle, log, names, outcome
+from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.supervisor import environment
 
 from tests.bench.fake_client import FakeClient, wait_for
@@ -107,7 +108,7 @@ class Job:
         return self.process
 
     def wait(self, seconds: float = 60) -> int:
-        """Wait until the worker has ended, beating and reading like a client does; return its exit status."""
+        """Wait until the worker has ended, beating and reading like a client does; return its true status."""
         process = self.process
         assert process is not None
 
@@ -122,7 +123,8 @@ class Job:
             wait_for(ended, seconds, "the worker to end")
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.stderr()}") from None
-        return process.returncode
+        status: int = true_status(process.returncode, self.stderr())
+        return status
 
     def run(self, *options: str) -> int:
         """Start the worker, wait until it has ended, and return its exit status."""
@@ -168,8 +170,8 @@ class Job:
         return self.process is None or self.process.poll() is not None
 
     def succeeded(self) -> bool:
-        """Whether the client takes the job for done."""
-        return (self.slot / "boinc_finish_called").exists()
+        """Whether the project takes the job for done."""
+        return (self.slot / "boinc_finish_called").exists() and not true_status(0, self.stderr())
 
     def close(self) -> None:
         """End the worker if it still runs."""

@@ -74,7 +74,9 @@ def test_sockets_of_the_network_and_calls_that_no_task_needs_are_refused(
     ):
         assert judge(offline, architecture, calls["socket"], family, kind) == verdict, (family, kind)
         assert judge(online, architecture, calls["socket"], family, kind) == ALLOWED
-    others = set(calls) - {"socket", "socketcall", *USELESS.split()}
+    too_new = {"clone3", "faccessat2"}
+    assert {judge(online, architecture, calls[name]) for name in too_new} == {UNKNOWN}
+    others = set(calls) - {"socket", "socketcall", *USELESS.split(), *too_new}
     assert len(others) > 250
     assert {judge(offline, architecture, calls[name], 2, 1) for name in others} == {ALLOWED}
 

@@ -34,7 +34,7 @@ def attempt(jobs: Jobs, path: object, mode: str) -> str:
     return said
 
 
-@pytest.mark.parametrize("path", ["/etc/passwd", "/etc/hostname", "/dev/kmsg", "/proc/1/environ"])
+@pytest.mark.parametrize("path", ["/etc/shadow", "/etc/hostname", "/dev/kmsg", "/proc/1/environ"])
 def test_a_task_reads_nothing_of_the_volunteer_s(jobs: Jobs, path: str) -> None:
     assert attempt(jobs, path, "r") == "EACCES"
 
@@ -47,7 +47,7 @@ def test_a_task_reads_no_other_job_s_files(jobs: Jobs, tmp_path: Path) -> None:
 
 def test_a_damaged_init_data_opens_nothing(jobs: Jobs) -> None:
     """The server writes parts of it, without a limit."""
-    job = jobs(TRY, "/etc/passwd", "r")
+    job = jobs(TRY, "/etc/hostname", "r")
     (job.slot / "init_data.xml").write_bytes(b"<app_init_data>\n")
     assert job.run() == 0, job.stderr()
     assert job.value() == "EACCES"
@@ -67,7 +67,7 @@ def test_the_log_says_what_the_task_was_in(jobs: Jobs) -> None:
 
 
 def test_without_a_client_a_task_reads_what_its_user_does(jobs: Jobs) -> None:
-    job = jobs(TRY, "/etc/passwd", "r", client=False)
+    job = jobs(TRY, "/etc/hostname", "r", client=False)
     assert job.run() == 0
     assert job.value() == "opened"
 

@@ -33,6 +33,10 @@ def error_of(*stderrs: str) -> errors.TaskError:
 def error_after(job: Job, *options: str) -> errors.TaskError:
     """The same after the worker has run a job, with as much of its stderr as a client keeps."""
     assert job.run(*options) == 206
+    assert job.process is not None
+    if "--log" not in options:  # a hostile server gets an error exit, and no files
+        assert job.process.returncode == 0, "otherwise the client backs off"
+        assert (job.slot / "boinc_finish_called").exists()
     return error_of(f"<stderr_txt>\n{job.stderr()[-KEPT_BY_CLIENT:]}\n</stderr_txt>")
 
 

@@ -83,7 +83,7 @@ def write_stream(path, fill):
             fill(stream)
             stream.flush()
             if _syncs[0]:
-                os.fsync(stream.fileno())
+                _sync(stream.fileno())
         finally:
             stream.close()
         replace(temporary, path)
@@ -102,7 +102,7 @@ def write_reserved(reserved, path, data):
         stream.write(data)
         stream.truncate()
         stream.flush()
-        os.fsync(stream.fileno())
+        _sync(stream.fileno())
     finally:
         stream.close()
     replace(reserved, path)
@@ -159,6 +159,19 @@ def _wide(path):
     if isinstance(path, text.TEXT):
         return path
     return path.decode("mbcs")
+
+
+def _sync(descriptor):
+    """Return when a file is on the disk. On macOS, fsync leaves it in the drive's cache (fsync(2))."""
+    if sys.platform == "darwin":
+        import fcntl
+
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            return
+        except EnvironmentError:
+            pass  # not all file systems have it
+    os.fsync(descriptor)
 
 
 def _sync_folder(folder):

@@ -164,6 +164,9 @@ pub fn finish(handle: Handle) Error!void {
 
 /// Returns when what was written is on the disk.
 pub fn sync(handle: Handle) Error!void {
+    // On macOS fsync leaves the data in the drive's cache (fsync(2)). Not all file systems know F_FULLFSYNC.
+    const full_sync = 51;
+    if (builtin.os.tag == .macos and c.fcntl(handle, full_sync) == 0) return;
     if (c.fsync(handle) != 0) return failure();
 }
 

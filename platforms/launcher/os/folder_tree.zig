@@ -3,6 +3,21 @@ const std = @import("std");
 const files = @import("system.zig").files;
 const Allocator = std.mem.Allocator;
 
+/// Memory for the work on one file after the other. The launcher's arena is never freed, and a tree may have 100,000 files.
+pub const Scratch = struct {
+    memory: std.heap.ArenaAllocator = .init(std.heap.page_allocator),
+
+    /// Frees all that the last call's allocator has handed out.
+    pub fn next(scratch: *Scratch) Allocator {
+        _ = scratch.memory.reset(.{ .retain_with_limit = 1 << 16 });
+        return scratch.memory.allocator();
+    }
+
+    pub fn deinit(scratch: *Scratch) void {
+        scratch.memory.deinit();
+    }
+};
+
 /// Whether a `/`-separated path stays below the folder that it is relative to, on every system: no empty part,
 /// no `.` or `..`, no backslash, colon (drives, streams) or control character.
 pub fn isSafe(path: []const u8) bool {
@@ -45,6 +60,11 @@ pub fn make(arena: Allocator, folder: []const u8) files.Error!void {
 pub fn remove(arena: Allocator, path: []const u8) files.Error!void {
     const found = files.lookAtLink(arena, path) orelse return;
     if (found.kind != .folder) return files.removeFile(arena, path);
-    for (try files.list(arena, path)) |name| try remove(arena, try below(arena, path, name));
+    var scratch: Scratch = .{};
+    defer scratch.deinit();
+    for (try files.list(arena, path)) |name| {
+        const brief = scratch.next();
+        try remove(brief, try below(brief, path, name));
+    }
     try files.removeFolder(arena, path);
 }

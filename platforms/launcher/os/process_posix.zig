@@ -143,6 +143,19 @@ pub fn ownPath(arena: Allocator) ?[]const u8 {
     return files.realPath(arena, std.mem.span(@as([*:0]const u8, @ptrFromInt(executed))));
 }
 
+/// The path by which this program was started, with its links. It may be relative.
+pub fn startedAs(arena: Allocator) ?[]const u8 {
+    if (std.mem.findScalar(u8, called_as, '/') != null) return called_as;
+    // It was found in PATH.
+    if (builtin.os.tag == .macos) {
+        const buffer = arena.alloc(u8, std.fs.max_path_bytes) catch return null;
+        var size: u32 = @intCast(buffer.len);
+        return if (c._NSGetExecutablePath(buffer.ptr, &size) == 0) std.mem.sliceTo(buffer, 0) else null;
+    }
+    const executed = c.getauxval(at_execfn);
+    return if (executed == 0) null else std.mem.span(@as([*:0]const u8, @ptrFromInt(executed)));
+}
+
 /// `AT_EXECFN` of Linux's <elf.h>.
 const at_execfn = 31;
 

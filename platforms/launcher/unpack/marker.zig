@@ -23,7 +23,7 @@ const header = "PyMW runtime 4 ";
 const folder_mark = "folder ";
 /// In the name of a start of the machine's place: all of it is on the disk.
 const durable = "synced";
-const largest = 16 * 1024 * 1024;
+const largest = 256 * 1024 * 1024;
 /// Seconds for which a runtime's content is believed. Bits that rot on a disk change neither size nor time.
 const patience = 60 * 60;
 
@@ -57,9 +57,11 @@ pub fn write(arena: Allocator, home: Home, sha256: [32]u8, members: []const Entr
     try out.print(header ++ "{s}\n", .{std.fmt.bytesToHex(sha256, .lower)});
     for (try foldersOf(arena, members)) |name| try out.print(folder_mark ++ "{s}\n", .{name});
     var count: usize = 0;
+    var scratch: folder_tree.Scratch = .{};
+    defer scratch.deinit();
     for (members) |member| if (!member.is_folder) {
-        const path = try folder_tree.below(arena, home.folder, member.name);
-        const found = files.lookAtLink(arena, path) orelse return error.NotFound;
+        const brief = scratch.next();
+        const found = files.lookAtLink(brief, try folder_tree.below(brief, home.folder, member.name)) orelse return error.NotFound;
         try out.print("{d} {x:0>8} {d} {s}\n", .{ member.size, member.sum, found.written, member.name });
         count += 1;
     };
@@ -112,9 +114,11 @@ pub fn verify(arena: Allocator, home: Home, sha256: [32]u8) Unclear!bool {
     const said = try read(arena, home, sha256) orelse return false;
     if (!try isAsWritten(arena, home.folder, said)) return false;
     const buffer = try arena.alloc(u8, 1024 * 1024);
+    var scratch: folder_tree.Scratch = .{};
+    defer scratch.deinit();
     for (said.entries) |entry| {
-        const path = try folder_tree.below(arena, home.folder, entry.name);
-        const sum = sumOf(arena, path, buffer) catch |err| {
+        const brief = scratch.next();
+        const sum = sumOf(brief, try folder_tree.below(brief, home.folder, entry.name), buffer) catch |err| {
             try unlessDamaged(err);
             return false;
         };
@@ -132,14 +136,18 @@ pub fn remove(arena: Allocator, folder: []const u8) error{OutOfMemory}!void {
 
 /// Whether no file was changed, replaced, removed or added.
 fn isAsWritten(arena: Allocator, folder: []const u8, said: Said) Unclear!bool {
+    var scratch: folder_tree.Scratch = .{};
+    defer scratch.deinit();
     for (said.entries) |entry| {
-        const found = files.lookAtLink(arena, try folder_tree.below(arena, folder, entry.name)) orelse return false;
+        const brief = scratch.next();
+        const found = files.lookAtLink(brief, try folder_tree.below(brief, folder, entry.name)) orelse return false;
         if (found.kind != .file or found.size != entry.size or found.written != entry.written) return false;
     }
     // Everything that it names is there: any other file makes the number larger.
     var count = try countIn(arena, folder) orelse return false;
     for (said.folders) |name| {
-        count += try countIn(arena, try folder_tree.below(arena, folder, name)) orelse return false;
+        const brief = scratch.next();
+        count += try countIn(brief, try folder_tree.below(brief, folder, name)) orelse return false;
     }
     return count == said.folders.len + said.entries.len;
 }

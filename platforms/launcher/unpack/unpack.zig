@@ -33,20 +33,23 @@ pub fn into(arena: Allocator, folder: []const u8, payload: []const u8, durably: 
         .link_name_buffer = names[std.fs.max_path_bytes..],
     });
     var entries: std.ArrayList(marker.Entry) = .empty;
+    var scratch: folder_tree.Scratch = .{};
+    defer scratch.deinit();
     while (archive.next() catch |err| return malformed(@errorName(err))) |member| {
+        const brief = scratch.next();
         const name = std.mem.trimEnd(u8, std.mem.cutPrefix(u8, member.name, "./") orelse member.name, "/");
         if (member.kind == .directory and (name.len == 0 or std.mem.eql(u8, name, "."))) continue;
         if (!folder_tree.isSafe(name)) return malformed("a member has a path that leads out of it");
-        const path = try folder_tree.below(arena, folder, name);
+        const path = try folder_tree.below(brief, folder, name);
         switch (member.kind) {
             .directory => {
-                try folder_tree.make(arena, path);
+                try folder_tree.make(brief, path);
                 try entries.append(arena, .{ .name = try arena.dupe(u8, name), .is_folder = true });
             },
             .sym_link => return malformed("it has a link"),
             .file => {
-                const handle = try create(arena, path, member.mode & 0o111 != 0);
-                const sum = writeFile(arena, handle, &plain.reader, member.size, durably) catch |err| {
+                const handle = try create(brief, path, member.mode & 0o111 != 0);
+                const sum = writeFile(brief, handle, &plain.reader, member.size, durably) catch |err| {
                     files.close(handle);
                     return err;
                 };

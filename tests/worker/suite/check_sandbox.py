@@ -45,6 +45,18 @@ class Sandbox(running.FolderCase):
         self.assertEqual(text.to_text(output).replace("\r", ""), expected, errors)
 
 
+class PlainPaths(running.FolderCase):
+    @running.only_if(os.name == "nt")
+    def test_a_folder_with_spaces_has_a_path_without_them(self):
+        from pymw_worker.windows import short_path
+
+        folder = self.path("BOINC Daten")
+        os.mkdir(folder)
+        durable.write_in_place(os.path.join(folder, "file"), text.to_bytes(""))
+        self.assertFalse(" " in short_path.of(folder))
+        self.assertEqual(os.listdir(short_path.of(folder)), ["file"])
+
+
 class ProfileOfMacOS(unittest.TestCase):
     """Only a Mac can tell whether it keeps a task in: here, that a folder's name cannot add rules."""
 

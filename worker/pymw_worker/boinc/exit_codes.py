@@ -1,5 +1,7 @@
 """Chooses the worker's exit code for a task, from those that BOINC can describe (lib/error_numbers.h)."""
 
+import re
+
 from pymw_worker import outcome
 from pymw_worker.errors import Unloadable
 
@@ -8,6 +10,12 @@ ABORTED_BY_CLIENT = 194
 CHILD_FAILED = 195
 OUT_OF_MEMORY = 205
 INIT_FAILURE = 206
+
+# After each error exit a client doubles its pause before it contacts the project, up to hours, and even keeps
+# the error to itself until then (client/client_state.cpp, report_result_error). So the worker and the
+# launcher end with OK, and state their exit code in stderr, after these words.
+STATED = "pymw exit status: "
+STATED_WITHIN = 400  # characters at the end of stderr
 
 # The worker's exit code by the status of the task's outcome. An exception of the function is a result like
 # any other; a problem of the computer is an error, so that the project tries another computer.
@@ -26,3 +34,9 @@ def of(delivered):
     if delivered.status == outcome.UNLOADABLE and delivered.type == Unloadable.PROGRAM:
         return OK
     return OF_STATUS[delivered.status]
+
+
+def true_status(reported, stderr):
+    """Return a job's exit code, from the one that its client has reported and the text of its stderr."""
+    stated = not reported and re.search("\n%s([0-9]{3})" % STATED, stderr[-STATED_WITHIN:])
+    return stated and int(stated.group(1)) or reported

@@ -9,6 +9,8 @@ import os
 import struct
 import sys
 
+from pymw_worker import durable
+
 # prctl
 _SET_SECCOMP = 22
 _FILTER = 2
@@ -29,6 +31,10 @@ _X86_64 = (0xC000003E, 41, (101, 310, 311, 248, 249, 250, 425, 438))
 _I386 = (0x40000003, 359, (26, 347, 348, 286, 287, 288, 425, 438))
 _AARCH64 = (0xC00000B7, 198, (117, 270, 271, 217, 218, 219, 425, 438))
 _ARM = (0x40000028, 281, (26, 376, 377, 309, 310, 311, 425, 438))
+
+# clone3 and faccessat2, on all architectures. Docker before 20.10.10 refuses them with EPERM, but glibc only
+# falls back to the older calls after ENOSYS (moby/moby#42681). The newest filter's error counts.
+_TOO_NEW = (435, 439)
 
 NO_NETWORK = errno.ENETUNREACH  # the error that a task gets when it creates a socket
 
@@ -51,6 +57,14 @@ def enter(network):
     if prctl(_NO_NEW_PRIVILEGES, 1, 0, 0, 0) != 0:
         return False
     return prctl(_SET_SECCOMP, _FILTER, ctypes.c_char_p(filter_code), 0, 0) == 0
+
+
+def is_active():
+    """Return whether a filter may already apply to this process."""
+    try:
+        return "\nSeccomp:\t0\n".encode("ascii") not in durable.read_bytes("/proc/self/status")
+    except EnvironmentError:
+        return True
 
 
 def sees_all_sockets():
@@ -85,6 +99,8 @@ def _of(architecture, network, no_socketcall=False):
         rules += [(_IF_AT_LEAST, 0, 1, _X32), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)]
     for number in forbidden:
         rules += [(_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, _FAIL | errno.EPERM)]
+    for number in _TOO_NEW:
+        rules += [(_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)]
     if not network:
         if no_socketcall:
             rules += [

@@ -29,14 +29,20 @@ _UDP = 12  # bind; connect and send
 FORBIDS_TCP, FORBIDS_UDP = 4, 10  # from these versions on
 _OUTSIDE_SOCKETS_AND_SIGNALS = 3  # since version 6: abstract sockets, signals
 
-# Paths that programs and libraries read. Of /etc, only files with no information about the volunteer.
+# Installed software, and the system's caches for it.
 _READABLE = (
-    "/usr /bin /sbin /lib /lib32 /lib64 /libx32 /opt /nix/store /gnu/store /proc /sys "
-    "/etc/ld.so.cache /etc/ld.so.conf /etc/ld.so.conf.d /etc/ld.so.preload /etc/alternatives /etc/localtime "
-    "/etc/timezone /etc/ssl /etc/pki /etc/ca-certificates /etc/ca-certificates.conf /etc/fonts "
-    "/var/lib/ca-certificates "
-    "/etc/mime.types /etc/magic /etc/os-release /etc/debian_version /etc/nsswitch.conf /etc/resolv.conf "
-    "/etc/hosts /etc/host.conf /etc/gai.conf /etc/services /etc/protocols /run/systemd/resolve /etc/OpenCL"
+    "/usr /bin /sbin /lib /lib32 /lib64 /libx32 /opt /snap /nix/store /gnu/store /proc /sys "
+    "/var/lib/ca-certificates /var/cache/fontconfig /var/lib/texmf /var/lib/ghostscript /run/systemd/resolve "
+    "/etc/httpd/mime.types /etc/httpd/conf/mime.types /etc/apache/mime.types /etc/apache2/mime.types"
+).split()
+# Names in /etc: tables of the C library, and settings of languages and libraries. Nothing that may hold a
+# password or a token, as the settings of services, package managers and git do, even if anyone can read it.
+_SETTINGS = (
+    "ld.so.* ld-musl-* alternatives localtime timezone locale.* *-release debian_version passwd group shells "
+    "nsswitch.conf resolv.conf hosts host.conf gai.conf services protocols networks rpc "
+    "ssl pki ca-certificates* crypto-policies gnutls gcrypt fonts mime.types mailcap magic* terminfo inputrc "
+    "xml sgml papersize java* jvm* .java python* pypy* perl R julia octave* matplotlibrc texmf ghostscript "
+    "ImageMagick* gnuplot* openmpi* pmix* hwloc libibverbs.d flexiblasrc* fftw OpenCL vulkan drirc"
 ).split()
 # Locks of multiprocessing live in /dev/shm; graphics cards can compute.
 _DEVICES = ["/dev/" + name for name in "null zero full random urandom shm pts ptmx tty".split()]
@@ -57,11 +63,11 @@ def version():
     return number >= _OLDEST and number or 0
 
 
-def enter(slot, readable, network):
+def enter(slot, readable, network, scratch):
     """Restrict this process and its future children. Return the version in force, 0 for none.
 
     slot: absolute path of the slot folder. readable: paths of files and folders that the task needs. network:
-    whether it may use the network.
+    whether it may use the network. scratch: its folder for temporary files, which may be mounted elsewhere.
     """
     interface = version()
     if not interface:
@@ -72,12 +78,13 @@ def enter(slot, readable, network):
     if rules < 0:
         return 0
     try:
-        for path in _READABLE + list(readable):
+        for path in _READABLE + _settings() + list(readable):
             _allow(rules, path, _READ)
         for path in _DEVICES + _graphics():
             _allow(rules, path, everything & ~_EXECUTE)
         for path in network and _RESOLVERS or ():
             _allow(rules, path, everything & _CONNECT_TO_PATHS)
+        _allow(rules, scratch, everything)
         if not _allow(rules, slot, everything):
             return 0
         import ctypes
@@ -137,8 +144,20 @@ def _allow(rules, path, rights):
         os.close(descriptor)
 
 
+def _settings():
+    names = _names_in("/etc")
+    paths = ["/etc/" + name for name in _SETTINGS if "*" not in name]
+    for before, _, after in [pattern.partition("*") for pattern in _SETTINGS if "*" in pattern]:
+        paths += ["/etc/" + name for name in names if name.startswith(before) and name.endswith(after)]
+    return paths
+
+
 def _graphics():
+    return ["/dev/" + name for name in _names_in("/dev") if name.startswith(_GRAPHICS)]
+
+
+def _names_in(folder):
     try:
-        return ["/dev/" + name for name in os.listdir("/dev") if name.startswith(_GRAPHICS)]
+        return os.listdir(folder)
     except EnvironmentError:
         return []

@@ -3,6 +3,8 @@
 import os
 import sys
 
+from pymw_worker import names
+
 
 def enter(slot, readable, network):
     """Restrict this process and its future children; return a description for the task's log.
@@ -23,10 +25,20 @@ def enter(slot, readable, network):
 
 
 def _enter_linux(slot, readable, network):
-    from pymw_worker.posix import call_filter, landlock
+    from pymw_worker.posix import call_filter, landlock, private_tmp, short_path
 
-    files = landlock.enter(slot, readable, network)
-    calls = call_filter.enter(network)
+    def attempt(enter, *values):
+        # A service may run under a filter that kills it for unknown calls (SystemCallFilter in systemd.exec).
+        return (not is_filtered or _works_in_fork(enter, *values) is not False) and enter(*values)
+
+    is_filtered = call_filter.is_active()
+    scratch, temporary = os.path.join(slot, names.SCRATCH), os.environ.get("TMPDIR")
+    may_mount = not private_tmp.hides([slot] + readable) and _works_in_fork(private_tmp.enter, scratch)
+    if may_mount and private_tmp.enter(scratch):
+        short_path.replace(temporary, private_tmp.FOLDER)
+    short_path.mend_variables()
+    files = attempt(landlock.enter, slot, readable, network, scratch)
+    calls = attempt(call_filter.enter, network)
     parts = [files and "landlock %d" % files, calls and "seccomp"]
     if not files and not calls:
         return "none"
@@ -37,6 +49,23 @@ def _enter_linux(slot, readable, network):
     else:
         parts.append(files >= landlock.FORBIDS_TCP and "no TCP" or "network")
     return ", ".join([part for part in parts if part])
+
+
+def _works_in_fork(function, *values):
+    """Return whether a function returns something true in a copy of this process, and is not killed.
+
+    Returns None if there can be no more processes.
+    """
+    try:
+        child = os.fork()
+    except EnvironmentError:
+        return None
+    if not child:
+        try:
+            os._exit(int(not function(*values)))
+        finally:
+            os._exit(1)
+    return os.waitpid(child, 0)[1] == 0
 
 
 def python_folders():

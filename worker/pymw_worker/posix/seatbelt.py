@@ -8,7 +8,16 @@ import os
 
 from pymw_worker import text
 
-_DEVICES = ("/dev/null", "/dev/zero", "/dev/tty", "/dev/dtracehelper")
+_DEVICES = (
+    "/dev/null",
+    "/dev/zero",
+    "/dev/tty",
+    "/dev/dtracehelper",
+    "/dev/stdout",
+    "/dev/stderr",
+    "/dev/ptmx",
+)
+_DESCRIPTORS = "/dev/fd"  # /dev/stdout and /dev/stderr lead there
 _USERS = "/Users"
 
 
@@ -40,7 +49,7 @@ def profile(slot, readable, network):
             "(allow network* (remote unix-socket))",
             "(allow network* (local unix-socket))",
         ]
-    rules += ["(deny file-write*)", "(allow file-write* %s)" % _below([slot])]
+    rules += ["(deny file-write*)", "(allow file-write* %s)" % _below([slot, _DESCRIPTORS])]
     rules += ["(allow file-write* (literal %s))" % _quoted(path) for path in _DEVICES]
     # Names and times stay visible, because programs examine each folder above their own.
     rules.append("(deny file-read-data %s)" % _below([client, _USERS]))

@@ -1,15 +1,18 @@
-"""Unix: a short path for a folder with a long one. The path of a socket may have 107 bytes, on a Mac 103.
+"""Unix: a short and plain path for a folder in a client's data folder, which may have any name.
 
-multiprocessing creates sockets in the folder for temporary files, which is in the slot of a task.
+multiprocessing creates sockets in the folder for temporary files, and their paths may have 107 bytes, on a
+Mac 103. Many programs split paths at spaces (PuLP) or colons (PATH).
 """
 
 import glob
 import os
+import re
+import sys
 
 from pymw_worker import digests, text
 
 _FOLDER = "/tmp"  # shared by all users: each can remove only their own files
-_LONGEST = 64  # bytes; multiprocessing adds some 33
+_PLAIN = re.compile("[A-Za-z0-9/._-]{1,64}\\Z")  # multiprocessing adds some 33 characters
 
 
 def of(folder):
@@ -18,10 +21,9 @@ def of(folder):
     A link that a killed worker has left is reused. If none can be created, the path stays long.
     """
     path = os.path.abspath(folder)
-    name = text.to_bytes(path)
-    if len(name) <= _LONGEST:
+    if _PLAIN.match(path):
         return folder
-    link = _prefix() + digests.sha256_of(name)[:12]
+    link = _prefix() + digests.sha256_of(text.to_bytes(path))[:12]
     try:
         if os.path.lexists(link):
             if os.readlink(link) == path and os.lstat(link).st_uid == os.getuid():
@@ -31,6 +33,28 @@ def of(folder):
     except EnvironmentError:
         return folder
     return link
+
+
+def mend_variables():
+    """Linux, in a task's process: replace the paths that are still unusable, as where /tmp is read-only."""
+    temporary = os.environ.get("TMPDIR")
+    if temporary and not _PLAIN.match(temporary):
+        replace(temporary, _through_proc(temporary))
+    if os.pathsep in sys.prefix and "PATH" in os.environ:
+        os.environ["PATH"] = os.environ["PATH"].replace(sys.prefix, _through_proc(sys.prefix))
+
+
+def replace(path, other):
+    """Give the environment variables that have one path another."""
+    for name, value in list(os.environ.items()):
+        if value == path:
+            os.environ[name] = other
+
+
+def _through_proc(folder):
+    """Return a path of a folder that is valid while this process lives; without /proc, its own."""
+    path = "/proc/%d/fd/%d" % (os.getpid(), os.open(folder, os.O_RDONLY))
+    return os.path.isdir(path) and path or folder
 
 
 def remove(path):

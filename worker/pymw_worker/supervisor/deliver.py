@@ -94,7 +94,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
 def explain(workspace, delivered, run):
     """Write to stderr how the task ended.
 
-    After an error exit the client sends no files, so stderr must explain the failure: first the task's own
+    Projects keep no files of a failed attempt, so stderr must explain the failure: first the task's own
     stderr and traceback, then the worker's message. At the end no task can forge it and no client cut it off.
     """
     if exit_codes.of(delivered) != exit_codes.OK:
@@ -180,6 +180,11 @@ def note_unfit_python(slot, workspace, status, run, mark):
     explain(workspace, left, run)
     path = slot.path(names.UNFIT)
     notes = os.path.exists(path) and to_text(durable.read_bytes(path)) or ""
-    line = to_text("%s %s %s\n") % (kind, mark, " ".join(left.message.split()))
+    reason = " ".join(left.message.split())
+    # The first Python was the most suitable one, so its reason is the one that the scientist needs.
+    first = notes.split("\n")[0].split(" ", 2)[-1]
+    if first and first != reason:
+        reason = to_text("%s; with another Python: %s") % (first, reason)
+    line = to_text("%s %s %s\n") % (kind, mark, reason)
     durable.write_bytes(path, to_bytes(notes + line))
     return True

@@ -13,8 +13,30 @@ _BOOT_RESIDENT = (
     "loaded=set(sys.modules);import pymw_worker.supervisor.serve as m;m.main(loaded)"
 )
 
-# With these, a volunteer may have selected other code in libraries.
-_KERNEL_VARIABLES = ("OPENBLAS_CORETYPE", "NPY_DISABLE_CPU_FEATURES", "NPY_ENABLE_CPU_FEATURES")
+# The beginnings of the only variables that a task gets from a volunteer. Any other may hold a secret, change
+# a result (OPENBLAS_CORETYPE), or name a file that the sandbox refuses (SSLKEYLOGFILE). "=" ends a name.
+_NEEDED = tuple(
+    (
+        "PATH= PYMW_ _PYI_ _MEIPASS "  # the last two are those of a frozen Python
+        "SYSTEMROOT= SYSTEMDRIVE= WINDIR= COMSPEC= PATHEXT= OS= PROCESSOR_ NUMBER_OF_PROCESSORS= "
+        "PROGRAMFILES PROGRAMW6432= PROGRAMDATA= COMMONPROGRAM ALLUSERSPROFILE= "  # all of Windows
+        "SSL_CERT_ TZDIR= NIX_LD JAVA_HOME= CUDA_PATH CUDA_HOME= OCL_ICD_ QEMU_"  # where things are installed
+    ).split()
+)
+# The volunteer's language must not change results, but Pythons before 3.7 need it for file names.
+if sys.version_info < (3, 7):
+    _NEEDED += ("LANG", "LC_")
+_PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
+
+# The same on all volunteers' computers. The sandbox hides git's settings, and a user may have no name.
+_FIXED = {
+    "TZ": "UTC",
+    "USER": "boinc",
+    "LOGNAME": "boinc",
+    "USERNAME": "boinc",
+    "GIT_CONFIG_NOSYSTEM": "1",
+    "GIT_ATTR_NOSYSTEM": "1",
+}
 
 # These tell libraries such as numpy how many threads or processes to start; the default is one for each
 # processor of the computer.
@@ -29,13 +51,6 @@ THREAD_VARIABLES = (
     "LOKY_MAX_CPU_COUNT",  # joblib's
     names.PROCESSORS_VARIABLE,
 )
-
-# The client adds its own folders to these, as relative paths.
-_LIBRARY_VARIABLES = ("LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH")
-
-
-# The volunteer's language, which must not change results; but Pythons before 3.7 need it for file names.
-_LOCALE = ("LANG", "LC_")  # and LANGUAGE
 
 # Folders for users' settings and caches. A task must not depend on the volunteer's, and the client's user may
 # have no such folders.
@@ -112,7 +127,9 @@ def variables(inherited, slot, scratch, has_client, processors):
     for name in ("TMPDIR", "TEMP", "TMP"):
         result[name] = scratch
     if has_client:
-        result["TZ"] = "UTC"
+        result.update(_FIXED)
+        if inherited.get("OPENSSL_CONF") == os.devnull:  # set for an embedded Python
+            result["OPENSSL_CONF"] = os.devnull
         for name in _HOMES:
             result[name] = scratch
         # Packages that volunteers have installed for their own user stay importable.
@@ -125,15 +142,17 @@ def variables(inherited, slot, scratch, has_client, processors):
     return result
 
 
+def proxies(inherited):
+    """Return the variables that a task needs to use the network. They may hold passwords."""
+    return dict([(name, value) for name, value in inherited.items() if name.upper() in _PROXIES])
+
+
 def common_variables(inherited, has_client):
     """Return the variables for all tasks: those of this process that cannot make replicas differ."""
     result = {}
     for name, value in inherited.items():
         is_excluded = name.upper().startswith("PYTHON") or name == names.SUBREAPER_VARIABLE
-        if has_client:
-            is_excluded = is_excluded or name in _LIBRARY_VARIABLES + _KERNEL_VARIABLES
-            is_excluded = is_excluded or (name.startswith(_LOCALE) and sys.version_info >= (3, 7))
-        if not is_excluded:
+        if not is_excluded and (not has_client or (name.upper() + "=").startswith(_NEEDED)):
             result[name] = value
     # This is why the task's Python is started without -E, which would ignore these as well.
     if getattr(getattr(sys, "flags", None), "no_user_site", 0):

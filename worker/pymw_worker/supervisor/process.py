@@ -22,8 +22,9 @@ ENDED_FROM_OUTSIDE = [
     -getattr(signal, name) for name in ("SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM") if hasattr(signal, name)
 ] + [0x40010004, 0xC000013A, 0xC0000142, 0xC000026B]
 
-# Statuses that mean that this Python, or one of its libraries, was not built for this computer.
-UNFIT = [-getattr(signal, "SIGILL", 4), 0xC000001D, 0xC0000135, 0xC0000139]
+# Statuses that mean that this Python, or one of its libraries, was not built for this computer, or makes
+# system calls that it forbids.
+UNFIT = [-getattr(signal, "SIGILL", 4), -getattr(signal, "SIGSYS", 31), 0xC000001D, 0xC0000135, 0xC0000139]
 
 _CRASH = "probably a bug in compiled code, or recursion that is too deep"
 _MEMORY = "probably the computer ran out of memory, or a user killed it"

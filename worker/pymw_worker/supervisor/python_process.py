@@ -3,6 +3,7 @@
 import os
 
 from pymw_worker import names
+from pymw_worker.arguments import ask_for_network
 from pymw_worker.boinc import exit_codes
 from pymw_worker.supervisor import environment, portable, workspace
 
@@ -36,6 +37,8 @@ class PythonProcess(object):
             os.environ, self._slot.folder, scratch, self._slot.has_client, processors
         )
         variables[names.CHECKPOINT_VARIABLE] = os.path.basename(self._files.checkpoint)
+        if ask_for_network(arguments):
+            variables.update(environment.proxies(os.environ))
         start = self._start
         if portable.is_wanted(arguments):
             variables.update(portable.variables(environment.THREAD_VARIABLES))

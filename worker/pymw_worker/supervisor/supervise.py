@@ -1,9 +1,23 @@
 """Runs one task and obeys the client meanwhile, ten times a second.
 
+    client <- shared memory -> supervisor <- pipes: stdout, stderr -- the task's process, in a sandbox,
+                                   |      <- files in the slot ------ and all that it starts
+                                   +- guard (Unix) or job object (Windows): kills those if this process dies
+
+The supervisor's loop polls, and never blocks on the task. The two share only the slot: the task writes its
+outcome, progress and checkpoints there (docs/worker.md), and the supervisor trusts none of them to be whole.
+
 <suspend/> and <resume/> suspend and resume the task. <quit/>, <abort/>, a dead client or a signal to this
 process end it without a result: the tree of its processes is killed. When the task's process ends by itself,
 or has run for as long as it may, its outcome is delivered: result, log, last report and finish file, in this
 order.
+
+What must never happen:
+
+* The supervisor runs or unpickles the program's code: it could no longer answer the client.
+* A process of the task outlives the supervisor, or runs while the client has suspended it.
+* The finish file exists before the outputs are on the disk: the client would upload half a result.
+* The worker exits with an error where it could postpone, or state the error: the client would back off.
 """
 
 import os
@@ -13,14 +27,14 @@ from pymw_worker import arguments, names, outcome, outputs, reporting
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.clock import Stopwatch
-from pymw_worker.stderr import say, say_unloadable
+from pymw_worker.stderr import say, say_unloadable, write
 from pymw_worker.supervisor import deliver, live, process, python_process, trust, workspace
 from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.supervisor.workspace import can_be_sealed
 from pymw_worker.text import message_of
 
 if os.name == "nt":
-    from pymw_worker.windows import sandbox
+    from pymw_worker.windows import sandbox, short_path
 else:
     from pymw_worker.posix import short_path
 
@@ -82,7 +96,7 @@ class Supervisor(object):
         else:
             self._runner = python_process.PythonProcess(options, slot, self._workspace, client, start)
         self._tree = None
-        self._scratch = slot.path(workspace.SCRATCH)
+        self._scratch = slot.path(names.SCRATCH)
         self._suspended = False
 
     def run(self):
@@ -138,7 +152,9 @@ class Supervisor(object):
         return exit_codes.OK
 
     def _tidy(self):
-        """Undo changes for the task outside of its folder, and remove files that its slot must not keep."""
+        """Undo changes for the task outside of its folder, and let the client empty the slot."""
+        if self._slot.has_client:
+            workspace.make_removable(self._slot.folder)
         if os.name != "nt":
             short_path.remove(self._scratch)
         elif self._slot.has_client:
@@ -176,8 +192,7 @@ class Supervisor(object):
         return self._client.previous_elapsed > 0
 
     def _start(self):
-        if os.name != "nt":
-            self._scratch = short_path.of(self._scratch)
+        self._scratch = short_path.of(self._scratch)
         self._tree = self._runner.start(self._bundle, self._arguments, self._scratch)
         self._stdout = process.Capture(self._tree.stdout)
         self._stderr = process.Capture(self._tree.stderr)
@@ -346,6 +361,10 @@ class Supervisor(object):
         state = facts.state
         if state.kills > KILLS_ALLOWED:
             code = exit_codes.OUT_OF_MEMORY
+        # A client expects its output files behind links.
+        if code != exit_codes.OK and self._result != self._slot.path(self._options.result):
+            write("%s%d\n" % (exit_codes.STATED, code))
+            code = exit_codes.OK
         if code == exit_codes.OK:
             deadline = self._clock.now() + LAST_REPORT_TIMEOUT
             while not self._client.report(state.cpu, state.cpu, 1.0) and self._clock.now() < deadline:

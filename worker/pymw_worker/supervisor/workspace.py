@@ -11,9 +11,7 @@ from pymw_worker import container, durable, names, outcome
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
 
-SCRATCH = "pymw_scratch"
-
-_FOLDERS = (names.TASK_FOLDER, SCRATCH, names.SAVED)
+_FOLDERS = (names.TASK_FOLDER, names.SCRATCH, names.SAVED)
 _FILES = (
     names.OUTCOME,
     names.PACKED,
@@ -175,9 +173,16 @@ class Workspace(object):
             remove(self._slot.path(names.REPORTS))
             self._remove_all(_NAMED_CHECKPOINT)
             self._empty_outbox()
-        for name in (SCRATCH, names.OUTCOME, names.PACKED, names.TRACEBACK, names.PROGRESS, names.SANDBOX):
+        for name in (
+            names.SCRATCH,
+            names.OUTCOME,
+            names.PACKED,
+            names.TRACEBACK,
+            names.PROGRESS,
+            names.SANDBOX,
+        ):
             remove(self._slot.path(name))
-        for path in (self.task_folder, self._slot.path(SCRATCH)):
+        for path in (self.task_folder, self._slot.path(names.SCRATCH)):
             if not os.path.isdir(path):
                 os.mkdir(path)
 
@@ -250,12 +255,25 @@ def _remove_tree(path):
 
     shutil.rmtree(path, True)
     if os.path.exists(path):  # the task may have taken away permissions
-        os.chmod(path, stat.S_IRWXU)
-        for folder, folders, files in os.walk(path):
-            for inside in [os.path.join(folder, name) for name in folders + files]:
-                if not os.path.islink(inside):
-                    os.chmod(inside, stat.S_IRWXU)
+        make_removable(path)
         shutil.rmtree(path)
+
+
+def make_removable(path):
+    """Give back the permissions that are needed to remove a folder's contents, as far as that is possible."""
+    _allow(path)
+    for folder, folders, files in os.walk(path):
+        for name in folders + (os.name == "nt" and files or []):  # Windows removes no read-only file
+            _allow(os.path.join(folder, name))
+
+
+def _allow(path):
+    try:
+        mode = os.lstat(path).st_mode
+        if not stat.S_ISLNK(mode) and mode & stat.S_IRWXU != stat.S_IRWXU:
+            os.chmod(path, stat.S_IMODE(mode) | stat.S_IRWXU)
+    except EnvironmentError:
+        pass
 
 
 def _job(bundle, arguments):

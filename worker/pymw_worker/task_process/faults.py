@@ -1,14 +1,16 @@
 """Distinguishes errors that the computer causes from exceptions of the program itself.
 
 An exception that the program would raise everywhere is a result. A damaged or too old installed package, a
-library that does not load and a broken disk are not results: another Python or computer may succeed.
+library that does not load, a broken disk and a refusal of the sandbox are not results: another Python or
+computer may succeed.
 """
 
 import errno
 import os
+import re
 import sys
 
-from pymw_worker import text
+from pymw_worker import durable, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import Unloadable
 
@@ -43,14 +45,45 @@ def of_computer(error, frames, slot, folder):
     kind = type(error)  # isinstance would call the exception's own code
     if not issubclass(kind, Exception) or not os.path.exists(os.path.join(slot, init_data.NAME)):
         return None
-    if issubclass(kind, EnvironmentError) and error.errno in _BROKEN:
-        reason = "this computer refused what the task needs: %s"
-        return Unloadable(reason % text.message_of(error))
+    # Before the imports: another Python would be refused the same, and then hide this reason with its own.
+    refusal = _refusal(kind, error, slot)
+    if refusal:
+        return Unloadable(refusal % text.message_of(error))
     if _names_foreign_module(kind, error, folder) or _is_from_import(kind, error, frames, folder):
         reason = "the task imports what Python %d.%d on this computer cannot load: %s: %s"
         version = tuple(sys.version_info[:2])
         return Unloadable(reason % (version + (kind.__name__, text.reason(error))), Unloadable.MODULE)
     return None
+
+
+def _refusal(kind, error, slot):
+    """Return a sentence with %s for the message, if an error is this computer's refusal; otherwise None."""
+    number = issubclass(kind, EnvironmentError) and error.errno
+    if number in _BROKEN or (kind is RuntimeError and "start new thread" in text.message_of(error)):
+        return "this computer refused what the task needs: %s"
+    path = number and error.filename
+    if type(path) is not str:
+        return None
+    # For a program whose loader is missing, the system says that the program itself is (execve(2)).
+    if number in (errno.ENOENT, errno.ENOEXEC) and _is_foreign_program(path, number):
+        return "this computer cannot run a program, which needs another C library or processor: %s"
+    own = [os.path.realpath(folder) for folder in (slot, os.environ.get("TMPDIR", slot))]
+    if number == errno.EACCES and not [folder for folder in own if _is_own(os.path.realpath(path), folder)]:
+        return "this computer or its sandbox does not let tasks use a file outside of their folder: %s"
+    return None
+
+
+def _is_foreign_program(name, number):
+    """Return whether a path, or a name in PATH, is a program for another Linux. number: the errno."""
+    folders = os.sep in name and [""] or os.environ.get("PATH", "").split(os.pathsep)
+    for folder in folders:
+        path = os.path.join(folder, name)
+        if os.path.isfile(path) and os.access(path, os.X_OK | os.R_OK):
+            head = durable.read_bytes(path, 4096).decode("latin-1")
+            loader = re.search("\0(/[!-~]*/ld[!-~]*\\.so[.0-9]*)\0", head)
+            is_refused = number == errno.ENOEXEC or (loader and not os.path.exists(loader.group(1)))
+            return head.startswith("\x7fELF") and bool(is_refused)
+    return False
 
 
 def is_of_program(error):

@@ -115,7 +115,7 @@ class Settings:
         one_result_per_account: whether an account, and not only a computer, gets at most one result of a
             workunit. For projects in which strangers check each other's results.
         next_rpc_delay: seconds until an idle client asks again. A lower value starts tasks sooner, but causes
-            more requests.
+            more requests. Clients with other projects wait at least 75 seconds.
         deadline_grace: seconds for which late results are accepted after their deadline, and after the
             server's start.
         retry_patience: seconds for which a failed task waits for another computer, if all computers of the

@@ -38,7 +38,9 @@ _REASONS = {
 _STDERR_HEAD = re.compile(r"<core_client_version>[^<]*</core_client_version>\s*<!\[CDATA\[")
 _STDERR_TAIL = "]]>"
 # The client also inserts its own message, and marks around the task's output.
-_MARKS = re.compile(r"<message>.*?</message>|</?stderr_txt>|^pymw unloadable: .*$", re.DOTALL | re.MULTILINE)
+_MARKS = re.compile(
+    r"<message>.*?</message>|</?stderr_txt>|^pymw (?:unloadable|exit status): .*$", re.DOTALL | re.MULTILINE
+)
 # A message of the launcher or the worker: YYYY-mm-dd HH:MM:SS (pid): text.
 MESSAGE = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+\): (.+)$", re.MULTILINE)
 _LONGEST_CAUSE = 300  # characters

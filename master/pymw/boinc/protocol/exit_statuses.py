@@ -37,6 +37,7 @@ class Fault(IntEnum):
     TASK = 1  # the task, which would most likely fail on other computers too
     HOST = 2  # the computer: another one may succeed
     VOLUNTEER = 3  # the volunteer, who aborted it
+    UNFIT = 4  # the computer lacks what the task needs: that is its fault only if another one has it
 
 
 class ExitStatus(NamedTuple):
@@ -65,8 +66,8 @@ EXIT_STATUSES = {
     ABORTED_BY_PROJECT: ExitStatus("aborted by the project", Fault.HOST),
     ABORTED_VIA_GUI: ExitStatus("aborted by the volunteer", Fault.VOLUNTEER),
     204: ExitStatus("the application ended in a way that the client could not determine", Fault.HOST),
-    exit_codes.OUT_OF_MEMORY: ExitStatus("not enough memory on this computer", Fault.HOST),
-    exit_codes.INIT_FAILURE: ExitStatus("the task could not be loaded on this computer", Fault.HOST),
+    exit_codes.OUT_OF_MEMORY: ExitStatus("not enough memory on this computer", Fault.UNFIT),
+    exit_codes.INIT_FAILURE: ExitStatus("the task could not be loaded on this computer", Fault.UNFIT),
     OVERDUE: ExitStatus("took longer than its deadline", Fault.HOST),
 }
 EXIT_STATUSES |= {
@@ -77,7 +78,11 @@ EXIT_STATUSES |= {
 
 
 def fault_of(exit_status: int) -> Fault:
-    """Return what made a result fail. With exit status 0, its output was the problem."""
+    """Return what made a result fail. With exit status 0, its output was the problem.
+
+    A task runs in a separate process, so it cannot cause an unknown status. A computer can: if the client's
+    execv fails, as on a disk that is mounted noexec, the status is errno (client/app_start.cpp).
+    """
     if exit_status in EXIT_STATUSES:
         return EXIT_STATUSES[exit_status].fault
-    return Fault.HOST if exit_status < 0 else Fault.TASK
+    return Fault.HOST if exit_status else Fault.TASK

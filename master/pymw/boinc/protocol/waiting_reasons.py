@@ -181,7 +181,9 @@ def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     rest = _of_holders(project, job.holders, now) if job.holders else general or _of_unsent(job, now)
     if job.errors and job.problem and rest.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
-        rest = Reason(rest.kind, f"{rest.text}; the last attempt failed: {problem}", rest.is_fixable)
+        text = f"{rest.text}; the last attempt failed: {problem}"
+        # Programs warn once for each fixable kind, and must learn of a failure whatever they wait for.
+        rest = Reason(rest.kind if rest.is_fixable else "failed", text, True)
     if job.quorum > 1 and job.successes:
         ordinal = _ORDINALS.get(job.successes + 1, "further")
         text = f"waiting for a {ordinal} computer to agree: {rest.text}"

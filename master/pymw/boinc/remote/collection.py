@@ -9,6 +9,8 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import Executor
 from pathlib import Path
 
+from pymw_worker.boinc.exit_codes import true_status
+
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.backend import Comparison, FinishedJob, Replica
 from pymw.boinc.protocol.jobs import LOG_NBYTES
@@ -25,6 +27,7 @@ from pymw.system import files
 log = logging.getLogger(__name__)
 _PAUSE = 10.0  # seconds after a write error, such as a full disk, until files are fetched again
 _GIVE_UP = 86_400.0  # seconds of such errors after which the job fails
+_UNDO_SECONDS = 30.0  # for pymw_assimilator to turn a stated failure into an error
 _NO_JOB = "no such job"
 # The output files of an earlier program's job: the result, the log, the task's own files.
 _MAX_NBYTES = (1 << 30, LOG_NBYTES, 1 << 34)
@@ -45,6 +48,7 @@ class Collection:
         self._executor = executor
         self._unwritable_since: float | None = None
         self._next_try = 0.0
+        self._stated_since: dict[int, float] = {}  # by result
 
     def fetch(self, names: Iterable[str]) -> list[FinishedJob]:
         """Return the outcomes of these jobs. Raises ProjectError.
@@ -110,8 +114,17 @@ class Collection:
             self._next_try = now + _PAUSE
             return None
 
-    def _success(self, job: str, fields: Fields) -> FinishedJob:
+    def _success(self, job: str, fields: Fields) -> FinishedJob | None:
         canonical_id = fields.integer("canonical_resultid", high=LARGEST_ID)
+        if not canonical_id:  # see stock/assimilator/stated_failures.py
+            if fields.integer("error_mask"):
+                return self._failure(job, fields)
+            self._jobs.reopen(job)
+            return None
+        if true_status(0, replies.stderr(fields)):
+            now = time.monotonic()
+            if now < self._stated_since.setdefault(canonical_id, now) + _UNDO_SECONDS:
+                return None
         for result in self._rpc.results(self._job_id(job)):
             if result.id == canonical_id and result.outputs:
                 numbers = range(min(result.outputs, len(_MAX_NBYTES)))

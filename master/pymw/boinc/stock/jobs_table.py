@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 import pymysql
+from pymw_worker.boinc.exit_codes import true_status
 
 from pymw.boinc.protocol import endings, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
@@ -46,7 +47,7 @@ Condition = tuple[str, Sequence[str]]  # on workunits `w`, and its arguments
 
 log = logging.getLogger("pymw")
 
-_SILENCE = 3600.0  # seconds: idle clients of a stock project ask less and less often
+SILENCE = 3600.0  # seconds: idle clients of a stock project ask less and less often
 _RESULTS = """
 SELECT w.name, w.min_quorum, r.server_state, r.outcome, r.validate_state, r.hostid, r.report_deadline,
     r.received_time, r.exit_status, COALESCE(h.rpc_time, 0), RIGHT(r.stderr_out, 4000)
@@ -218,7 +219,7 @@ def waiting_reasons_of(rows: Rows, names: Sequence[str], versions: Sequence[str]
         return {}
     now = time.time()
     (last,) = rows("SELECT MAX(rpc_time) FROM host", ())[0]
-    situation = Situation(versions=versions, last_request=last or None, silence=_SILENCE)
+    situation = Situation(versions=versions, last_request=last or None, silence=SILENCE)
     active = {host for (host,) in rows(_ACTIVE, (now - DAY,))}
     results: dict[str, list[tuple[Any, ...]]] = {}
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
@@ -238,11 +239,13 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> Jo
             # A client that computes does not ask for work meanwhile.
             holders.append(Holder(host, deadline, now if last_request > now - DAY else last_request))
         tried.add(host)
-        successes += outcome == Outcome.SUCCESS and validity != Validity.INVALID
-        unchecked += outcome == Outcome.SUCCESS and validity == Validity.INIT
-        if outcome in (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR):
+        text = (stderr or b"").decode("utf-8", "replace")
+        if outcome in (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR) or true_status(0, text):
             errors += 1
-            problem = endings.cause(exit_status, (stderr or b"").decode("utf-8", "replace"))
+            problem = endings.cause(exit_status, text)
+        elif outcome == Outcome.SUCCESS:
+            successes += validity != Validity.INVALID
+            unchecked += validity == Validity.INIT
         if exit_status == UNSTARTED_LATE and received < deadline:
             clocks.append(host)
     quorum = results[0][0]

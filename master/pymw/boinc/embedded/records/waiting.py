@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from pymw_packager import names
 
 from pymw.boinc.embedded.records import hosts, messages
-from pymw.boinc.embedded.scheduling import workload
+from pymw.boinc.embedded.scheduling import pauses, workload
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol import jobs, waiting_reasons
@@ -18,7 +18,6 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
 
 _KNOWN_DAYS = 30
-_LEAST_SILENCE, _SILENT_PERIODS = 120.0, 10.0  # seconds; multiples of next_rpc_delay
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
 # An earlier version has written no `platforms`.
@@ -29,11 +28,6 @@ _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = 
 _RESULTS = """
 SELECT result.*, host.last_rpc FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ?
 ORDER BY result.id"""
-
-
-def silence(settings: Settings) -> float:
-    """Return the seconds without a request after which a computer counts as silent."""
-    return max(_LEAST_SILENCE, _SILENT_PERIODS * settings.next_rpc_delay)
 
 
 def of_project(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Reason | None:
@@ -67,7 +61,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         versions=_platforms(db),
         computers=[row["names"].split() for row in db.execute(_PLATFORMS, (now - _KNOWN_DAYS * DAY,))],
         last_request=db.execute("SELECT max(last_rpc) FROM host").fetchone()[0],
-        silence=silence(settings),
+        silence=pauses.silence(settings.next_rpc_delay),
         next_try=hosts.next_try(db, settings, now - DAY),
         url=settings.url,
     )

@@ -7,6 +7,9 @@ import json
 import logging
 import sqlite3
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from pymw_worker.boinc.exit_codes import true_status
 
 from pymw.boinc.embedded.http.uploads import Digest, Uploads
 from pymw.boinc.embedded.records import hosts, messages
@@ -93,6 +96,7 @@ def _take(
     now: float,
 ) -> bool:
     """Record a reported result; return whether it is a success."""
+    report = replace(report, exit_status=true_status(report.exit_status, report.stderr))
     outcome, fault, digest = Outcome.CLIENT_ERROR, fault_of(report.exit_status), None
     if report.exit_status in _LATE and now >= row["deadline"]:  # as after a night in which it was closed
         fault = Fault.VOLUNTEER
@@ -120,6 +124,8 @@ def _take(
         comparisons.wait(db, row["id"], row["workunit"], digest, workunit.by_program)
     if fault == Fault.HOST and is_open and report.exit_status != ABORTED_BY_PROJECT:
         transitions.count_errors(db, [host], now)
+    if fault == Fault.UNFIT:  # one faulty program must not use up the computer's tasks for the day
+        hosts.count_sent(db, host, -1, now)
     transitions.settle(db, row["workunit"], now)
     return digest is not None
 

@@ -19,8 +19,9 @@ _LEAST_ON = 0.05  # of the time: a new client may report far too little
 _ELEMENTS = 30_000  # the same, with all else that is in it
 _MESSAGES = 1000
 _PREFERENCES = re.compile(
-    "<(cpu_usage_limit|max_ncpus_pct|ram_max_used_busy_pct|ram_max_used_idle_pct)>([^<]*)</"
+    "<(cpu_usage_limit|max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20})>([^<]*)</"
 )
+_GIGABYTE = 2**30  # in preferences
 _END, _REPORT_END = "</scheduler_request>", "</result>"
 
 
@@ -82,7 +83,7 @@ class SchedulerRequest:
     has. trickles: how many trickle-up messages it sends. messages: those about running tasks, with the tasks'
     names, oldest first. multiple_clients: whether several clients may run on this computer; each counts as a
     computer. no_new_tasks: whether the volunteer wants no tasks, not even lost ones again. taken: how many of
-    the reports the database has already.
+    the reports the database has already. has_other_projects: whether any has a resource share.
     """
 
     authenticator: str
@@ -103,6 +104,7 @@ class SchedulerRequest:
     multiple_clients: bool = False
     no_new_tasks: bool = False
     taken: int = 0
+    has_other_projects: bool = False
 
 
 def read(body: bytes) -> SchedulerRequest:
@@ -175,6 +177,7 @@ def _read(text: str) -> SchedulerRequest:
         messages=[(name, message) for _, name, message in sorted(messages, key=itemgetter(0))],
         multiple_clients=fields.integer("allow_multiple_clients") != 0,
         no_new_tasks=fields.integer("dont_send_work") != 0,
+        has_other_projects=fields.number("resource_share_fraction", 1) < 1,
     )
 
 
@@ -185,7 +188,6 @@ def _computer(request: Fields) -> Computer:
     ncpus, memory = fields.integer("p_ncpus", 1, 1, 4096), fields.number("m_nbytes")
     # A client starts a task if it fits while the computer is idle.
     lent = max(preferences.number(f"ram_max_used_{when}_pct", 0, 0, 100) for when in ("busy", "idle"))
-    disk = Fields(request.get("disk_usage", ""))
     on_fraction = (preferences.number("cpu_usage_limit") or 100) / 100  # 0 stands for no limit, too
     for name in ("on_frac", "active_frac"):  # of the time, and of the time in which the client runs
         on_fraction *= times.number(name, 1)
@@ -203,10 +205,24 @@ def _computer(request: Fields) -> Computer:
         processors=max(1, min(ncpus, int(ncpus * (preferences.number("max_ncpus_pct") or 100) / 100))),
         on_fraction=min(1.0, max(_LEAST_ON, on_fraction)),
         lent_memory=memory * (lent or 100) / 100,
-        lent_disk=max(1.0, disk.number("d_project_share") - disk.number("d_boinc_used_project"))
-        if disk
-        else 0.0,
+        lent_disk=_lent_disk(fields, Fields(request.get("disk_usage", "")), preferences),
     )
+
+
+def _lent_disk(computer: Fields, usage: Fields, preferences: Fields) -> float:
+    """Return the bytes that BOINC may still use, as max_allowable_disk in its sched/sched_send.cpp does.
+
+    d_project_share is not a limit: the client only enforces it once all projects together use too much.
+    """
+    if not (total := computer.number("d_total")):
+        return 0.0
+    free = computer.number("d_free") - preferences.number("disk_min_free_gb") * _GIGABYTE
+    limits = (
+        preferences.number("disk_max_used_gb") * _GIGABYTE,
+        preferences.number("disk_max_used_pct") / 100 * total,
+    )
+    used = usage.number("d_boinc_used_total")
+    return max(1.0, min([free, *(limit - used for limit in limits if limit)]))
 
 
 def _report(text: str, sections: list[str]) -> ReportedResult | None:

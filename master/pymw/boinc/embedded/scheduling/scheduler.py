@@ -1,7 +1,23 @@
-"""The scheduler: one request of a client, one reply; everything in one transaction.
+"""The scheduler: answers one request of a client in one transaction.
 
-Each request may come twice, late, or after its reply was lost. So the scheduler compares the tasks that a
-client has with those that it was given: missing ones are sent again, useless ones are aborted.
+    server     http/        reads the request (request.py), and hashes the uploads that it reports
+                 │
+               Scheduler    in the server's writer, one request at a time:
+                 │          takes reports (reports.py) ─► settles their workunits (validation/)
+                 │          chooses work (work_choice.py), sets the pause (pauses.py), replies (replies.py)
+              database ◄─── programs and `pymw project`, in other processes, submit and cancel jobs
+
+Only the database is shared. What a Scheduler keeps in memory (positions in the queue, shares, app versions)
+is a hint that a restart or a rollback may drop. Each request may come twice, late, or after its reply was
+lost. So the scheduler compares the tasks that a client has with those that it was given: missing ones are
+sent again, useless ones are aborted.
+
+What must never happen:
+
+* A reply leaves before its transaction is committed: the client would delete results that we then lose.
+* A computer gets two results of one workunit: it could confirm its own error.
+* Two threads use one Scheduler, or it waits for the network: every other client would wait, too.
+* We take a client's turns from its other projects (pauses.py).
 """
 
 from __future__ import annotations
@@ -14,12 +30,12 @@ from collections.abc import Callable, Mapping, Sequence
 from pymw_platforms import BROWSER
 
 from pymw.boinc.embedded.http.uploads import Digest
-from pymw.boinc.embedded.records import accounts, app_versions, bans, hosts, messages, problems
+from pymw.boinc.embedded.records import accounts, app_versions, bans, hosts, messages, problems, tallies
 from pymw.boinc.embedded.records.accounts import Account
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.hosts import Host, TooManyHosts
 from pymw.boinc.embedded.records.input_files import Staged
-from pymw.boinc.embedded.scheduling import learning, replies, reports
+from pymw.boinc.embedded.scheduling import learning, pauses, replies, reports
 from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
@@ -70,8 +86,12 @@ class Scheduler:
     ) -> None:
         """Create a scheduler.
 
-        code_sign_key: text of the public one. secret: with which uploads are certified. forget: removes an
-        uploaded file, if it exists. browsers: whether they get tasks.
+        Args:
+            settings: of the project.
+            code_sign_key: text of the public key.
+            secret: certifies uploads.
+            forget: removes an uploaded file, if it exists.
+            browsers: whether they get tasks.
         """
         self._browsers = browsers
         self.settings = settings
@@ -84,6 +104,7 @@ class Scheduler:
         self._silent_hosts = SilentHosts(settings)
         self._versions: Sequence[AppVersion] = ()
         self._newest = 0
+        self._last_work = 0.0  # unix time at which the project last had unfinished results
 
     def start_again(self) -> None:
         """Forget the positions in the queue, because a transaction was rolled back."""
@@ -154,7 +175,10 @@ class Scheduler:
         digests: Mapping[str, Digest],
         now: float,
     ) -> str:
-        parts = [self._head(), element("next_rpc_delay", f"{self.settings.next_rpc_delay:g}")]
+        pause = self._pause(db, request, now)
+        parts = [self._head(), element("next_rpc_delay", f"{pause.maximum:g}")]
+        if pause.minimum:  # the last one counts, so a longer one may follow
+            parts.append(element("request_delay", f"{pause.minimum:g}"))
         parts.append(_client_identity(account, host))
         hosts.keep_tasks(db, request, host)
         messages.take(db, host.id, request.messages, now)
@@ -171,10 +195,19 @@ class Scheduler:
                 message("The project's key has changed: please remove it and add it again", "notice")
             )
         else:
-            parts.append(self._work(db, request, host, now))
+            parts.append(self._work(db, request, host, pause.minimum, now))
         return block("scheduler_reply", *parts)
 
-    def _work(self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, now: float) -> str:
+    def _pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
+        tally = tallies.tally(db)
+        if tally.unsent or tally.in_progress or not 0 < self._last_work <= now:
+            self._last_work = now
+        return pauses.pause(self.settings.next_rpc_delay, request.has_other_projects, now - self._last_work)
+
+    def _work(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float
+    ) -> str:
+        """Return the reply's tasks. pause: seconds before which the client cannot ask for more."""
         versions = app_versions.choose(self._all_versions(db), request.platforms)
         if not versions:
             if not request.wants_work or not self._versions:
@@ -197,7 +230,7 @@ class Scheduler:
         if request.wants_work and limit > 0:
             workload = _workload(request, rows, resent, host, estimates, now)
             processors = request.computer.processors
-            share = self._shares.of(db, host.ncpus * host.fpops, processors, workload.cores, now)
+            share = self._shares.of(db, host.ncpus * host.fpops, processors, workload.cores, pause, now)
             wanted = WorkRequest(
                 request=request,
                 host=host,

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pymw.boinc.embedded.records import tallies
+from pymw.boinc.embedded.scheduling import pauses
 from pymw.boinc.embedded.scheduling.request import Computer
 from pymw.boinc.protocol.jobs import Workunit
 
@@ -16,7 +17,7 @@ from pymw.boinc.protocol.jobs import Workunit
 # transfers.
 _MARGIN = 1.1
 
-_PRESENT = 60.0  # seconds since the last request of a client that is running
+_PRESENT = pauses.SHARED + 15  # seconds since the last request of a client that is running
 _PERIODS = 5  # multiples of the time after which idle clients ask again
 _TRANSFERS = 10.0  # seconds that a client takes to ask, and to get the files
 _SHORT = 5  # times as long as a client takes to get more: such a task is short
@@ -152,15 +153,17 @@ class Shares:
         self._seen: tuple[int, int] = (0, 0)
         self._computers, self._power = 0, 0.0
 
-    def of(self, db: sqlite3.Connection, power: float, processors: int, held: int, now: float) -> Share:
-        """Return the share of a computer. power: operations a second. held: tasks that it has."""
+    def of(
+        self, db: sqlite3.Connection, power: float, processors: int, held: int, pause: float, now: float
+    ) -> Share:
+        """Return the share of a computer. power: operations a second. held: tasks. pause: its minimum."""
         # Counted once a second, and when there is a new computer.
         seen = int(now), db.execute("SELECT max(id) FROM host").fetchone()[0]
         if seen != self._seen:
             self._computers, self._power = db.execute(_POWER, (now - self._present,)).fetchone()
             self._seen = seen
         part = min(1.0, power / self._power) if self._computers > 1 and self._power else 1.0
-        return Share(share(tallies.tally(db).unsent, held, part), processors, self._soon)
+        return Share(share(tallies.tally(db).unsent, held, part), processors, self._soon + pause)
 
 
 def lacking(computer: Computer, workunit: Workunit) -> str:

@@ -11,6 +11,7 @@ import sqlite3
 
 from pymw_worker.boinc import exit_codes
 
+from pymw.boinc.embedded.scheduling import pauses
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import transitions
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
@@ -24,7 +25,7 @@ COUNT = f"""NOT (
     OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS}))"""
 
 _PER_TRANSACTION = 200  # in one transaction
-_RECENT_SECONDS = 86_400
+_DAY = 86_400.0
 _OVERDUE = f"""
 SELECT id, workunit FROM result
 WHERE state = {State.IN_PROGRESS:d} AND deadline < ? LIMIT {_PER_TRANSACTION}"""
@@ -39,6 +40,13 @@ _RETRIES = f"""
 SELECT workunit FROM (SELECT workunit, created FROM result
     WHERE state = {State.UNSENT:d} AND retry = 1 LIMIT 10000)
 WHERE created < ? ORDER BY random() LIMIT {_PER_TRANSACTION}"""
+# The same for workunits that a computer was unfit for, and that none has done.
+_UNFIT = f"""
+SELECT workunit FROM (
+    SELECT workunit FROM result WHERE state = {State.UNSENT:d} AND retry = 1 LIMIT 10000) AS waiting
+WHERE (SELECT max(fault = {Fault.UNFIT:d}) > max(outcome = {Outcome.SUCCESS:d})
+    FROM result WHERE workunit = waiting.workunit)
+ORDER BY random() LIMIT {_PER_TRANSACTION}"""
 # Replicas of workunits that were sent: as old as these are, they are at the head of the queue.
 _REPLICAS = f"""
 SELECT DISTINCT workunit FROM (
@@ -49,7 +57,7 @@ SELECT DISTINCT workunit FROM (
     SELECT 1 FROM result WHERE result.workunit = waiting.workunit AND host IS NOT NULL) LIMIT
     {_PER_TRANSACTION}"""
 _NOT_TRIED = f"""
-SELECT 1 FROM host WHERE last_rpc > :now - {_RECENT_SECONDS} AND id NOT IN (
+SELECT 1 FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
     SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT}) LIMIT 1"""
 _IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
 _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workunit = ? LIMIT 1"
@@ -62,6 +70,10 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
 
     Call it in a transaction. uptime: seconds since the server's start, before which no client could ask.
     """
+    # Just after the start, no computer has had the time to show that it is active.
+    active = pauses.silence(settings.next_rpc_delay)
+    for row in db.execute(_UNFIT).fetchall():
+        _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, active if uptime > active else _DAY)
     if uptime < settings.deadline_grace:
         return False
     overdue = db.execute(_OVERDUE, (now - settings.deadline_grace,)).fetchall()
@@ -85,9 +97,9 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
     return len(overdue) == _PER_TRANSACTION or len(untaken) == _PER_TRANSACTION
 
 
-def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float) -> bool:
-    """Return whether all computers of the last day have had a workunit."""
-    return db.execute(_NOT_TRIED, {"workunit": workunit, "now": now}).fetchone() is None
+def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: float = _DAY) -> bool:
+    """Return whether all computers that have asked in the last `recent` seconds have had a workunit."""
+    return db.execute(_NOT_TRIED, {"workunit": workunit, "now": now, "recent": recent}).fetchone() is None
 
 
 def adjust(db: sqlite3.Connection, seconds: float) -> None:
@@ -95,8 +107,10 @@ def adjust(db: sqlite3.Connection, seconds: float) -> None:
     db.execute(f"UPDATE result SET deadline = deadline + ? WHERE state = {State.IN_PROGRESS:d}", (seconds,))
 
 
-def _give_up(db: sqlite3.Connection, workunit: int, mask: ErrorMask, now: float) -> None:
+def _give_up(
+    db: sqlite3.Connection, workunit: int, mask: ErrorMask, now: float, recent: float = _DAY
+) -> None:
     """Fail a workunit that every recently seen computer has already had."""
     undecided = (db.execute(query, (workunit,)).fetchone() for query in (_IN_PROGRESS, _IS_COMPARED))
-    if is_tried_by_all(db, workunit, now) and not any(undecided):
+    if is_tried_by_all(db, workunit, now, recent) and not any(undecided):
         transitions.fail(db, [workunit], mask)

@@ -219,7 +219,7 @@ def settle(db: sqlite3.Connection, workunit: int, now: float) -> None:
         make_results(db, workunit, row["name"], len(results), decision.create, row["target_nresults"], now)
     if decision.canonical is not None:
         db.execute("UPDATE workunit SET canonical = ? WHERE id = ?", (decision.canonical, workunit))
-        if any(result.fault == Fault.TASK for result in results):
+        if any(result.fault in (Fault.TASK, Fault.UNFIT) for result in results):
             _count_task_errors(db, workunit, now)
     elif decision.error_mask:
         db.execute("UPDATE workunit SET error_mask = ? WHERE id = ?", (int(decision.error_mask), workunit))
@@ -285,9 +285,9 @@ def _judge(db: sqlite3.Connection, decision: Decision, now: float) -> None:
 
 
 def _count_task_errors(db: sqlite3.Connection, workunit: int, now: float) -> None:
-    """Count a task error as the computer's, where other computers could do the task."""
+    """Count the failures of a task against their computers, now that another computer has done it."""
     rows = db.execute(
-        "SELECT host FROM result WHERE workunit = ? AND fault = ?", (workunit, Fault.TASK)
+        "SELECT host FROM result WHERE workunit = ? AND fault IN (?, ?)", (workunit, Fault.TASK, Fault.UNFIT)
     ).fetchall()
     count_errors(db, [row["host"] for row in rows], now)
 

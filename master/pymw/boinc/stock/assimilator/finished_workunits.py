@@ -9,6 +9,7 @@ from typing import Any
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.boinc.stock.assimilator import stated_failures
 from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import DatabaseAccess
 from pymw.errors import ProjectError
@@ -24,11 +25,14 @@ _REPORTED = (Outcome.SUCCESS, Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 _ENDED_BATCHES = "3, 4"  # states of a batch: aborted, retired
 
 # The query names the index, because the server may otherwise scan all workunits by id. A batch with a row was
-# submitted through BOINC's web RPCs: its files must stay until its scientist has fetched them.
+# submitted through BOINC's web RPCs: its files must stay until its scientist has fetched them. Such workunits
+# may be ready for weeks, so only new ones are examined for stated failures.
 _FINISHED = f"""
-    SELECT w.id, w.name, w.error_mask, w.canonical_resultid FROM workunit w FORCE INDEX (wu_assim)
+    SELECT w.id, w.name, w.error_mask, w.canonical_resultid, {stated_failures.CONDITION}
+    FROM workunit w FORCE INDEX (wu_assim)
     LEFT JOIN batch b ON b.id = w.batch AND b.state NOT IN ({_ENDED_BATCHES})
-    WHERE w.appid = %s AND w.assimilate_state = {_READY} AND w.id > %s AND w.id %% %s = %s AND b.id IS NULL
+    WHERE w.appid = %s AND w.assimilate_state = {_READY} AND w.id > %s AND w.id %% %s = %s
+    AND (b.id IS NULL OR w.mod_time > NOW() - INTERVAL 1 MINUTE AND {stated_failures.CONDITION})
     ORDER BY w.id LIMIT {ROUND}"""
 _RESULTS = """
     SELECT r.workunitid, r.name, r.outcome, r.exit_status, r.hostid, p.name, r.cpu_time, r.elapsed_time,
@@ -89,8 +93,13 @@ class FinishedWorkunits:
 
     def after(self, last_id: int) -> list[FinishedWorkunit]:
         """Return the next finished workunits by id, at most ROUND. last_id: the last id to skip."""
-        rows = self._database.rows(_FINISHED, (self._app, last_id, *self._share))
-        return [FinishedWorkunit(*row) for row in rows]
+        while True:
+            rows = self._database.rows(_FINISHED, (self._app, last_id, *self._share))
+            failures = [FinishedWorkunit(*row[:-1]) for row in rows if row[-1]]
+            if not failures:
+                return [FinishedWorkunit(*row[:-1]) for row in rows]
+            for workunit in failures:
+                stated_failures.undo(self._database, workunit.id, workunit.canonical)
 
     def canonical_results(self, workunits: Sequence[FinishedWorkunit]) -> dict[int, ReturnedResult]:
         """Return the canonical results of workunits, by workunit."""

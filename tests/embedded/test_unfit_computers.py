@@ -1,0 +1,86 @@
+"""A computer that cannot load or start a task: the task moves on or fails soon, and the computer stays."""
+
+import time
+from collections.abc import Callable
+from contextlib import closing
+
+import pytest
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.project import Project
+from pymw.boinc.embedded.records import database
+from pymw.boinc.embedded.records.job_queries import Failure, Success
+from pymw.boinc.embedded.validation import deadlines
+from pymw.boinc.protocol.jobs import Workunit
+
+from tests.embedded.played import Played
+from tests.embedded.test_waiting import running
+
+__all__ = ["running"]
+Play = Callable[..., Played]
+Submit = Callable[..., Workunit]
+STDERR = "2026-12-18 13:15:39 (42): no numpy\npymw unloadable: module\npymw exit status: 206"
+
+
+def give_back(client: Played) -> None:
+    """The client takes all tasks that it gets, and cannot load them."""
+    client.ask()
+    assert client.tasks
+    for name in list(client.tasks):
+        client.finish(name)
+    client.done = [report.replace("words", STDERR) for report in client.done]
+    client.ask(0)
+
+
+def tidy(project: Project, later: float = 0) -> None:
+    with closing(database.connect(Layout(project.folder).database)) as db, database.transaction(db):
+        deadlines.tidy(db, project.settings, 1000, time.time() + later)
+
+
+def test_the_task_waits_for_an_active_computer_and_the_reason_is_known(
+    project: Project, running: None, play: Play, submit: Submit
+) -> None:
+    unfit, fit = play(), play()
+    fit.ask(0)
+    submit()
+    give_back(unfit)
+    tidy(project)
+    reason = project.reasons(["wu"])["wu"]
+    assert reason.is_fixable and reason.text.endswith("the last attempt failed: no numpy")
+    fit.ask()
+    fit.finish("wu_1")
+    fit.ask(0)
+    assert isinstance(project.finished(["wu"])[0].outcome, Success)
+    assert sorted(host.errors for host in project.hosts()) == [0, 1], "only now is it the computer's fault"
+
+
+def test_the_task_fails_when_the_other_computer_is_silent(
+    project: Project, play: Play, submit: Submit
+) -> None:
+    play().ask(0)
+    submit()
+    give_back(play())
+    tidy(project, 400)
+    outcome = project.finished(["wu"])[0].outcome
+    assert isinstance(outcome, Failure) and [each.exit_status for each in outcome.attempts] == [206]
+
+
+def test_a_faulty_program_does_not_cost_a_computer_the_next_one(play: Play, submit: Submit) -> None:
+    client = play()
+    for program in range(3):
+        for number in range(20):
+            submit(f"wu{program}_{number}")
+        give_back(client)
+    submit("corrected")
+    client.ask()
+    assert list(client.tasks) == ["corrected_0"]
+
+
+@pytest.mark.parametrize("errno", [2, 8, 13])
+def test_a_client_that_cannot_start_the_launcher_does_not_fail_the_task(
+    project: Project, play: Play, submit: Submit, errno: int
+) -> None:
+    submit(max_error_results=0)
+    client = play()
+    client.ask()
+    client.fail("wu_0", errno)
+    assert client.ask(0) and not project.finished(["wu"])

@@ -1,0 +1,147 @@
+"""Ordinary programs run on odd volunteers' computers; what one refuses is never the program's exception."""
+
+from __future__ import annotations
+
+import os
+import stat
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from pymw_worker import durable
+from pymw_worker.posix import landlock, private_tmp
+
+from tests.worker.job import BOOT, Job, Jobs
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
+]
+
+# Before the worker starts: a filter with one rule, as Docker and systemd install them.
+FILTER = """
+import ctypes, struct
+rules = [(0x20, 0, 0, 0), (0x35, 0, 2, %d), (0x25, 1, 0, %d), (6, 0, 0, %d), (6, 0, 0, 0x7FFF0000)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *rule) for rule in rules))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(38, 1, 0, 0, 0) == prctl(22, 2, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
+"""
+# The same, in a namespace of the worker's own. The checkout may be in /tmp, so its files stay.
+READ_ONLY_TMP = """
+import ctypes, subprocess
+assert ctypes.CDLL(None).unshare(0x20000) == 0
+for arguments in ("--make-rprivate /", "--rbind /tmp /tmp", "-o remount,bind,ro /tmp"):
+    subprocess.check_call(["mount", *arguments.split()])
+"""
+UNSHARE = 272 if os.uname().machine == "x86_64" else 97
+
+
+def value(job: Job, before: str = "") -> object:
+    job.start(boot=f"{before}\n{BOOT}")
+    assert job.wait() == 0, job.stderr()
+    return job.value()
+
+
+@pytest.fixture
+def data_folder() -> Iterator[Path]:
+    """A client's folder with a long and odd name. Like real ones, it is not in /tmp."""
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
+        yield Path(folder, "BOINC Daten: ü" + "x" * 60)
+
+
+ORDINARY = """
+import ctypes, getpass, grp, mimetypes, multiprocessing, os, pwd, subprocess
+def task():
+    mimetypes.init()
+    pwd.getpwuid(os.getuid()), grp.getgrgid(os.getgid())
+    with multiprocessing.Manager() as manager:
+        manager.list([1])
+    subprocess.check_call("git init -q . && touch $TMPDIR/x && echo a > /dev/stderr", shell=True)
+    return getpass.getuser(), bool(ctypes.CDLL(None).tmpfile())
+"""
+
+
+@pytest.mark.parametrize("may_mount", [True, False])
+def test_ordinary_programs_run_where_tmp_is_read_only(data_folder: Path, may_mount: bool) -> None:
+    before = READ_ONLY_TMP
+    if not may_mount:
+        before += FILTER % (UNSHARE, UNSHARE, 0x50001)  # EPERM
+    job = Job(data_folder, ORDINARY)
+    try:
+        has_tmp = may_mount and not private_tmp.hides([sys.prefix, __file__])
+        assert value(job, before) == ("boinc", has_tmp)
+    finally:
+        job.close()
+
+
+def test_a_task_starts_threads_under_an_old_docker(jobs: Jobs) -> None:
+    source = "import threading\ndef task():\n    threading.Thread().start()\n    return 1\n"
+    assert value(jobs(source), FILTER % (435, 435, 0x50001)) == 1  # clone3: EPERM
+
+
+def test_a_task_runs_without_landlock_where_its_calls_are_deadly(jobs: Jobs) -> None:
+    job = jobs("def task():\n    return 1\n")
+    assert value(job, FILTER % (444, 446, 0x80000000)) == 1
+    assert job.log().facts["sandbox"] == "seccomp, no network"
+
+
+@pytest.mark.forks_too
+def test_a_task_gets_only_the_variables_that_it_needs(jobs: Jobs, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("SSLKEYLOGFILE", "AWS_SECRET_ACCESS_KEY", "https_proxy", "PATHS"):
+        monkeypatch.setenv(name, "/var/log/secret")
+    source = "import os, ssl\ndef task():\n    ssl.create_default_context()\n    return dict(os.environ)\n"
+    job = jobs(source)
+    assert job.run() == 0
+    assert "/var/log/secret" not in job.value().values() and job.value()["PATH"].endswith(os.environ["PATH"])
+
+
+LOADER = """
+import os, re, subprocess
+def task():
+    program = re.sub(rb"/ld-linux", b"/ld-other", open("/bin/true", "rb").read())
+    with open("solver", "wb") as file:
+        file.write(program)
+    os.chmod("solver", 0o755)
+    subprocess.call("./solver")
+"""
+
+
+@pytest.mark.parametrize(
+    ("source", "reason"),
+    [
+        (LOADER, "needs another C library"),
+        ("def task():\n    open('/etc/hostname')\n", "outside of their folder: "),
+        ('def task():\n    raise RuntimeError("can\'t start new thread")\n', "this computer refused"),
+    ],
+    ids=["loader", "sandbox", "threads"],
+)
+def test_what_a_computer_refuses_goes_to_another_one(jobs: Jobs, source: str, reason: str) -> None:
+    job = jobs(source)
+    assert job.run("--retry") == 206
+    assert reason in job.outcome().message and job.outcome().type == ""
+
+
+@pytest.mark.parametrize("call", ["open('true')", "__import__('subprocess').call('no-such-program')"])
+def test_what_is_missing_everywhere_is_the_program_s_exception(jobs: Jobs, call: str) -> None:
+    job = jobs(f"def task():\n    {call}\n")
+    assert job.run() == 0 and job.outcome().type == "FileNotFoundError"
+
+
+def test_the_client_can_remove_all_that_a_task_leaves(jobs: Jobs) -> None:
+    job = jobs(
+        "import os\ndef task():\n    os.makedirs('a/b/c')\n    os.chmod('a/b', 0)\n    os.chmod('a', 0o500)\n"
+    )
+    assert job.run() == 0
+    assert {path.stat().st_mode & stat.S_IRWXU for path in job.slot.rglob("[abc]")} == {stat.S_IRWXU}
+
+
+def test_a_mac_empties_its_drive_s_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    commands = list[int]()
+    monkeypatch.setattr(sys, "platform", "darwin")
+    monkeypatch.setattr(durable, "_syncs", [True])
+    monkeypatch.setattr("fcntl.F_FULLFSYNC", 51, raising=False)
+    monkeypatch.setattr("fcntl.fcntl", lambda _, command: commands.append(command))
+    durable.write_bytes(str(tmp_path / "checkpoint"), b"state")
+    assert commands == [51]

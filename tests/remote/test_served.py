@@ -6,6 +6,7 @@ import hashlib
 import socket
 import time
 from collections.abc import Iterator
+from dataclasses import asdict
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
@@ -17,6 +18,7 @@ from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
+from pymw_packager.layers.targets import Target
 
 from tests.master.interfaces.tasks import eventually
 from tests.remote.conftest import Site
@@ -164,6 +166,7 @@ def test_what_the_project_is_is_public(http: httpx.Client, tmp_path: Path) -> No
         "output_files": True,
         "cores": 0,
         "runtimes": ["", "wasi"],
+        "targets": [asdict(Target("x86_64-pc-linux-gnu", takes_layers=True))],
     }
     assert http.get("pymw.json").json() == {**facts, **offered}
     assert "<results_in_progress>0</results_in_progress>" in http.get("server_status.php?counts=1").text

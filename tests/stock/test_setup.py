@@ -18,11 +18,13 @@ from pymw.errors import ProjectError
 from pymw.programs import task_keys
 from pymw_packager import launcher_config
 from pymw_packager.launcher_config import LauncherConfig
+from pymw_packager.layers.targets import Target
 from pymw_worker import outcome, values
 
 from tests.stock.fresh_project import QUICK, FreshProject
 
 PYTHONS = (Pythons("", "2.5-"),)  # QUICK builds app versions without one
+TARGETS = tuple(map(Target, sorted(DEFAULT_PLATFORMS)))
 
 
 def config_of(project: FreshProject, version: str, platform: str) -> LauncherConfig:
@@ -50,7 +52,7 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
         assert config_of(fresh_project, "1.00", platform).trust == (public,)
         assert f"{platform} added with ID {rows[100, platform]}" in output
     assert project_facts.read(fresh_project.home.facts) == project_facts.Facts(
-        "pymw", (public,), 1, (), PYTHONS, output_files=True
+        "pymw", (public,), 1, (), PYTHONS, output_files=True, targets=TARGETS
     )
     assert stat.S_IMODE(fresh_project.home.facts.stat().st_mode) == 0o644
     assert output.splitlines()[-1].startswith("done; start the daemons with bin/start")
@@ -169,7 +171,7 @@ def test_an_upgrade_makes_the_next_version_with_the_same_keys_and_platforms(
     assert fresh_project.home.task_dir == tmp_path / "tasks"
     public = task_keys.read_public(key).public.hex()
     assert project_facts.read(fresh_project.home.facts) == project_facts.Facts(
-        "pymw", (public,), 3, (), PYTHONS, output_files=True
+        "pymw", (public,), 3, (), PYTHONS, output_files=True, targets=tuple(map(Target, sorted(platforms)))
     )
     new = task_keys.create(tmp_path / "bob.pem").path
     fresh_project.setup("--upgrade", "--app-version", "2.0", "--key", new, "--key", key, *QUICK)

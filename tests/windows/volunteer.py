@@ -106,7 +106,9 @@ class Windows:
 
     def _request(self, scenario: str, files: Path, slot: Path, job: Job) -> dict[str, Any]:
         for name, data in job.inputs.items():
-            (files / name).write_bytes(sign(data, self._key) if self._key else data)
+            (files / name).write_bytes(
+                sign(data, self._key) if self._key and data.startswith(b"PYMW") else data
+            )
         return {
             "scenario": scenario,
             "slot": self.wine.path(slot),

@@ -44,6 +44,9 @@ SLOT_VARIABLE = "PYMW_SLOT"
 # ... and the name of the checkpoint's file in it.
 CHECKPOINT_VARIABLE = "PYMW_CHECKPOINT"
 
+# ... and the folders of its layers with packages.
+LAYERS_VARIABLE = "PYMW_LAYERS"
+
 # ... and the number of processors that the client gives it. Since 3.13, Python itself reads this at startup.
 PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"
 

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
+from pymw_packager.layers.plan import Plan
 from pymw_worker import manifest, signatures
 from pymw_worker.arguments import Live
 from pymw_worker.bundle import SOURCE
@@ -17,8 +18,9 @@ from pymw import results
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.backend import Backend, Comparison, Job, batch_of, data_name
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw.boinc.protocol.jobs import VERSION
+from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
+from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
 from pymw.programs import runtime_limits, task_keys
@@ -50,10 +52,12 @@ class Refusals:
         min_quorum: int,
         outputs: Sequence[str] = (),
         runtime: str = "",
+        brings_python: bool = False,
     ) -> PyMWError | None:
         """Return why a task is refused; None if it is not. Warn once if few volunteers can run it.
 
         min_quorum: results that must agree. outputs: patterns of its output files. runtime: where it runs.
+        brings_python: whether its Python is a layer.
         """
         if outputs and not self._backend.sends_files():
             return InterfaceError(
@@ -61,7 +65,7 @@ class Refusals:
                 "with pymw-package, or run pymw_setup --upgrade on a stock server"
             )
         refusal = self._of_runtime(runtime)
-        if refusal is None:
+        if refusal is None and not brings_python:
             refusal = runtime_limits.refusal(bundle) if runtime else self._of_python(bundle)
         return self._of_agreement(agreement, min_quorum) or refusal
 
@@ -180,9 +184,12 @@ class JobMaker:
         self._backend = backend
         self._arguments = arguments
         self._refusals = Refusals(backend)
-        # By digest: the bundle in the form that is sent, without its data; its and its large files' names
-        # in the project.
-        self._staged: dict[str, tuple[CodeBundle, str, tuple[str, ...]]] = {}
+        remedy = "pymw-package" if backend.learns else "pymw_setup --upgrade"
+        self._environments = environments.Environments(backend.targets, remedy)
+        # By digest and layers: the bundle in the form that is sent, without its data; its and its large
+        # files' names in the project.
+        self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
+        self._layers: dict[str, str] = {}  # their names in the project, by SHA-256
 
     def demand_of(self, task: Task, bundle: CodeBundle, longest: float) -> Demand | PyMWError:
         """Return a task's requirements, or the reason why the project cannot run it.
@@ -192,7 +199,13 @@ class JobMaker:
         options = task.options
         agreement = options.agreement or self.agreement
         quorum, outputs = self.demand.min_quorum, options.outputs
-        if refusal := self._refusals.of(bundle, agreement, quorum, outputs, options.runtime):
+        try:
+            plan = self._environments.plan(bundle, options)
+        except InterfaceError as error:
+            return error
+        if refusal := self._refusals.of(
+            bundle, agreement, quorum, outputs, options.runtime, plan.brings_python
+        ):
             return refusal
         seconds = options.seconds or self.demand.seconds
         if seconds is None or isinstance(task, PackedJob):
@@ -219,10 +232,13 @@ class JobMaker:
         live: the messages that the task should send while it runs.
         """
         agreement = task.options.agreement or self.agreement
-        if bundle.digest not in self._staged:
-            self._staged[bundle.digest] = self._stage(bundle, batch_of(name))
-        packed, staged, data = self._staged[bundle.digest]
-        line = f"--python {bundle.python} --max-result {demand.max_nbytes} --task {name}"
+        plan = self._environments.plan(bundle, task.options)
+        if (bundle.digest, plan.fact) not in self._staged:
+            self._staged[bundle.digest, plan.fact] = self._stage(bundle, plan, batch_of(name))
+        packed, staged, data = self._staged[bundle.digest, plan.fact]
+        line = (
+            f"--python {plan.launchers_python(bundle.python)} --max-result {demand.max_nbytes} --task {name}"
+        )
         if task.options.runtime:
             line += f" --memory {demand.memory}"
         for number, file in enumerate(bundle.large):
@@ -243,6 +259,12 @@ class JobMaker:
             bundle=staged,
             arguments=self._signed(arguments),
             data=data,
+            layers=tuple(
+                Input(self._layers[layer.sha256], layer.name, True, users)
+                for layer, users in plan.users.items()
+            ),
+            platforms=tuple(plan.platforms),
+            layers_disk=plan.disk,
             command_line=f"{line} {self._arguments}".strip(),
             demand=dataclasses.replace(
                 demand,
@@ -257,6 +279,7 @@ class JobMaker:
     def stage_again(self) -> None:
         """Stage all code bundles again on their next use, because the project may have removed them."""
         self._staged.clear()
+        self._layers.clear()
 
     def limit(self, options: Options) -> int:
         """Return the maximum size of a task's result file in bytes."""
@@ -273,8 +296,11 @@ class JobMaker:
             seconds = self.run_times.of(bundle.digest)
         return min(rounded(seconds), latest) if seconds else None
 
-    def _stage(self, bundle: CodeBundle, batch: str) -> tuple[CodeBundle, str, tuple[str, ...]]:
-        packed = bundle.compressed()
+    def _stage(self, bundle: CodeBundle, plan: Plan, batch: str) -> tuple[CodeBundle, str, tuple[str, ...]]:
+        for layer in plan.users:
+            if layer.sha256 not in self._layers:
+                self._layers[layer.sha256] = self._backend.stage_file(layer.path, batch)
+        packed = environments.completed(bundle, plan).compressed()
         if packed.head_size > manifest.MAX_HEAD:
             log.warning(
                 "%s has more files than app versions from an older pymw-package can read: build a new one",

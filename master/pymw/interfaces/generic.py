@@ -18,12 +18,14 @@ from typing import Any
 
 from pymw_packager import launcher_config, payload, worker_archive
 from pymw_packager.errors import PackagerError
+from pymw_packager.layers.targets import of_this_computer
 from pymw_packager.user_path import user_path
 from pymw_worker import names
 from pymw_worker.arguments import Live
 
 from pymw import results
 from pymw.errors import InterfaceError, ModuleMissing, UntrustedResult
+from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.programs import runtime_limits
@@ -104,6 +106,7 @@ class GenericInterface(Interface):
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
         self._shared: set[Path] = set()  # files of bundles with large arguments
         self._started_tasks = 0
+        self._environments = environments.Environments(of_this_computer, "pymw-package")
         self._lock = threading.Lock()
         self._idle = list(range(num_workers))
         self._residents: dict[int, ResidentWorker] = {}
@@ -232,12 +235,16 @@ class GenericInterface(Interface):
         """
         assert task.bundle is not None
         folder = self._made_folder()
+        options = self._runtime_options(task, folder) if task.options.runtime else []
+        if task.options.environment or task.options.packages:
+            plan = self._environments.plan(task.bundle, task.options)
+            task.bundle = environments.completed(task.bundle, plan)
+            options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
         bundle = folder / task.bundle.digest
         if not bundle.exists():
             if task.bundle.without_arguments:
                 self._replace_shared(bundle)
             files.write(bundle, [task.bundle.data], sync=False)
-        options = self._runtime_options(task, folder) if task.options.runtime else []
         resident = self._residents.get(number) or self._started(folder, number)
         call = task.call
         if call is not None:

@@ -89,6 +89,16 @@ def _path(typed: str | PathLike[str]) -> str:
     return str(user_path(typed)) if fspath(typed).startswith("~") else fspath(typed)
 
 
+def _packages(name: str, value: Any) -> tuple[str, ...]:
+    return _several(name, value, 'names of packages, such as "netCDF4"', str)
+
+
+def _environment(name: str, value: Any) -> str | bool | None:
+    if not isinstance(value, str | PathLike | bool | None):
+        raise TypeError(f"{name} is {value!r}: it must be the path of a file, True or False")
+    return str(user_path(value).absolute()) if isinstance(value, str | PathLike) else value
+
+
 def _runtime(name: str, value: Any) -> str:
     if not isinstance(value, str):
         raise TypeError(f'{name} is {value!r}: it must be "wasi", or "" for a normal Python')
@@ -123,6 +133,10 @@ class Options:
         portable: Send the function's source, for workers with other versions of Python.
         python: Versions of Python in which the source means the same, such as "2.7-3.12"; "": found out.
         modules: Modules to send or require, besides those that PyMW finds.
+        packages: Packages to send to volunteers, besides those that the task imports, such as "netCDF4".
+        environment: A file that states the task's packages, instead of the program's own: requirements,
+            pylock.toml, uv.lock or a script with inline dependencies. False: none are sent. True: the
+            program's own, also for generic.
         dep_funcs: With portable, functions and classes of the program that the function calls.
         files: Data files and folders for the task's current folder: paths, or a mapping of names there to
             paths.
@@ -173,6 +187,8 @@ class Options:
         None, lambda name, value: None if value is None else checks.whole(name, value)
     )
     runtime: str = _option("", _runtime)
+    packages: tuple[str, ...] = _option((), _packages)
+    environment: str | bool | None = _option(None, _environment)
 
     def __post_init__(self) -> None:
         for name, check in _CHECKS.items():
@@ -241,6 +257,8 @@ class TaskOptions(TypedDict, total=False):
     max_error_results: int | None
     cores: int | None
     runtime: str
+    packages: str | Iterable[str]
+    environment: str | PathLike[str] | bool | None
 
 
 _CHECKS: dict[str, Callable[[str, Any], Any]] = {

@@ -106,16 +106,21 @@ class _Relocatable(SchemeDictionaryDestination):
         return super().write_to_fs(scheme, path, stream, is_executable)
 
 
+def trim(folder: Path) -> None:
+    """Remove from installed packages what no task needs."""
+    for folder_of_tests in package_imports.unneeded_tests(folder):
+        shutil.rmtree(folder_of_tests)
+    for record in folder.glob("*.dist-info/RECORD"):
+        _keep_what_travels(record, folder)
+
+
 def finish(folder: Path, minor: str) -> None:
     """Remove from installed packages what no task needs, and compile the rest.
 
     Raises:
         InterpreterError: this machine has no Python of this version, or a package is not for it.
     """
-    for folder_of_tests in package_imports.unneeded_tests(folder):
-        shutil.rmtree(folder_of_tests)
-    for record in folder.glob("*.dist-info/RECORD"):
-        _keep_what_travels(record, folder)
+    trim(folder)
     python = library.compiler(minor)
     # A package may carry files for other versions of Python, which do not compile.
     with contextlib.suppress(InterpreterError):

@@ -10,6 +10,7 @@ import tempfile
 import zipfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from installer.exceptions import InstallerError
@@ -58,27 +59,48 @@ def install(
     """
     if not pip_arguments:
         return
-    minor = minor_of(version)
-    package_list = pip.without_passwords(" ".join(without_constraints(pip_arguments)))
-    progress(f"fetching {package_list} for {platform.name}")
     # Not in the output folder: requirements may hold passwords, and a killed build leaves them behind.
     with tempfile.TemporaryDirectory(prefix="pymw-packages-") as work:
-        problem = f"pip has no {package_list} for Python {minor} on {platform.name}"
-        target = _Target(platform, version, _abi(minor, free_threaded), _tags(platform, glibc))
+        get = partial(fetch, platform, version, work=Path(work), glibc=glibc, free_threaded=free_threaded)
         try:
-            wheels = _Order(target, pip_arguments, problem, Path(work)).wheels(progress)
+            wheels = get(pip_arguments, progress=progress)
         except NoWheelError:
             free = without_constraints(pip_arguments)
             if free == list(pip_arguments):
                 raise
-            wheels = _Order(target, free, problem, Path(work)).wheels(progress)
-        for wheel in wheels:
-            try:
-                installation.unpack(wheel, platform, prefix)
-            except (InstallerError, ValueError, KeyError, AttributeError, zipfile.BadZipFile) as error:
-                raise FormatError(f"{wheel.name} is not a wheel as it should be: {error}.") from error
+            wheels = get(free, progress=progress)
+        unpack(wheels, platform, prefix)
     if prefix.packages.is_dir():
-        installation.finish(prefix.packages, minor)
+        installation.finish(prefix.packages, minor_of(version))
+
+
+def fetch(
+    platform: Platform,
+    version: str,
+    pip_arguments: Sequence[str],
+    work: Path,
+    progress: Callable[[str], None],
+    *,
+    glibc: str | None = None,
+    free_threaded: bool = False,
+    public: set[tuple[str, str]] | None = None,
+) -> list[Path]:
+    """Return the wheels of packages and of what they need, below `work`. See `install`, and `pip.run`."""
+    minor = minor_of(version)
+    package_list = pip.without_passwords(" ".join(without_constraints(pip_arguments)))
+    progress(f"fetching {package_list} for {platform.name}")
+    problem = f"pip has no {package_list} for Python {minor} on {platform.name}"
+    target = _Target(platform, version, _abi(minor, free_threaded), _tags(platform, glibc))
+    return _Order(target, pip_arguments, problem, work, public).wheels(progress)
+
+
+def unpack(wheels: Sequence[Path], platform: Platform, prefix: Prefix) -> None:
+    """Install wheels. Raises FormatError."""
+    for wheel in wheels:
+        try:
+            installation.unpack(wheel, platform, prefix)
+        except (InstallerError, ValueError, KeyError, AttributeError, zipfile.BadZipFile) as error:
+            raise FormatError(f"{wheel.name} is not a wheel as it should be: {error}.") from error
 
 
 def without_constraints(pip_arguments: Sequence[str]) -> list[str]:
@@ -103,7 +125,15 @@ class _Target:
 class _Order:
     """The wheels that a platform needs of what was asked for."""
 
-    def __init__(self, target: _Target, pip_arguments: Sequence[str], problem: str, work: Path) -> None:
+    def __init__(
+        self,
+        target: _Target,
+        pip_arguments: Sequence[str],
+        problem: str,
+        work: Path,
+        public: set[tuple[str, str]] | None,
+    ) -> None:
+        self._public = public
         self._target = target
         self._platform = target.platform
         self._pip_arguments = list(pip_arguments)
@@ -191,7 +221,7 @@ class _Order:
         wanted = self._folder() / "wanted.txt"
         wanted.write_text("\n".join([*selection.settings, *lines, ""]), encoding="utf-8")
         command = ["wheel", "--no-deps", "--wheel-dir", str(folder), "-r", str(wanted)]
-        pip.run(command, f"pip could not build {shown}", self._variables)
+        pip.run(command, f"pip could not build {shown}", self._variables, self._public)
         (wheel,) = folder.glob("*.whl")
         tags = sorted({tag.platform for tag in parse_wheel_filename(wheel.name)[3]} - {"any"})
         own_abi = _abi(library.RUNNING, library.FREE_THREADED)
@@ -213,7 +243,7 @@ class _Order:
         for _ in range(MOST_ROUNDS):
             folder = self._folder()
             command = ["download", "--dest", str(folder), *options, *selection.arguments, *self._dependencies]
-            has_backtracked = pip.run(command, self._problem, self._variables)
+            has_backtracked = pip.run(command, self._problem, self._variables, self._public)
             fetched = sorted(folder.glob("*.whl"))
             wheels, missing = markers.choose(fetched, selection.requirements, self._environment)
             if not missing:

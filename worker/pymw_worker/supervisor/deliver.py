@@ -30,6 +30,7 @@ class RunFacts(object):
         self.stdout = stdout
         self.stderr = stderr
         self.left = []  # names of files that are deleted with the task's folder
+        self.packages = []  # of its environment, as NAME==VERSION
 
 
 def settle(path, status, description, max_result):
@@ -80,6 +81,8 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     facts = _facts(workspace, run)
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
+    if run.packages:
+        facts["packages"] = " ".join(run.packages)
     log.write(
         log_path,
         facts,

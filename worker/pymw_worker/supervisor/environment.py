@@ -76,12 +76,15 @@ _CERTIFICATES = (
 
 
 class Starter(object):
-    """Starts each task in a new Python process."""
+    """Starts each task in a new Python process. python: its command; None for this process's program."""
+
+    def __init__(self, python=None):
+        self._python = python or [sys.executable]
 
     def start(self, paths, folder, environment):
         """Start the process of a task and return its Tree. paths: of bundle, arguments and slot."""
         return process.spawn(
-            [sys.executable, "-c", names.START % "task_process.task", archive()] + paths, folder, environment
+            self._python + ["-c", names.START % "task_process.task", archive()] + paths, folder, environment
         )
 
     def close(self):

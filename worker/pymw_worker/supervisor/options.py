@@ -67,6 +67,9 @@ def _with_options(parser):
         default=[],
         help="another input file, which is NAME in the task's folder; may be repeated",
     )
+    parser.add_option(
+        "--layers", metavar="FOLDER", default="", help="where the layers are, if there is no client"
+    )
     parser.add_option("--task", metavar="NAME", default="", help="the task that the arguments must name")
     parser.add_option("--run", metavar="NAME", default="", help="... and its run")
     for name, metavar, description in (

@@ -2,7 +2,7 @@
 
 import os
 
-from pymw_worker import names
+from pymw_worker import names, outcome
 from pymw_worker.arguments import ask_for_network
 from pymw_worker.boinc import exit_codes
 from pymw_worker.supervisor import environment, portable, workspace
@@ -12,15 +12,17 @@ class PythonProcess(object):
     """The part of the supervisor that is specific to tasks in a Python process; compare WasiProcess.
 
     options: of the command line. slot, files, client: the supervisor's Slot, Workspace and client. start:
-    starts the task's process, as Starter.start does. grace: seconds in which the task may end by itself.
+    starts the task's process, as Starter.start does. layers: the JobLayers. grace: seconds in which the task
+    may end by itself.
     """
 
-    def __init__(self, options, slot, files, client, start):
+    def __init__(self, options, slot, files, client, start, layers):
         self._options = options
         self._slot = slot
         self._files = files
         self._client = client
         self._start = start
+        self._layers = layers
         self.grace = client.grace
 
     def prepare(self):
@@ -39,13 +41,22 @@ class PythonProcess(object):
         variables[names.CHECKPOINT_VARIABLE] = os.path.basename(self._files.checkpoint)
         if ask_for_network(arguments):
             variables.update(environment.proxies(os.environ))
-        start = self._start
+        start, readable, python, layers = self._start, [], None, self._layers.chosen
+        variables.pop(names.LAYERS_VARIABLE, None)  # of a task that has started this worker
+        if layers:
+            variables.update(layers.variables())
+            if self._layers.must_unpack():
+                return layers.unpack(self._files.task_folder, variables)
+            readable, python = layers.paths(), layers.command()
+        if python:
+            start = environment.Starter(python).start
         if portable.is_wanted(arguments):
             variables.update(portable.variables(environment.THREAD_VARIABLES))
-            start = environment.Starter().start
+            start = environment.Starter(python).start
         return start(
             [bundle, arguments, self._slot.folder]
-            + [os.path.realpath(self._slot.resolve(source)) for _, source in self._options.data],
+            + [os.path.realpath(self._slot.resolve(source)) for _, source in self._options.data]
+            + readable,
             self._files.task_folder,
             variables,
         )
@@ -65,8 +76,8 @@ class PythonProcess(object):
         return False
 
     def is_busy(self, status):
-        """Return False: the Python has already started."""
-        return False
+        """Return whether layers could not be unpacked now."""
+        return self._layers.is_unpacking and status == outcome.UNWRITABLE
 
     def settle(self, status, stderr):
         """Return the exit status: the task itself has written its outcome, or has crashed."""

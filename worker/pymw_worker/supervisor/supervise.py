@@ -28,7 +28,7 @@ from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.clock import Stopwatch
 from pymw_worker.stderr import say, say_unloadable, write
-from pymw_worker.supervisor import deliver, live, process, python_process, trust, workspace
+from pymw_worker.supervisor import deliver, job_layers, live, process, python_process, trust, workspace
 from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.supervisor.workspace import can_be_sealed
 from pymw_worker.text import message_of
@@ -89,12 +89,15 @@ class Supervisor(object):
         self._workspace = workspace.Workspace(
             slot, self._bundle, self._arguments, self._is_sealed, bool(options.runtime)
         )
+        self._layers = job_layers.JobLayers(slot, options, self._is_sealed)
         if options.runtime:
             from pymw_worker.supervisor import wasi_process  # only now: it imports pickle, which is slow
 
             self._runner = wasi_process.WasiProcess(options, slot, self._workspace, client, clock)
         else:
-            self._runner = python_process.PythonProcess(options, slot, self._workspace, client, start)
+            self._runner = python_process.PythonProcess(
+                options, slot, self._workspace, client, start, self._layers
+            )
         self._tree = None
         self._scratch = slot.path(names.SCRATCH)
         self._suspended = False
@@ -115,6 +118,7 @@ class Supervisor(object):
             return self._finish(deliver.RunFacts("in an earlier run", self._workspace.state))
         refusal = trust.refusal(self._slot, self._options, self._bundle, self._arguments)
         refusal = refusal or trust.network_refusal(self._slot, self._arguments)
+        refusal = refusal or self._layers.refusal(self._bundle)
         if refusal:
             self._workspace.begin_anew()
             outcome.write(
@@ -137,6 +141,9 @@ class Supervisor(object):
                 self._tree.kill(self._runner.grace)
             self._tidy()
         if end == ENDED:
+            if self._has_unpacked():
+                self._workspace.state.starts -= 1  # the task itself has not started yet
+                return self.run()
             if self._runner.has_refused(self._tree.status):
                 self._say("starting from the beginning, the checkpoint cannot be used")
                 self._workspace.clear()
@@ -150,6 +157,11 @@ class Supervisor(object):
         if end == clients.ABORT:
             return exit_codes.ABORTED_BY_CLIENT
         return exit_codes.OK
+
+    def _has_unpacked(self):
+        """Return whether the process that has ended has made the task's layers ready."""
+        has_failed = self._tree.status != 0 or os.path.exists(self._workspace.path(names.OUTCOME))
+        return self._layers.is_unpacking and not has_failed
 
     def _tidy(self):
         """Undo changes for the task outside of its folder, and let the client empty the slot."""
@@ -194,6 +206,8 @@ class Supervisor(object):
     def _start(self):
         self._scratch = short_path.of(self._scratch)
         self._tree = self._runner.start(self._bundle, self._arguments, self._scratch)
+        if self._layers.is_unpacking:
+            self._limit = None
         self._stdout = process.Capture(self._tree.stdout)
         self._stderr = process.Capture(self._tree.stderr)
         self._messages = live.Messages(
@@ -353,6 +367,7 @@ class Supervisor(object):
 
     def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""
+        facts.packages = self._layers.chosen and self._layers.chosen.packages or []
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
         code = self._runner.exit_code(delivered)

@@ -11,6 +11,8 @@ from pymw_worker import container, durable, names, outcome
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
 
+LAYER = ".layer"  # follows the name of an archive in the names of all that is unpacked from it
+
 _FOLDERS = (names.TASK_FOLDER, names.SCRATCH, names.SAVED)
 _FILES = (
     names.OUTCOME,
@@ -59,14 +61,14 @@ class JobState(object):
         lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret]
         lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS + _NEWER]
         if self.secret:
-            _seals().write(path, "".join(lines))
+            system_seals().write(path, "".join(lines))
         else:
             durable.write_bytes(path, "".join(lines).encode("ascii"))
 
 
 def can_be_sealed(folder):
     """Return whether this computer can tell its own files in a folder from those of others."""
-    return _seals().can_be_left(folder)
+    return system_seals().can_be_left(folder)
 
 
 def read_state(path, job, sealed=False):
@@ -80,7 +82,7 @@ def read_state(path, job, sealed=False):
         return state
     try:
         if sealed:
-            text = _seals().read(path) or ""
+            text = system_seals().read(path) or ""
         else:
             text = durable.read_bytes(path, 4096).decode("ascii")
         facts = dict([line.split(": ", 1) for line in text.splitlines()])
@@ -96,7 +98,7 @@ def read_state(path, job, sealed=False):
     return state
 
 
-def _seals():
+def system_seals():
     """Return the system's module for notes that no server can forge; the one for Windows loads more DLLs."""
     if os.name == "nt":
         from pymw_worker.windows import seals
@@ -248,6 +250,18 @@ def remove(path):
         os.rmdir(path)
     except EnvironmentError:
         _remove_tree(path)
+
+
+def sweep_layers(folder):
+    """Remove the unpacked layers whose archives the client has deleted, as it does once no job needs them."""
+    try:
+        present = os.listdir(folder)
+        for name in present:
+            unpacked = LAYER in name and re.match("(.+)\\%s[0-9]+(\\.|\\Z)" % LAYER, name)
+            if unpacked and unpacked.group(1) not in present:
+                remove(os.path.join(folder, name))
+    except EnvironmentError:
+        pass  # another worker is removing it, or a later one will
 
 
 def _remove_tree(path):

@@ -2,7 +2,7 @@
 
     PYTHON -c names.START ARCHIVE BUNDLE ARGUMENTS SLOT
 
-The job's data files may follow. The current folder is the task's folder. All paths are absolute.
+The job's data files and layers may follow. The current folder is the task's folder. All paths are absolute.
 """
 
 import os
@@ -29,6 +29,10 @@ def main(preloaded=()):
     if confinement.apply(slot, arguments_path, sys.argv[1:3] + sys.argv[4:]):
         confinement.note_offline()
     use_own_packages()
+    if names.LAYERS_VARIABLE in os.environ:
+        from pymw_worker.layers import importing
+
+        importing.begin()
     if names.PROCESSORS_VARIABLE in os.environ:
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
     _open_streams()

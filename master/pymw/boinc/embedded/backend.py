@@ -10,10 +10,11 @@ import logging
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.layers.targets import Target
 from pymw_worker import names
 
 from pymw.boinc.embedded.layout import Layout
@@ -56,12 +57,16 @@ class EmbeddedBackend(Backend):
     def pythons(self) -> Sequence[Pythons]:
         return self._project.pythons()
 
+    def targets(self) -> Sequence[Target]:
+        is_older = Layout(self._project.folder).has_older_server()
+        return [replace(each, takes_layers=False) if is_older else each for each in self._project.targets()]
+
     def stage(self, bundle: bytes, batch: str) -> str:
         """Put a code bundle where volunteers get it; the project itself knows when no job needs it."""
         return self._project.stage(bundle, "bundle")
 
     def stage_file(self, path: Path, batch: str) -> str:
-        return self._project.stage(path, "data")
+        return self._project.stage(path, "large")
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         staged = self._project.stage_all([job.arguments for job in jobs], "arguments")

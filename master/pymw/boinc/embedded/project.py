@@ -23,6 +23,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
+from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 from pymw_platforms import all_platforms
 
@@ -236,6 +237,11 @@ class Project:
         with self._reading() as db:
             versions = app_versions.all_versions(db)
         return app_versions.pythons(self._layout, versions)
+
+    def targets(self) -> tuple[Target, ...]:
+        """Describe the app versions that the project's computers get."""
+        with self._reading() as db:
+            return app_versions.targets(db, self._layout)
 
     def sends_files(self) -> bool:
         """Return whether volunteers get a worker that supports output files."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.layers.targets import Target
 from pymw_worker import names
 
 from pymw.boinc.protocol.job_defaults import Demand
@@ -47,6 +48,8 @@ class Job:
         command_line: for the launcher and the worker.
         demand: the job's requirements for volunteers' computers.
         data: names of staged data files. The application opens them as data_name(0) and so on.
+        layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
+        layers_disk: bytes that its layers take on a computer.
     """
 
     name: str
@@ -55,6 +58,9 @@ class Job:
     command_line: str
     demand: Demand
     data: tuple[str, ...] = ()
+    layers: tuple[Input, ...] = ()
+    platforms: tuple[str, ...] = ()
+    layers_disk: int = 0
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit. arguments: name of its staged arguments file."""
@@ -74,6 +80,7 @@ class Job:
                 Input(self.bundle, names.BUNDLE, sticky=True),
                 Input(arguments, names.ARGUMENTS),
                 *(Input(file, data_name(number), sticky=True) for number, file in enumerate(self.data)),
+                *self.layers,
             ),
             command_line=self.command_line,
             outputs=outputs,
@@ -87,11 +94,12 @@ class Job:
             rsc_fpops_est=operations,
             rsc_fpops_bound=max(MOST_FPOPS, _MARGIN * operations),
             memory_bound=float(demand.memory),
-            disk_bound=float(disk),
+            disk_bound=float(disk + self.layers_disk),
             cores=demand.cores,
             alike=demand.alike,
             by_program=demand.by_program,
             runtime=demand.runtime,
+            platforms=self.platforms,
         )
 
 
@@ -192,6 +200,10 @@ class Backend(ABC):
 
     def pythons(self) -> Sequence[Pythons]:
         """Return the Pythons of the volunteers' app versions; empty if the project does not report them."""
+        return ()
+
+    def targets(self) -> Sequence[Target]:
+        """Return the app versions that the project's computers get; empty if it does not report them."""
         return ()
 
     def demand(self) -> Demand:
@@ -301,6 +313,9 @@ class DescribedBackend(Backend):
     def pythons(self) -> Sequence[Pythons]:
         """Return the Pythons of the app versions that pymw_setup built."""
         return self._facts.pythons
+
+    def targets(self) -> Sequence[Target]:
+        return self._facts.targets
 
     def demand(self) -> Demand:
         """Require the number of equal results that was passed to pymw_setup."""

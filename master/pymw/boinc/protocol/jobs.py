@@ -6,7 +6,7 @@ import functools
 import hashlib
 import json
 import secrets
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from pymw_worker import manifest, names
@@ -46,11 +46,13 @@ class Input:
         file: its name, as returned by `stage`.
         logical_name: the name that the application opens.
         sticky: whether clients keep it for later workunits, for STICKY_SECONDS after its last use.
+        platforms: only app versions of these get it; empty: all do.
     """
 
     file: str
     logical_name: str
     sticky: bool = False
+    platforms: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +107,7 @@ class Workunit:
         alike: whether all its results come from computers of one kind; VERSION: only from one app version.
         by_program: whether the program that submitted it decides which results agree, if they are not equal.
         runtime: the one that the app version must have; "" for a Python. Its replicas go to any platforms.
+        platforms: only app versions of these may run it; empty: all may.
     """
 
     name: str
@@ -126,6 +129,14 @@ class Workunit:
     alike: bool | str = False
     by_program: bool = False
     runtime: str = ""
+    platforms: tuple[str, ...] = ()
+
+    def on(self, platform: str) -> Workunit:
+        """Return it with only the inputs for the app version of a platform."""
+        if not self.platforms:
+            return self
+        inputs = tuple(file for file in self.inputs if not file.platforms or platform in file.platforms)
+        return replace(self, inputs=inputs)
 
     def check(self) -> None:
         """Check that clients can take this workunit. Raises ProjectError."""
@@ -180,6 +191,9 @@ class Workunit:
         for name, usual in (("alike", False), ("by_program", False), ("cores", 1), ("runtime", "")):
             if fields[name] == usual:  # the text stays as it was before the field existed, for resubmissions
                 del fields[name]
+        for part in (fields, *fields["inputs"]):
+            if not part["platforms"]:
+                del part["platforms"]
         for output in fields["outputs"]:
             if not output["max_nbytes"]:
                 del output["max_nbytes"]
@@ -194,6 +208,8 @@ class Workunit:
 def read(text: str) -> Workunit:
     """Read what `Workunit.text` wrote."""
     fields: dict[str, Any] = json.loads(text)
+    for part in (fields, *fields["inputs"]):
+        part["platforms"] = tuple(part.get("platforms", ()))
     fields["inputs"] = tuple(Input(**file) for file in fields["inputs"])
     fields["outputs"] = tuple(Output(**file) for file in fields["outputs"])
     return Workunit(**fields)

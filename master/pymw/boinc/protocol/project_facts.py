@@ -13,6 +13,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pymw_packager.layers import targets
+from pymw_packager.layers.targets import Target
 from pymw_worker import bundle
 from pymw_worker.bundle import check_python
 from pymw_worker.errors import FormatError
@@ -112,6 +114,7 @@ class Facts:
         output_files: whether tasks may have output files.
         cores: of each task; ANY_CORES if programs choose.
         runtimes: where tasks may run; "" is a normal Python.
+        targets: the app versions that its computers get.
     """
 
     app: str
@@ -123,6 +126,7 @@ class Facts:
     output_files: bool = False
     cores: int = 1
     runtimes: tuple[str, ...] = ("",)
+    targets: tuple[Target, ...] = ()
 
     def can_agree(self, agreement: Agreement) -> bool:
         """Return whether the project can check that results agree in this way."""
@@ -136,7 +140,7 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        for name, value in usual.items():
+        for name, value in {**usual, "targets": ()}.items():
             if content[name] == value:
                 del content[name]
         return json.dumps(content, indent=2) + "\n"
@@ -192,6 +196,7 @@ def parse(data: bytes) -> Facts:
         content.get("output_files") is True,
         cores,
         tuple(runtimes),
+        targets.parse(content.get("targets", [])),
     )
 
 

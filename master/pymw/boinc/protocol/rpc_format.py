@@ -42,13 +42,14 @@ def job(workunit: Workunit) -> str:
         element("command_line", escape(line)),
         templates.input_template(workunit),
         templates.output_template(workunit),
-        *(_input_file(file.file) for file in workunit.inputs),
+        *(_input_file(file) for file in workunit.inputs),
         # For an embedded project; a stock server ignores them.
         element("cores", workunit.cores) if workunit.cores > 1 else "",
         # Older projects treat every <alike> as true.
         f"<alike>{workunit.alike if workunit.alike == VERSION else ''}</alike>\n" if workunit.alike else "",
         "<by_program/>\n" if workunit.by_program else "",
         element("runtime", workunit.runtime) if workunit.runtime else "",
+        _platforms(workunit.platforms),
     )
 
 
@@ -82,6 +83,7 @@ def read_job(text: str) -> Workunit:
         alike=VERSION if job_fields.get("alike") == VERSION else "alike" in job_fields,
         by_program="by_program" in job_fields,
         runtime=job_fields.name("runtime") if "runtime" in job_fields else "",
+        platforms=tuple(job_fields.get("platforms", "").split()),
     )
 
 
@@ -97,8 +99,14 @@ def multipart(request: str, files: Mapping[str, bytes]) -> tuple[str, bytes]:
     return f"multipart/form-data; boundary={boundary}", b"".join(parts)
 
 
-def _input_file(name: str) -> str:
-    return block("input_file", element("mode", _MODE), element("source", name))
+def _input_file(file: Input) -> str:
+    return block(
+        "input_file", element("mode", _MODE), element("source", file.file), _platforms(file.platforms)
+    )
+
+
+def _platforms(names: tuple[str, ...]) -> str:
+    return element("platforms", " ".join(names)) if names else ""
 
 
 def _command_line(escaped: str) -> str:
@@ -116,7 +124,8 @@ def _inputs(text: str, template: str) -> Iterable[Input]:
     for file, info, reference in zip(files, infos, references, strict=True):
         if file.get("mode", "").strip() != _MODE:
             raise BadRequest(f"unsupported file mode: {file.text('mode', 20)}")
-        yield Input(file.name("source"), reference.name("open_name"), "<sticky/>" in info)
+        platforms = tuple(file.get("platforms", "").split())
+        yield Input(file.name("source"), reference.name("open_name"), "<sticky/>" in info, platforms)
 
 
 def _outputs(template: str, default: int) -> Iterable[Output]:

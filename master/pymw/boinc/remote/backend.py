@@ -5,6 +5,7 @@ The secret task key stays on this computer: the project receives only signed fil
 
 from __future__ import annotations
 
+import hashlib
 import logging
 import re
 import threading
@@ -100,12 +101,19 @@ class RemoteBackend(DescribedBackend):
         self._last_messages: dict[str, int] = {}  # by batch
         self._next_messages = 0.0
 
-    def stage(self, bundle: bytes, batch: str) -> str:
+    def stage(self, bundle: bytes, batch: str, name: str = "") -> str:
         """Upload a code bundle, unless the project has it."""
-        name = job_names.remote_file("bundle", bundle)
+        name = name or job_names.remote_file("bundle", bundle)
         self._submission.upload({name: bundle})
         self._bundles[name] = bundle
         return name
+
+    def stage_file(self, path: Path, batch: str) -> str:
+        """Upload a large file; to an embedded project under the name that programs on its computer use."""
+        data = path.read_bytes()
+        return self.stage(
+            data, batch, f"large_{hashlib.sha256(data).hexdigest()[:32]}" if self.learns else ""
+        )
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         """Submit jobs as BOINC batches, which are named after the batch, with a number."""
@@ -118,7 +126,9 @@ class RemoteBackend(DescribedBackend):
         arguments = [job_names.remote_file("arguments", job.arguments) for job in jobs]
         files = dict(zip(arguments, (job.arguments for job in jobs), strict=True))
         # Uploading a bundle again extends its lifetime at the project, as long as these jobs may take.
-        used = {name for job in jobs for name in (job.bundle, *job.data)}
+        used = {
+            name for job in jobs for name in (job.bundle, *job.data, *(layer.file for layer in job.layers))
+        }
         bundles = {name: self._bundles[name] for name in used if name in self._bundles}
         self._submission.upload({**bundles, **files})
         with self._lock:

@@ -260,7 +260,8 @@ def _is_of_this_computer(host: str) -> bool:
 @contextlib.contextmanager
 def only_server(layout: Layout) -> Iterator[None]:
     """Prevent other servers from serving a project while this block runs. Raises ProjectError if one runs."""
-    with held(layout.lock, f"another server serves {layout.folder}: stop it first"):
+    problem = f"another server serves {layout.folder}: stop it first"
+    with held(layout.layers_lock, problem), held(layout.lock, problem):
         yield
 
 

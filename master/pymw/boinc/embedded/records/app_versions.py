@@ -5,23 +5,31 @@ from __future__ import annotations
 import functools
 import hashlib
 import sqlite3
+import time
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_packager import launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
+from pymw_packager.layers import targets as described
 from pymw_platforms import PlatformError
 
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol import code_signing
 from pymw.boinc.protocol.code_signing import PrivateKey
+from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
 
 _CHUNK = 1 << 20
+KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the project's
+# An earlier version has written no `platforms`.
+_PLATFORMS = """
+SELECT DISTINCT CASE platforms WHEN '' THEN platform ELSE platforms END AS names FROM host
+WHERE last_rpc > ? LIMIT 100"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,6 +169,12 @@ def choose(versions: Sequence[AppVersion], platforms: Sequence[str]) -> dict[str
     return chosen
 
 
+def for_workunit(chosen: Mapping[str, AppVersion], workunit: Workunit) -> AppVersion | None:
+    """Return which of a computer's app versions runs a workunit; None if none can."""
+    version = chosen.get(workunit.runtime)
+    return version if version and version.platform in (workunit.platforms or [version.platform]) else None
+
+
 def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
     """Return the Pythons of the newest version for each platform. versions: the newest first.
 
@@ -176,6 +190,22 @@ def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
         except PackagerError:
             return []
     return sorted(available)
+
+
+def computers(db: sqlite3.Connection, now: float) -> list[list[str]]:
+    """Return the platforms for which each kind of the project's computers asks, its own first."""
+    return [row["names"].split() for row in db.execute(_PLATFORMS, (now - KNOWN_SECONDS,))]
+
+
+def targets(db: sqlite3.Connection, layout: Layout) -> tuple[described.Target, ...]:
+    """Describe the app versions that the project's computers get; all, while no computer gets any."""
+    versions = [version for version in all_versions(db) if not version.runtime]
+    used = [version for names in computers(db, time.time()) for version in choose(versions, names).values()]
+    paths = {
+        each.platform: [layout.download(file.name) for file in each.files]
+        for each in used or newest(versions)
+    }
+    return tuple(described.read(platform, *paths[platform]) for platform in sorted(paths))
 
 
 def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import hashlib
 import re
 import sqlite3
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.protocol import jobs
 from pymw.errors import ProjectError
 from pymw.system import files
 
@@ -17,7 +19,10 @@ _DIGITS = 32  # of the SHA-256
 # Seconds for which an input stays after it was staged, without a workunit that uses it: a master may be about
 # to submit one.
 GRACE = 3600.0
-_UNUSED = "created < ? AND NOT EXISTS (SELECT 1 FROM input_use WHERE file = name)"
+# Layers and large data files stay for the next program: clients delete what the project no longer has.
+_IS_LARGE = "name GLOB 'large_*'"
+_UNUSED = f"""created + ({_IS_LARGE}) * {jobs.STICKY_SECONDS} < ?
+AND NOT EXISTS (SELECT 1 FROM input_use WHERE file = name)"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +58,22 @@ def record(db: sqlite3.Connection, staged: Sequence[Staged], now: float) -> None
         " ON CONFLICT (name) DO UPDATE SET created = excluded.created",
         [(file.name, file.nbytes, file.md5, now) for file in staged],
     )
+
+
+def layers_download(db: sqlite3.Connection) -> int:
+    """Return the most bytes of layers that a computer downloads for the newest workunit."""
+    row = db.execute("SELECT job FROM workunit WHERE id = (SELECT max(id) FROM workunit)").fetchone()
+    sizes = Counter[str]()
+    for file in jobs.read(row["job"]).inputs if row else ():
+        (nbytes,) = db.execute("SELECT total(nbytes) FROM input_file WHERE name = ?", (file.file,)).fetchone()
+        sizes.update(dict.fromkeys(file.platforms, int(nbytes)))
+    return max(sizes.values(), default=0)
+
+
+def release(db: sqlite3.Connection, workunits: str, now: float) -> None:
+    """Record the last use of the inputs of these workunits, a JSON list. Call it in a transaction."""
+    used = "SELECT file FROM input_use WHERE workunit IN (SELECT value FROM json_each(?))"
+    db.execute(f"UPDATE input_file SET created = ? WHERE name IN ({used}) AND +{_IS_LARGE}", (now, workunits))
 
 
 def unused(db: sqlite3.Connection, now: float) -> list[str]:

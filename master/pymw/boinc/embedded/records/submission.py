@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import sqlite3
+import time
 from collections.abc import Iterable, Sequence
 
+from pymw.boinc.embedded.records import input_files
 from pymw.boinc.embedded.scheduling import homogeneous
 from pymw.boinc.embedded.validation import transitions
 from pymw.boinc.protocol import jobs
@@ -97,6 +99,7 @@ def output_files(db: sqlite3.Connection, workunits: Sequence[int]) -> list[str]:
 def forget(db: sqlite3.Connection, workunits: Sequence[int]) -> None:
     """Remove everything about these workunits."""
     these = json.dumps(workunits)
+    input_files.release(db, these, time.time())
     db.execute(
         f"DELETE FROM comparison WHERE result IN (SELECT id FROM result WHERE workunit {_IN})", (these,)
     )

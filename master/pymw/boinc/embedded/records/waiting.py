@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 
 from pymw_packager import names
 
-from pymw.boinc.embedded.records import hosts, messages
+from pymw.boinc.embedded.records import app_versions, hosts, messages
 from pymw.boinc.embedded.scheduling import pauses, workload
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines
@@ -17,13 +17,8 @@ from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
 
-_KNOWN_DAYS = 30
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
-# An earlier version has written no `platforms`.
-_PLATFORMS = """
-SELECT DISTINCT CASE platforms WHEN '' THEN platform ELSE platforms END AS names FROM host
-WHERE last_rpc > ? LIMIT 100"""
 _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
 _RESULTS = """
 SELECT result.*, host.last_rpc FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ?
@@ -59,7 +54,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
     return Situation(
         stopped,
         versions=_platforms(db),
-        computers=[row["names"].split() for row in db.execute(_PLATFORMS, (now - _KNOWN_DAYS * DAY,))],
+        computers=app_versions.computers(db, now),
         last_request=db.execute("SELECT max(last_rpc) FROM host").fetchone()[0],
         silence=pauses.silence(settings.next_rpc_delay),
         next_try=hosts.next_try(db, settings, now - DAY),
@@ -107,8 +102,19 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         problem=next(
             (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
         ),
-        unmet="" if holders else workload.unmet(db, jobs.read(workunit["job"]), now - _KNOWN_DAYS * DAY),
+        unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
     )
+
+
+def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
+    """Return what a workunit needs and no known computer has; "" if one has it."""
+    if workunit.platforms and (computers := app_versions.computers(db, now)):
+        versions = app_versions.all_versions(db)
+        if not any(
+            app_versions.for_workunit(app_versions.choose(versions, each), workunit) for each in computers
+        ):
+            return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
+    return workload.unmet(db, workunit, now - app_versions.KNOWN_SECONDS)
 
 
 def _wrong_clocks(results: Sequence[sqlite3.Row]) -> list[int]:

@@ -282,7 +282,9 @@ class Scheduler:
                 transitions.settle(db, row["workunit"], now)
                 continue
             workunit = estimates.apply(jobs.read(row["job"]))
-            if workunit.runtime not in versions:  # the client has another platform now
+            if (
+                version := app_versions.for_workunit(versions, workunit)
+            ) is None:  # it has another platform now
                 continue
             # A client that was reset may have uploaded outputs, and computes others now. Uploaded files never
             # change, so the new ones get other names.
@@ -290,8 +292,7 @@ class Scheduler:
                 self._forget(jobs.output_name(row["name"], row["nonce"], position))
             deadline, nonce = now + workunit.delay_bound, jobs.new_nonce()
             db.execute("UPDATE result SET deadline = ?, nonce = ? WHERE id = ?", (deadline, nonce, row["id"]))
-            version = versions[workunit.runtime]
-            resent.append(Assignment(row["name"], nonce, deadline, workunit, version))
+            resent.append(Assignment(row["name"], nonce, deadline, workunit.on(version.platform), version))
         return resent
 
     def _all_versions(self, db: sqlite3.Connection) -> Sequence[AppVersion]:

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from pymw_platforms import BROWSER
 
-from pymw.boinc.embedded.records.app_versions import AppVersion
+from pymw.boinc.embedded.records.app_versions import AppVersion, for_workunit
 from pymw.boinc.embedded.records.hosts import Host
 from pymw.boinc.embedded.scheduling import homogeneous, learning
 from pymw.boinc.embedded.scheduling.learning import Estimates
@@ -143,7 +143,7 @@ class ResultQueue:
                     if not self._suits(db, row, host, kind, now):
                         continue
                     workunit = wanted.estimates.apply(jobs.read(row["job"]), bool(retry))
-                    if (version := versions.get(workunit.runtime)) is None:
+                    if (version := for_workunit(versions, workunit)) is None:
                         continue
                     run_time = workunit.seconds_on(host.fpops)
                     if run_time > workunit.delay_bound or _lacks(request.computer, workunit, workload):
@@ -195,7 +195,7 @@ class ResultQueue:
     ) -> Assignment:
         deadline = now + workunit.delay_bound
         db.execute(_SEND, (host.id, host.account, version.id, now, deadline, row["id"]))
-        return Assignment(row["name"], row["nonce"], deadline, workunit, version)
+        return Assignment(row["name"], row["nonce"], deadline, workunit.on(version.platform), version)
 
 
 def _lacks(computer: Computer, workunit: Workunit, workload: Workload) -> bool:

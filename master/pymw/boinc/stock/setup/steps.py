@@ -12,6 +12,8 @@ from pathlib import Path
 
 from pymw_packager import launcher_config
 from pymw_packager.errors import PackagerError
+from pymw_packager.layers import targets
+from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP, BROWSER_PAGE, WASI, launcher_name, version_num
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
@@ -270,12 +272,22 @@ class Setup:
             ALIKE: plan.runtime != "" or self._kinds.are_alike,
         }
         agreements = tuple(word for word, is_offered in offered.items() if is_offered)
-        pythons = self._pythons() if plan.mode != "folder" else old.pythons if old else ()
+        pythons, built = (old.pythons, old.targets) if old else ((), ())
+        if plan.mode != "folder":
+            pythons, built = self._contents()
         cores = plan.cores if plan.mode != "folder" or old is None else old.cores
         quorum = plan.quorum or (old.min_quorum if old else 1)
         runtimes = (plan.runtime,)
         facts = Facts(
-            APP, keys, quorum, agreements, pythons, output_files=True, cores=cores, runtimes=runtimes
+            APP,
+            keys,
+            quorum,
+            agreements,
+            pythons,
+            output_files=True,
+            cores=cores,
+            runtimes=runtimes,
+            targets=built,
         )
         facts.write(path)
         if project_facts.read(path) != facts:
@@ -283,20 +295,22 @@ class Setup:
         tasks = f"{len(keys)} task key{'s' * (len(keys) != 1)}" if keys else "unsigned tasks"
         return f"written; {tasks}, quorum {facts.min_quorum}"
 
-    def _pythons(self) -> tuple[Pythons, ...]:
-        """Return the Pythons of the app versions; empty if volunteers also get versions of an earlier setup.
+    def _contents(self) -> tuple[tuple[Pythons, ...], tuple[Target, ...]]:
+        """Return what the app versions contain; nothing if volunteers also get versions of an earlier setup.
 
         The Pythons in versions with a runtime do not run tasks.
         """
         built = {self._plan.folder_name(platform) for platform in self._built}
         if self._plan.runtime or self._state.current().keys() - self._other_classes() - built:
-            return ()
+            return (), ()
         folder = self._home.folder / "apps" / APP / self._plan.version
         try:
             configs = [launcher_config.of_app_version(folder / name) for name in built]
         except PackagerError as error:
             raise ProjectError(str(error).rstrip(".")) from error
-        return tuple(sorted({Pythons.of(config) for config in configs}))
+        return tuple(sorted({Pythons.of(config) for config in configs})), targets.on_stock_server(
+            folder, built
+        )
 
 
 def check_assimilator(project: Path) -> None:

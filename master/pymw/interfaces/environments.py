@@ -1,0 +1,96 @@
+"""Gives code bundles their Python and their packages, as layers (pymw_packager.layers)."""
+
+# Most tasks need no layers, and what makes them is slow to import.
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pymw_packager.errors import PackagerError
+from pymw_packager.layers.plan import Plan
+from pymw_packager.layers.targets import Target
+from pymw_worker import bundle
+
+from pymw.errors import InterfaceError
+from pymw.programs import shipped_modules
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.own_modules import module_origin, source_imports
+from pymw.programs.own_modules.module_origin import Owner
+from pymw.tasks.options import HERE, Options
+
+_LOOK_SECONDS = 60.0  # between two looks for new app versions and new kinds of computers
+
+
+class Environments:
+    """The environments of one program's tasks. One thread at a time may use it.
+
+    targets: returns the app versions of the project's computers. remedy: the command that builds new ones.
+    """
+
+    def __init__(self, targets: Callable[[], Sequence[Target]], remedy: str) -> None:
+        self._targets = targets
+        self._remedy = remedy
+        self._said: set[str] = set()
+        self._known: Sequence[Target] = ()
+        self._next_look = 0.0
+        self._imports: dict[str, frozenset[str]] = {}  # by the digest of a bundle
+        self._plans: dict[tuple[Any, ...], Plan] = {}
+
+    def plan(self, code: CodeBundle, options: Options) -> Plan:
+        """Return what each platform gets for a task; the first time, make it. Raises InterfaceError."""
+        if options.environment is False or options.runtime:
+            return Plan()
+        if time.monotonic() >= self._next_look:
+            known, self._next_look = self._targets(), time.monotonic() + _LOOK_SECONDS
+            if known != self._known:
+                self._known, self._plans = known, {}
+        if code.digest not in self._imports:
+            self._imports[code.digest] = installed_imports(code)
+        key = self._imports[code.digest], options.packages, options.environment, code.python
+        if key not in self._plans:
+            from pymw_packager.layers.planner import Planner
+
+            try:
+                self._plans[key] = Planner(HERE, self._remedy, self._said).plan(*key, self._known)
+            except PackagerError as error:
+                raise InterfaceError(f"the task's environment cannot be used: {error}".rstrip(".")) from error
+        return self._plans[key]
+
+
+def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
+    """Return the bundle with the list of its layers, and the metadata of the user's editable projects."""
+    specs = [module_origin.spec_of(name) for name in code.modules if shipped_modules.can_travel(name)]
+    notes = {}
+    if files := [Path(spec.origin) for spec in specs if spec and spec.origin]:
+        from pymw_packager.layers import installed
+
+        notes = installed.metadata_of_projects(files)
+    if not notes and not plan.platforms:
+        return code
+    data = plan.added_to(code.data, notes)
+    return replace(code, data=data, digest=bundle.read(data).digest)
+
+
+def installed_imports(code: CodeBundle) -> frozenset[str]:
+    """Return the installed modules that a task may import: also in functions, and in the user's modules."""
+    imports = []
+    if code.form == bundle.SOURCE:
+        try:
+            imports = source_imports.of_text(bundle.read(code.data).function(), "")
+        except (SyntaxError, ValueError):  # it is for another version of Python
+            imports = []
+    for name in filter(shipped_modules.can_travel, code.modules):
+        if spec := module_origin.spec_of(name):
+            imports += shipped_modules.imports_of(name, spec)
+    names = {
+        *code.required,
+        *code.speaks_of,
+        *(name for one in imports for name in (one.module, *one.taken())),
+    }
+    origins = filter(None, map(module_origin.origin_of, filter(None, names)))
+    return frozenset(origin.base for origin in origins if origin.owner is Owner.INSTALLED)

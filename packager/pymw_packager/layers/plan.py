@@ -1,0 +1,103 @@
+"""What each platform of a project gets for a task."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from pymw_worker import bundle, container
+from pymw_worker.layers import listing
+
+if TYPE_CHECKING:
+    from pymw_packager.layers.store import Layer
+
+_COMPILED = 1.5  # compiled modules add less than half to a layer on the volunteer's disk
+_ANY_PYTHON = "3.8-"  # that can unpack layers
+
+
+@dataclass(frozen=True)
+class Environment:
+    """What the tasks of one platform run in.
+
+    Attributes:
+        minor: the version of Python.
+        python: the layer with it; None if the app version or the volunteer has it.
+        layers: those with packages.
+        versions: of the packages, by name.
+        is_made: whether it is what the task wants; otherwise it is whatever the app version has.
+    """
+
+    minor: str
+    python: Layer | None = None
+    layers: Sequence[Layer] = ()
+    versions: Mapping[str, str] = field(default_factory=dict)
+    is_made: bool = False
+
+    @property
+    def all_layers(self) -> list[Layer]:
+        """All that a computer downloads."""
+        return [*filter(None, [self.python]), *self.layers]
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The environments by platform; other platforms get no tasks. If it is empty, tasks go without layers."""
+
+    platforms: Mapping[str, Environment] = field(default_factory=dict)
+
+    @property
+    def brings_python(self) -> bool:
+        """Whether some computers get the task's Python as a layer."""
+        return any(each.python for each in self.platforms.values())
+
+    @cached_property
+    def disk(self) -> int:
+        """The most bytes that a computer needs for its layers."""
+        sizes = [
+            [2 * one.size + _COMPILED * one.unpacked for one in each.all_layers]
+            for each in self.platforms.values()
+        ]
+        return int(max(map(sum, sizes), default=0))
+
+    @cached_property
+    def users(self) -> dict[Layer, tuple[str, ...]]:
+        """Return each layer, with the platforms that get it."""
+        return {
+            layer: tuple(name for name, other in self.platforms.items() if layer in other.all_layers)
+            for each in self.platforms.values()
+            for layer in each.all_layers
+        }
+
+    @cached_property
+    def fact(self) -> str:
+        """Return the list for the code bundle."""
+        return "\n".join(
+            listing.Entry(
+                name,
+                each.minor,
+                each.python.sha256 if each.python else "",
+                [layer.sha256 for layer in each.layers],
+                [f"{name}=={version}" for name, version in sorted(each.versions.items())],
+            ).line()
+            for name, each in self.platforms.items()
+        )
+
+    def launchers_python(self, pythons: str) -> str:
+        """Return the versions of Python that may start the worker. pythons: those that can run the task."""
+        return _ANY_PYTHON if self.brings_python else pythons
+
+    def added_to(self, code: bytes, modules: Mapping[str, bytes]) -> bytes:
+        """Return a code bundle with the list of the layers, and with more files beside its modules."""
+        box = container.read(code, bundle.KIND)
+        facts = dict(box.facts)
+        if self.platforms:
+            facts[listing.FACT] = self.fact
+            facts["imports"] = ",".join(
+                sorted({*facts.get("imports", "").split(","), listing.NO_MODULE} - {""})
+            )
+        members = {bundle.MODULES + path: content for path, content in modules.items()}
+        return bytes(
+            container.pack(bundle.KIND, facts, members | {name: box.read(name) for name in box.members})
+        )

@@ -1,0 +1,201 @@
+"""Decides what each platform of a project gets for a task, and tells the user."""
+
+# A task that needs no layers should not wait for the modules that make them.
+# ruff: noqa: PLC0415
+
+import logging
+import shlex
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import pymw_platforms
+from pymw_platforms import PlatformError
+from pymw_worker import bundle
+
+from pymw_packager.errors import NoWheelError, PackagerError
+from pymw_packager.layers.plan import Environment, Plan
+from pymw_packager.layers.targets import Target
+from pymw_packager.layers.wanted import Wanted
+from pymw_packager.progress import PlainProgress
+
+_OLDEST = (3, 8)  # Python that can unpack layers
+
+log = logging.getLogger("pymw")
+
+
+class Planner:
+    """Plans for one program, and says each thing once.
+
+    here: the program's minor version of Python. remedy: the command that builds packages into the project's
+    app versions. said: what the program has been told.
+    """
+
+    def __init__(self, here: str, remedy: str, said: set[str]) -> None:
+        self._here = here
+        self._remedy = remedy
+        self._said = said
+
+    def plan(
+        self,
+        modules: Collection[str],
+        packages: Sequence[str],
+        environment: str | bool | None,
+        pythons: str,
+        targets: Sequence[Target],
+    ) -> Plan:
+        """Make the layers for a task; where that fails, warn.
+
+        Args:
+            modules: the installed ones that it may import.
+            packages, environment: its options. Without them, app versions that have no Python get no layers:
+                they were built to use what volunteers have installed.
+            pythons: the versions of Python that can run it, as in its code bundle.
+            targets: the app versions of the project's computers; none if they are unknown.
+
+        Raises:
+            PackagerError: an option is wrong.
+        """
+        wanted, is_asked = _wanted(modules, packages, environment), bool(packages or environment)
+        platforms, lacking = {}, {}
+        if not targets:
+            self._go_without(wanted, Target("volunteers"), "the project does not say what they have")
+        for target in targets:
+            try:
+                platforms[target.platform] = self._environment(wanted, pythons, target, is_asked)
+            except NoWheelError as error:
+                lacking[target.platform] = str(error).rstrip(".")
+        plan = Plan(platforms)
+        if plan.brings_python:  # the launcher then takes any Python, which only layers can make up for
+            fitting = {each.platform for each in targets if each.python and _accepts(pythons, each.minor)}
+            plan = Plan(
+                {name: each for name, each in platforms.items() if each.all_layers or name in fitting}
+            )
+        for target in targets:
+            if target.platform in lacking and not plan.platforms:
+                self._go_without(wanted, target, lacking[target.platform])
+            elif target.platform not in plan.platforms:
+                why = lacking.get(target.platform, f"its app version lacks Python {pythons}")
+                self._warn(f"{target.platform} gets no such tasks: {why}")
+        self._compare(plan)
+        if downloads := [_download(name, each) for name, each in plan.platforms.items() if each.all_layers]:
+            self._once(self._say, f"each computer downloads once: {'; '.join(downloads)}")
+        return plan if lacking or any(each.is_made for each in plan.platforms.values()) else Plan()
+
+    def _compare(self, plan: Plan) -> None:
+        """Warn of packages whose version depends on the platform, as it may if nothing has fixed it."""
+        made = [each.versions for each in plan.platforms.values() if each.is_made]
+        for name in sorted({name for versions in made for name in versions}):
+            if len(found := sorted({versions[name] for versions in made if name in versions})) > 1:
+                self._warn(f"{name} is {' or '.join(found)}, depending on the platform: name one version")
+
+    def _environment(self, wanted: Wanted, pythons: str, target: Target, is_asked: bool) -> Environment:
+        """Return the environment of a platform. Raises NoWheelError if its tasks would be sure to fail."""
+        fits = bool(target.python) and _accepts(pythons, target.minor)
+        as_it_is = Environment(target.minor or self._here)
+        has_all = wanted.roots <= wanted.versions.keys() and wanted.key is not None
+        if fits and (
+            (not wanted.arguments and not wanted.roots) or (has_all and not _differences(wanted, target))
+        ):
+            return replace(as_it_is, versions=target.packages)
+        if not target.takes_layers or (target.python and _numbers(target.minor) < _OLDEST):
+            self._go_without(wanted, target, "its server or its app version cannot send packages")
+        elif not target.python and not is_asked:
+            self._go_without(
+                wanted, target, "tasks use the volunteer's Python, unless you set environment=True"
+            )
+        else:
+            try:
+                return self._made(wanted, pythons, target, fits)
+            except (PackagerError, PlatformError) as error:
+                if isinstance(error, NoWheelError) and not wanted.roots <= target.packages.keys():
+                    raise
+                self._go_without(wanted, target, str(error).rstrip("."), is_failure=True)
+        return as_it_is
+
+    def _made(self, wanted: Wanted, pythons: str, target: Target, fits: bool) -> Environment:
+        from pymw_packager.layers import making
+
+        platform = pymw_platforms.load(target.platform)
+        minor = (
+            self._here if _accepts(pythons, self._here) else "{}.{}".format(*bundle.check_python(pythons)[0])
+        )
+        minor = target.minor if fits else minor
+        python, version, built_in = None, target.python or minor, target.packages
+        if target.python and (not fits or target.is_lean):
+            python, version = making.python(platform, minor, self._say)
+            built_in = {}
+        made = making.Packages([], {}, {})
+        if wanted.arguments:
+            made = making.packages(wanted, platform, version, built_in, self._say)
+        for name, why in {**wanted.withheld, **made.withheld}.items():
+            if built_in.get(name) != wanted.versions.get(name, ""):
+                has = f"tasks get the app version's {built_in[name]}" if name in built_in else "tasks lack it"
+                self._warn(
+                    f"{name} is not sent, because {why}, and volunteers can read what they get: {has}. "
+                    f'To send it, set packages=["{name}"]'
+                )
+        return Environment(minor, python, made.layers, {**built_in, **made.versions}, is_made=True)
+
+    def _go_without(self, wanted: Wanted, target: Target, why: str, is_failure: bool = False) -> None:
+        """Warn that a platform runs tasks with what it has. is_failure: whether to do so in any case."""
+        differences = _differences(wanted, target)
+        if not differences and not is_failure:
+            return
+        text = f"no layers for {target.platform}: {why}"
+        if differences:
+            pins = [
+                f"{name}=={wanted.versions[name]}" if name in wanted.versions else name
+                for name in sorted(wanted.roots)
+            ]
+            text += (
+                f". {'; '.join(differences)}. To build them in: {self._remedy} --package {shlex.join(pins)}"
+            )
+        self._warn(text)
+
+    def _say(self, text: str) -> None:
+        PlainProgress().say(f"pymw: {text}")
+
+    def _warn(self, text: str) -> None:
+        self._once(lambda line: log.warning("%s", line), text)
+
+    def _once(self, say: Callable[[str], None], text: str) -> None:
+        if text not in self._said:
+            self._said.add(text)
+            say(text)
+
+
+def _wanted(modules: Collection[str], packages: Sequence[str], environment: str | bool | None) -> Wanted:
+    if isinstance(environment, str):
+        from pymw_packager.layers import stated
+
+        return stated.read(Path(environment), packages)
+    if not modules and not packages:
+        return Wanted()
+    from pymw_packager.layers import installed
+
+    return installed.find(modules, packages)
+
+
+def _differences(wanted: Wanted, target: Target) -> list[str]:
+    """Return a phrase for each package that an app version lacks, or has in another version."""
+    absent = "missing" if target.python else "unknown"
+    return [
+        f"{name} is {wanted.versions.get(name, 'wanted')} here and {target.packages.get(name, absent)} there"
+        for name in sorted(wanted.roots | (wanted.versions.keys() & target.packages.keys()))
+        if name not in target.packages
+        or target.packages[name] != wanted.versions.get(name, target.packages[name])
+    ]
+
+
+def _download(platform: str, environment: Environment) -> str:
+    python = f" with Python {environment.minor}" if environment.python else ""
+    return f"{sum(layer.size for layer in environment.all_layers) / 1e6:.1f} MB{python} for {platform}"
+
+
+def _numbers(minor: str) -> tuple[int, ...]:
+    return tuple(map(int, minor.split(".")))
+
+
+def _accepts(pythons: str, minor: str) -> bool:
+    return bool(bundle.accepts(pythons, _numbers(minor)))

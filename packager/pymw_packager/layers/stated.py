@@ -1,0 +1,157 @@
+"""Reads the files in which users state an environment, for `environment=` and `--requirement`."""
+
+import re
+import sys
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from packaging.utils import canonicalize_name
+
+from pymw_packager import cache
+from pymw_packager.errors import FormatError, StorageError
+from pymw_packager.files import read_text
+from pymw_packager.layers import store
+from pymw_packager.layers.wanted import Wanted
+
+if sys.version_info >= (3, 11):
+    import tomllib
+else:
+    import tomli as tomllib
+
+# The specification's own expression (PEP 723).
+_SCRIPT = re.compile(r"(?m)^# /// script$\s(?P<content>(^#(| .*)$\s)+)^# ///$")
+_PINNED = re.compile(
+    r"(?P<name>\w[\w.-]*)(\[.*?\])? *== *(?P<version>[\w.+!]+) *(?P<marker>;.*?)?( +--hash\S+)*"
+)
+_PYMW = re.compile(r"pymw[-_.]boinc(?![\w.-])", re.IGNORECASE)
+_MOST_PATHS = 50  # from a project to one package
+
+
+def as_requirements(file: Path) -> Path:
+    """Return a requirements file that says the same as a file of any supported kind.
+
+    Raises:
+        StorageError: it does not exist, or the cache cannot be written.
+        FormatError: it cannot be understood.
+    """
+    if not file.is_file():
+        raise StorageError(f"the file {file} does not exist.")
+    suffix = file.suffix.lower()
+    if suffix in (".yml", ".yaml"):
+        raise FormatError(f"{file} is for conda, but packages come as wheels: name a requirements file.")
+    if (
+        suffix not in (".py", ".toml")
+        and file.name.lower() != "uv.lock"
+        and not file.name.endswith(".py.lock")
+    ):
+        return file
+    try:
+        # The program's own PyMW stays on this computer.
+        lines = [line for line in _lines(read_text(file), suffix, file.parent) if not _PYMW.match(line)]
+    except tomllib.TOMLDecodeError as error:
+        raise FormatError(f"{file} has invalid TOML: {error}.") from error
+    except (KeyError, TypeError, AttributeError, IndexError) as error:
+        raise FormatError(
+            f"{file} does not state packages: name a requirements file, pylock.toml, uv.lock, pyproject.toml "
+            "or a script with a `# /// script` block."
+        ) from error
+    text = "".join(f"{line}\n" for line in lines)
+    with store.new_file() as new:
+        new.write_text(text, encoding="utf-8")
+        return new.replace(store.folder() / f"{cache.digest([text])}.txt")
+
+
+def read(file: Path, requests: Sequence[str]) -> Wanted:
+    """Return the packages that a file states, and more that the user has named. Raises as above."""
+    converted = as_requirements(file.absolute())
+    text = re.sub(r"(^|\s)#.*", "", read_text(converted)).replace("\\\n", " ")
+    lines = [*filter(None, map(str.strip, text.splitlines())), *requests]
+    pins = [match for line in lines if (match := _PINNED.fullmatch(line))]
+    versions = {str(canonicalize_name(pin["name"])): pin["version"] for pin in pins if not pin["marker"]}
+    roots = {str(canonicalize_name(name[0])) for line in lines if (name := re.match(r"\w[\w.-]*", line))}
+    key = "\n".join(lines) if len(pins) == len(lines) else None
+    arguments = ("-r", str(converted), *requests) if lines else ()
+    return Wanted(arguments, versions, frozenset(roots), None, key=key)
+
+
+def _lines(text: str, suffix: str, folder: Path) -> Iterable[str]:
+    if suffix == ".py":
+        lines = [match["content"] for match in _SCRIPT.finditer(text)][0].splitlines()  # noqa: RUF015
+        return list(tomllib.loads("\n".join(line[2:] for line in lines)).get("dependencies", ()))
+    content = tomllib.loads(text)
+    if suffix == ".lock":
+        return _of_uv(content, folder)
+    if "lock-version" in content:
+        return _of_pylock(content["packages"], folder)
+    return list(content["project"]["dependencies"])
+
+
+def _of_pylock(packages: Iterable[Mapping[str, Any]], folder: Path) -> Iterator[str]:
+    """Yield the packages of a pylock.toml (PEP 751)."""
+    for package in packages:
+        place = package.get("directory") or package.get("archive") or package.get("vcs")
+        line = f"{package['name']}=={package.get('version')}"
+        if place and place.get("editable"):
+            continue  # its modules are the user's own, and travel with the function
+        if place:
+            url = place.get("url") or (folder / place["path"]).resolve().as_uri()
+            if "vcs" in package:
+                url = f"{place['type']}+{url}@{place['commit-id']}"
+            line = f"{package['name']} @ {url}" + _subdirectory(place.get("subdirectory"))
+        yield f"{line} ; {package['marker']}" if "marker" in package else line
+
+
+def _of_uv(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:
+    """Yield what the projects of a uv.lock need without their extras and groups, as `uv export --no-dev`.
+
+    The markers are on the edges of the graph: a package is needed where those of any path to it hold.
+    """
+    packages = lock["package"]
+    by_name = defaultdict[str, list[int]](list)
+    for number, package in enumerate(packages):
+        by_name[package["name"]].append(number)
+    own = [each for each in packages if each["source"].keys() & {"editable", "virtual"}]
+    members = lock.get("manifest", {}).get("members")
+    projects = [each for each in own if each["name"] in members] if members else own[:]
+    edges = [edge for project in projects for edge in project.get("dependencies", ())]
+    pending = [(edge, frozenset[str]()) for edge in edges + lock.get("manifest", {}).get("requirements", [])]
+    paths = defaultdict[tuple[int, str], list[frozenset[str]]](list)  # by package and extra
+    while pending:
+        edge, before = pending.pop(0)
+        markers = before | {edge["marker"]} if "marker" in edge else before
+        for number in () if _PYMW.match(edge["name"]) else by_name[edge["name"]]:
+            package = packages[number]
+            if any(edge.get(key, package.get(key)) != package.get(key) for key in ("version", "source")):
+                continue
+            for extra in ["", *edge.get("extra", edge.get("extras", ()))]:
+                known = paths[number, extra]
+                if not any(path <= markers for path in known):
+                    known.append(markers if len(known) < _MOST_PATHS else frozenset())
+                    needs = (
+                        package.get("optional-dependencies", {}).get(extra)
+                        if extra
+                        else package.get("dependencies")
+                    )
+                    pending += [(need, known[-1]) for need in needs or ()]
+    for (number, extra), known in sorted(paths.items()):
+        if not extra and packages[number] not in own:
+            either = " or ".join(" and ".join(f"({marker})" for marker in sorted(path)) for path in known)
+            yield _uv_requirement(packages[number], folder) + (f" ; {either}" if all(known) else "")
+
+
+def _uv_requirement(package: Mapping[str, Any], folder: Path) -> str:
+    source = package["source"]
+    if "registry" in source:
+        return f"{package['name']}=={package['version']}"
+    if "git" in source:
+        url, _, commit = source["git"].partition("#")
+        below = re.search(r"subdirectory=([^&]+)", url)
+        return f"{package['name']} @ git+{url.partition('?')[0]}@{commit}" + _subdirectory(below and below[1])
+    url = source.get("url") or (folder / (source.get("path") or source["directory"])).resolve().as_uri()
+    return f"{package['name']} @ {url}" + _subdirectory(source.get("subdirectory"))
+
+
+def _subdirectory(path: str | None) -> str:
+    return f"#subdirectory={path}" if path else ""

@@ -1,0 +1,109 @@
+"""What the app version of a platform offers to tasks: its Python, its packages, and support for layers."""
+
+import json
+import re
+import zipfile
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from pathlib import Path
+
+import pymw_platforms
+
+from pymw_packager.errors import PackagerError
+
+_PAYLOAD = re.compile(r"pymw_python(?P<version>\d+\.\d+(\.\d+)?)")
+_WORD = re.compile(r"[\w.+!-]{1,100}", re.ASCII)
+
+
+@dataclass(frozen=True)
+class Target:
+    """The app version that the computers of one platform get.
+
+    Attributes:
+        platform: BOINC's name.
+        python: the version of its Python, such as ``3.11.9``; "" if it uses the volunteer's.
+        is_lean: whether that Python lacks modules which packages may need.
+        takes_layers: whether its worker and its server support layers.
+        packages: the version of each package in it, by normalized name.
+    """
+
+    platform: str
+    python: str = ""
+    is_lean: bool = False
+    takes_layers: bool = False
+    packages: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def minor(self) -> str:
+        """The minor version of its Python, such as ``3.11``; "" without one."""
+        return ".".join(self.python.split(".")[:2])
+
+
+def of_this_computer() -> list[Target]:
+    """Return the target of tasks that run here, in the worker without an app version."""
+    host = pymw_platforms.this_host()
+    return [Target(host.name, takes_layers=True)] if host else []
+
+
+@lru_cache(maxsize=100)
+def read(platform: str, launcher: Path, *others: Path) -> Target:
+    """Describe an app version by its files; a damaged one offers nothing."""
+    from pymw_packager import launcher_config, names  # noqa: PLC0415  slow to import
+
+    files = {file.name: file for file in others}
+    try:
+        config = launcher_config.of_launcher(launcher, files.get(names.config_name(launcher.name), launcher))
+        with zipfile.ZipFile(files[config.worker]) as worker:
+            takes_layers = "pymw_worker/layers/choice.py" in worker.namelist()
+        entry = config.payload
+        if entry is None or entry.version is None:
+            return Target(platform, takes_layers=takes_layers)
+        named = _PAYLOAD.match(entry.name)
+        packages = _packages(files[entry.name], entry.sha256)
+    except (PackagerError, OSError, KeyError, zipfile.BadZipFile):
+        return Target(platform)
+    python = named["version"] if named else entry.version
+    return Target(platform, python, "_lean_" in entry.name, takes_layers, packages)
+
+
+def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]:
+    """Describe app versions in `apps/pymw/VERSION`. That server sends all computers the same inputs."""
+    from pymw_packager import names  # noqa: PLC0415
+
+    found = []
+    for folder in sorted(folders):
+        platform = pymw_platforms.load(names.platform_of(folder))
+        launcher = version / folder / names.launcher_name(version.name, platform, "")
+        target = read(platform.name, launcher, *sorted(launcher.parent.iterdir()))
+        found.append(replace(target, takes_layers=False))
+    return tuple(found)
+
+
+def _packages(path: Path, sha256: str) -> Mapping[str, str]:
+    """Return the packages in a payload. They are cached: each program asks, and a payload takes seconds."""
+    from pymw_packager.layers import store  # noqa: PLC0415
+
+    packages: Mapping[str, str] | None = store.recall(sha256)
+    if packages is None:
+        from pymw_packager import earlier_builds  # noqa: PLC0415
+
+        packages = earlier_builds.versions_in_payload(path)
+        with suppress(PackagerError):  # a server's user may have no cache
+            store.remember(sha256, packages)
+    return packages
+
+
+def parse(content: object) -> tuple[Target, ...]:
+    """Read the targets that a project has published as JSON. Raises ValueError."""
+    try:
+        targets = tuple(Target(**entry) for entry in content)  # type: ignore[attr-defined]
+        for each in targets:
+            words = [each.platform, *each.packages.keys(), *each.packages.values()]
+            is_version = re.fullmatch(r"(\d\.\d{1,3}(\.\d{1,3})?)?", each.python, re.ASCII)
+            if not is_version or not all(map(_WORD.fullmatch, words)):
+                raise TypeError(json.dumps(words))
+    except (TypeError, AttributeError) as error:
+        raise ValueError("has targets that do not describe app versions") from error
+    return targets

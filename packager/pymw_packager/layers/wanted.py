@@ -1,0 +1,64 @@
+"""The packages that a task wants, and which of them volunteers may see."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # slow to import
+    from importlib.metadata import Distribution
+
+_OPEN = re.compile(
+    r"OSI Approved|\b(MIT|0?BSD|Apache|[AL]?GPL|MPL|PSF|ISC|Zlib|Unlicense|CC0|CC.BY|BSL-1|EUPL|EPL|CeCILL"
+    r"|HPND|Artistic|Public.Domain|Public License|Python Software Foundation|Boost Software)"
+    r"(\b|v\d)|Permission is hereby granted|Redistribution and use in source",
+    re.IGNORECASE,
+)
+_CLOSED = re.compile(r"Proprietary|^Private ::", re.IGNORECASE | re.MULTILINE)
+_LICENCE_FILE = re.compile(r"\.dist-info/(licenses/)?(LICEN[CS]E|COPYING)", re.IGNORECASE)
+
+NO_LICENCE, NOT_PUBLIC = "it has no open licence", "it is not from the public package index"
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """The packages of a task. All names are normalized.
+
+    Attributes:
+        arguments: pip's arguments that request them.
+        versions: the program's version of each one and of its dependencies, as far as they are known.
+        roots: the names of those that the task uses itself.
+        named: those that travel even if they are private; None: all do.
+        withheld: why a package that the task uses does not travel, by name.
+        key: what the result of `arguments` depends on besides `versions`; None if it may change at any time.
+    """
+
+    arguments: tuple[str, ...] = ()
+    versions: Mapping[str, str] = field(default_factory=dict)
+    roots: frozenset[str] = frozenset()
+    named: frozenset[str] | None = frozenset()
+    withheld: Mapping[str, str] = field(default_factory=dict)
+    key: str | None = ""
+
+
+def is_open(package: Distribution) -> bool:
+    """Return whether a package has an open licence. Its most formal statement counts."""
+    about = package.metadata
+    classifiers = [
+        line for line in about.get_all("Classifier") or () if line.startswith(("License", "Private"))
+    ]
+    declared = "\n".join([*(about.get_all("License-Expression") or ()), *classifiers])
+    if _CLOSED.search(declared) and (not _OPEN.search(declared) or "Private ::" in declared):
+        return False
+    text = "\n".join(about.get_all("License") or ())
+    if _OPEN.search(declared) or (_OPEN.search(text) and not _CLOSED.search(text[:100])):
+        return True
+    if declared or text.strip().upper() not in ("", "UNKNOWN"):
+        return False
+    files = [file for file in package.files or () if _LICENCE_FILE.search(file.as_posix())]
+    try:
+        return any(_OPEN.search(file.read_binary()[:2000].decode("latin-1")) for file in files)
+    except (OSError, KeyError):
+        return False

@@ -1,0 +1,155 @@
+"""Programs with different environments share a project whose app version has no packages."""
+
+import time
+from collections.abc import Callable
+from contextlib import closing
+from importlib import metadata
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.boinc.embedded.backend import EmbeddedBackend
+from pymw.boinc.embedded.http.serve import only_server
+from pymw.boinc.embedded.layout import Layout, held
+from pymw.boinc.embedded.project import Project
+from pymw.boinc.embedded.records import input_files
+from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
+from pymw.boinc.remote import account_key
+from pymw.tasks.options import HERE
+from pymw_packager import task_keys
+
+from tests.bench.packages import Packages
+from tests.bench.soak import only_soaking
+from tests.embedded.conftest import Lab, http, opened, play, project  # noqa: F401
+from tests.embedded.played import Played
+from tests.embedded.server import wait_for
+from tests.layers.index import BALLAST, Index, as_only_index
+
+pytestmark = pytest.mark.slow
+
+LINUX, WINDOWS = "x86_64-pc-linux-gnu", "windows_x86_64"
+OTHER = HERE
+SOON = 300.0
+
+
+def versions():  # type: ignore[no-untyped-def]
+    import sys
+
+    import iniconfig
+
+    shared = __import__("".join(["sha", "red"]))
+    return iniconfig.VERSION, shared.VERSION, "{}.{}".format(*sys.version_info[:2])
+
+
+def with_python(lab: Lab, packages: Packages) -> None:
+    """Give a signed project an app version that has a Python."""
+    trust = (task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub")),)
+    lab.project.add_version(packages.get(LINUX, trust=trust, version="2.00"))
+
+
+def test_two_programs_get_their_own_versions_and_a_common_layer_is_downloaded_once(
+    boinc_client: None,
+    packages: Packages,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    own = metadata.version("iniconfig")
+    with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
+        with_python(lab, packages)
+        index = as_only_index(tmp_path, monkeypatch)
+        index.add("shared", files=BALLAST)
+        for version in (own, "0.1", "99"):
+            index.add("iniconfig", version, needs=["shared"])
+        (tmp_path / "old.txt").write_text("iniconfig==0.1\n")
+        monkeypatch.setenv(account_key.VARIABLE, lab.project.owner_key())
+        key = Layout(lab.project.folder).task_key
+        remote = pymw.interfaces.boinc.BOINCInterface(lab.project.settings.url, key=key)
+        with (
+            pymw.Master("boinc", project=lab.project.folder) as first,
+            pymw.Master(remote, environment=tmp_path / "old.txt", portable=True, python=OTHER) as second,
+        ):
+            futures = [first.submit(versions), second.submit(versions)]
+            wait_for(lambda: lab.project.counts().results_unsent == 2, SOON, "the jobs", str)
+            assert caplog.messages == []
+            client = lab.add_client(ncpus=2)
+            assert [future.result(SOON) for future in futures] == [(own, "1.0", HERE), ("0.1", "1.0", OTHER)]
+        assert futures[0].log["packages"] == f"iniconfig=={own} shared==1.0"
+        assert futures[0].log["sandbox"] == futures[1].log["sandbox"]
+        assert client.log().count("Finished download of large_") == 3  # `shared`, two versions
+
+
+def total(numbers):  # type: ignore[no-untyped-def]
+    import scipy.linalg
+
+    return float(scipy.linalg.norm(numbers)), scipy.__version__
+
+
+class TestRealPackages:
+    pytestmark = only_soaking("packing and compiling scipy takes half a minute")
+
+    def test_numpy_and_scipy_travel(self, boinc_client: None, packages: Packages, tmp_path: Path) -> None:
+        import numpy
+
+        with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
+            with_python(lab, packages)
+            lab.add_client()
+            with pymw.Master("boinc", project=lab.project.folder) as master:
+                assert list(master.map(total, [numpy.array([3, 4])])) == [(5.0, metadata.version("scipy"))]
+
+
+def test_generic_runs_a_task_in_its_layers_without_the_program_s_other_packages(index: Index) -> None:
+    index.add("iniconfig", metadata.version("iniconfig"))
+    index.add("shared")
+    with pymw.Master("generic", packages="shared") as master:
+        assert master.submit(versions).result(SOON)[1] == "1.0"
+        with pytest.raises(pymw.errors.ModuleMissing, match="idna"):
+            master.submit(eval, "__import__('idna')").result(SOON)
+        with pytest.raises(pymw.errors.InterfaceError, match=r"absent\.txt does not exist"):
+            master.options(environment="absent.txt").submit(versions).result(SOON)
+
+
+def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_lost(
+    project: Project,  # noqa: F811
+    packages: Packages,
+    play: Callable[..., Played],  # noqa: F811
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Layout, "is_served", lambda self: True)
+    project.add_version(packages.get(WINDOWS, "none"))
+    assert [target.platform for target in project.targets()] == [WINDOWS, LINUX]
+    files = {name: project.stage(name.encode(), "data") for name in (LINUX, WINDOWS)}
+    inputs = tuple(Input(file, name, True, (name,)) for name, file in files.items())
+    project.submit([Workunit(name="windows", inputs=inputs, platforms=(WINDOWS,))])
+    linux = play()
+    assert linux.ask().tasks() == []
+    assert [target.platform for target in project.targets()] == [LINUX]
+    assert f"it needs {WINDOWS}, for which its packages" in project.reasons(["windows"])["windows"].text
+    project.submit([Workunit(name="both", inputs=inputs, platforms=(LINUX, WINDOWS))])
+    for reply in (linux.ask(lose=True), linux.ask()):
+        assert [task.workunit for task in reply.tasks()] == ["both"]
+        assert files[LINUX] in reply.text and files[WINDOWS] not in reply.text
+
+
+def test_a_server_from_before_layers_gets_no_jobs_with_them(project: Project, packages: Packages) -> None:  # noqa: F811
+    project.add_version(packages.get(LINUX, "none"))
+    layout = Layout(project.folder)
+    with closing(EmbeddedBackend(project.folder)) as backend:
+        with held(layout.lock, "is held"):
+            assert not backend.targets()[0].takes_layers
+        with only_server(layout):
+            assert backend.targets()[0].takes_layers
+
+
+def test_a_project_keeps_a_layer_for_two_weeks_after_its_last_job(
+    project: Project,  # noqa: F811
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    layer, began = project.stage(b"layer", "large"), time.time()
+    project.submit([Workunit(name="job", batch="long", inputs=(Input(layer, "layer", True),))])
+    project.cancel(batch="long")
+    for weeks, exists in ((3, True), (4.9, True), (5, False)):
+        now = began + weeks * STICKY_SECONDS / 2 + (not exists) * 2 * input_files.GRACE
+        monkeypatch.setattr(time, "time", lambda now=now: now)
+        project.forget("long")
+        assert Layout(project.folder).download(layer).exists() == exists

@@ -1,0 +1,127 @@
+"""Files that state an environment."""
+
+from pathlib import Path
+
+import pymw_platforms
+import pytest
+from packaging.requirements import Requirement
+from pymw_packager.errors import PackagerError
+from pymw_packager.interpreters import markers
+from pymw_packager.layers import stated
+
+from tests.layers.index import Index
+
+SCRIPT = """\
+# /// script
+# requires-python = ">=3.10"
+# dependencies = [
+#   "fitter==2.0", "pymw-boinc",
+#   "tint==1.0 ; os_name == 'nt'",
+# ]
+# ///
+import fitter
+"""
+PYLOCK = """\
+lock-version = "1.0"
+packages = [
+  { name = "fitter", version = "2.0" },
+  { name = "study", directory = { path = ".", editable = true } },
+  { name = "tint", version = "1.0", marker = "os_name == 'nt'" },
+]
+"""
+UV = """\
+version = 1
+[[package]]
+name = "study"
+version = "0.1"
+source = { editable = "." }
+dependencies = [
+  { name = "fitter", version = "2.0", marker = "python_full_version >= '3.9'", extra = ["io"] },
+  { name = "fitter", version = "1.0", source = { registry = "i" }, marker = "python_full_version < '3.9'" },
+  { name = "pymw-boinc" },
+]
+dev-dependencies = { dev = [{ name = "checker" }] }
+[[package]]
+name = "fitter"
+version = "1.0"
+source = { registry = "i" }
+dependencies = [{ name = "checker" }]
+[[package]]
+name = "fitter"
+version = "2.0"
+source = { registry = "i" }
+optional-dependencies = { io = [{ name = "tint", marker = "os_name == 'nt'" }], all = [{ name = "checker" }] }
+[[package]]
+name = "tint"
+version = "1.0"
+source = { registry = "i" }
+dependencies = [{ name = "fitter", version = "2.0" }]
+[[package]]
+name = "checker"
+version = "1.0"
+source = { registry = "i" }
+[[package]]
+name = "pymw-boinc"
+version = "1.0"
+source = { registry = "i" }
+dependencies = [{ name = "checker" }]
+"""
+FILES = {
+    "requirements.txt": "fitter==2.0\ntint==1.0 ; os_name == 'nt'\n",
+    "study.py": SCRIPT,
+    "pylock.toml": PYLOCK,
+    "uv.lock": UV,
+    "pyproject.toml": """[project]\ndependencies = ["fitter==2.0", "tint==1.0; os_name == 'nt'"]\n""",
+}
+
+
+def on(platform: str, file: Path) -> set[str]:
+    """Return what a requirements file asks for on a platform."""
+    values = markers.environment(pymw_platforms.load(platform), "3.11.9")
+    lines = map(Requirement, file.read_text().splitlines())
+    return {f"{one.name}{one.specifier}" for one in lines if not one.marker or one.marker.evaluate(values)}
+
+
+@pytest.mark.parametrize("name", FILES)
+def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_text(FILES[name])
+    file = stated.as_requirements(tmp_path / name)
+    assert on("x86_64-pc-linux-gnu", file) == {"fitter==2.0"}
+    assert on("windows_x86_64", file) == {"fitter==2.0", "tint==1.0"}
+
+
+def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None:
+    (tmp_path / "STUDY.PY").write_text(SCRIPT, encoding="utf-16", newline="\r\n")
+    assert stated.read(tmp_path / "STUDY.PY", []).roots == {"fitter", "tint"}
+
+
+@pytest.mark.parametrize(
+    ("text", "is_fixed"),
+    [
+        ("a==1 \\\n  --hash=sha256:00 # why\n", True),
+        ("a>=1", False),
+        ("a==1.*", False),
+        ("-r more.txt", False),
+    ],
+)
+def test_only_a_file_of_exact_versions_is_resolved_once(tmp_path: Path, text: str, is_fixed: bool) -> None:
+    (tmp_path / "in.txt").write_text(text)
+    assert (stated.read(tmp_path / "in.txt", []).key is not None) == is_fixed
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "cause"),
+    [
+        ("plain.py", "import os\n", "does not state packages"),
+        ("uv.lock", "package = 3\n", "does not state packages"),
+        ("pylock.toml", "[[", "invalid TOML"),
+        ("absent.txt", None, "does not exist"),
+    ],
+)
+def test_a_file_that_states_nothing_is_refused(
+    tmp_path: Path, name: str, text: str | None, cause: str
+) -> None:
+    if text is not None:
+        (tmp_path / name).write_text(text)
+    with pytest.raises(PackagerError, match=f"{name} .*{cause}"):
+        stated.read(tmp_path / name, [])

@@ -1,0 +1,116 @@
+"""Finds the layers of a job: those of one platform, which the server has chosen from the signed list."""
+
+import os
+import sys
+
+from pymw_worker import names
+from pymw_worker.errors import Unloadable
+from pymw_worker.layers import folders, listing
+from pymw_worker.supervisor import environment, process, workspace
+
+_IN_SLOT = "pymw_layers"
+_OLDEST = (3, 8)
+
+
+class Layers(object):
+    """The layers of one job.
+
+    entry: their listing.Entry. archives: the path of each, by its SHA-256. slot: the job's. is_sealed:
+    whether this computer can leave seals. is_signed: whether the server must not be able to change code.
+    """
+
+    def __init__(self, entry, archives, slot, is_sealed, is_signed):
+        self.packages = entry.packages
+        self._has_client = slot.has_client
+        self._slot = slot.folder
+        home = None
+        if is_signed and not is_sealed:  # then a folder from an earlier start may be the server's work
+            home = slot.path(_IN_SLOT)
+            workspace.remove(home)
+            os.mkdir(home)
+        self._all = [
+            folders.Folder(
+                digest, archives[digest], folders.path_of(archives[digest], entry.minor, home), is_sealed
+            )
+            for digest in entry.digests()
+        ]
+        self._python = entry.python and self._all[0] or None
+        self._is_sealed = is_sealed
+
+    def are_ready(self):
+        """Return whether all are unpacked and unchanged."""
+        return not [folder for folder in self._all if not folder.is_ready()]
+
+    def paths(self):
+        """Return the folders that the task must be able to read."""
+        return [folder.path for folder in self._all]
+
+    def variables(self):
+        """Return the environment variables that the task needs in addition."""
+        with_packages = [folder.path for folder in self._all if folder is not self._python]
+        variables = {names.LAYERS_VARIABLE: os.pathsep.join(with_packages)}
+        if self._python:
+            variables["PYTHONNOUSERSITE"] = "1"
+        return variables
+
+    def command(self):
+        """Return the words that start the task's Python; None if the worker's own does as it is."""
+        if self._has_client and not self._python:
+            return None
+        # On the scientist's computer, without site-packages: what the layers lack must be missing there too.
+        return [self._program()] + (not self._has_client and ["-S"] or [])
+
+    def unpack(self, folder, variables):
+        """Start the process that unpacks them, and return its Tree. Raises EnvironmentError."""
+        words = [self._slot, self._program(), self._is_sealed and "sealed" or "plain"]
+        for each in self._all:
+            words += [each.digest, each.archive, each.path]
+        start = [sys.executable, "-c", names.START % "layers.unpacking", environment.archive()]
+        return process.spawn(start + words, folder, variables)
+
+    def _program(self):
+        if self._python:
+            return os.path.join(self._python.path, os.name == "nt" and "python.exe" or "python")
+        return sys.executable
+
+
+def choose(fact, slot, options, is_sealed):
+    """Return the Layers of a job; None if its platform needs none.
+
+    fact: of the code bundle. options: of the command line. Raises Unloadable, EnvironmentError.
+    """
+    entries, archives = listing.parse(fact), {}
+    for entry in entries:
+        for digest in entry.digests():
+            name = listing.file_name(digest)
+            # A server writes the command line, and must not choose where we write.
+            path = slot.resolve(slot.has_client and name or os.path.join(options.layers, name))
+            if os.path.isfile(path):
+                archives[digest] = os.path.realpath(path)
+    sent = [entry for entry in entries if sorted(entry.digests()) == sorted(archives)]
+    if not sent:
+        raise Unloadable("the job lacks layers that its code bundle lists")
+    here = _platform(), "%d.%d" % sys.version_info[:2]
+    for entry in sent:
+        if sys.version_info >= _OLDEST and (entry.python or (entry.platform, entry.minor) == here):
+            return Layers(entry, archives, slot, is_sealed, bool(options.trust) and slot.has_client)
+    if not archives:
+        return None
+    raise Unloadable(
+        "the task's packages are for Python %s on %s, and this is Python %s on %s"
+        % (sent[0].minor, sent[0].platform, here[1], here[0]),
+        Unloadable.PYTHON,
+    )
+
+
+def _platform():
+    """Return BOINC's name of the platform that this Python was built for, which may not be the system's."""
+    is_wide = getattr(sys, "maxsize", 0) > 2**32
+    if os.name == "nt":
+        return "windows_" + ("ARM64" in sys.version and "arm64" or is_wide and "x86_64" or "intelx86")
+    is_arm = os.uname()[4].startswith(("arm", "aarch"))
+    if sys.platform == "darwin":
+        return (is_arm and "arm64" or is_wide and "x86_64" or "i686") + "-apple-darwin"
+    if is_arm:
+        return is_wide and "aarch64-unknown-linux-gnu" or "arm-unknown-linux-gnueabihf"
+    return (is_wide and "x86_64" or "i686") + "-pc-linux-gnu"

@@ -1,0 +1,112 @@
+"""The folder of an unpacked layer, beside its archive, and the note that vouches for it.
+
+A server can make the client write files into that folder, but it can neither set their times nor forge a
+seal (docs/launcher.md). So the note is a seal with a hash of all names, sizes and times, which each start
+compares. Nothing is synced: after a restart of the computer, and once an hour, all bytes are read instead.
+"""
+
+import os
+import time
+
+from pymw_worker import digests, durable
+from pymw_worker.supervisor import workspace
+
+NOTE, LOCK, TEMPORARY = ".note", ".lock", ".tmp"
+
+_FRESH = 3600.0  # seconds for which a check of all bytes holds
+_SAME_CLOCKS = 5.0  # seconds; after a restart the monotonic clock no longer agrees with the other
+_PIECE = 1 << 20
+
+
+def path_of(archive, minor, home=None):
+    """Return the folder of a layer for a version of Python. home: where it is; None: beside the archive."""
+    name = os.path.basename(archive) + workspace.LAYER + minor.replace(".", "")
+    return os.path.join(home or os.path.dirname(archive), name)
+
+
+class Folder(object):
+    """The folder of one layer. digest: SHA-256 of its archive. is_sealed: whether the note must be a seal."""
+
+    def __init__(self, digest, archive, path, is_sealed):
+        self.digest = digest
+        self.archive = archive
+        self.path = path
+        self._is_sealed = is_sealed
+
+    def is_ready(self):
+        """Return whether a task can use it as it is."""
+        note = self._valid_note()
+        if note is None:
+            return False
+        running = time.monotonic() - float(note[4])  # novm
+        return 0 <= running < _FRESH and abs(time.time() - float(note[3]) - running) < _SAME_CLOCKS
+
+    def verify(self):
+        """Read all of it; return whether it is whole, and then renew the note. Raises EnvironmentError."""
+        note = self._valid_note()
+        if note is None or note[2] != _contents(self.path):
+            return False
+        self.write_note(note[1:3])
+        return True
+
+    def write_note(self, description):
+        """Vouch for the folder. description: as `describe` returns it. Raises EnvironmentError."""
+        times = [repr(time.time()), repr(time.monotonic())]  # novm
+        text = " ".join([self.digest] + description + times)
+        if self._is_sealed:
+            workspace.system_seals().write(self.path + NOTE, text)
+        else:
+            durable.write_bytes(self.path + NOTE, text.encode("ascii"))
+
+    def _valid_note(self):
+        """Return the words of the note if the folder has the names, sizes and times that it says; or None."""
+        try:
+            if self._is_sealed:
+                note = (workspace.system_seals().read(self.path + NOTE) or "").split()
+            else:
+                note = durable.read_bytes(self.path + NOTE, 1000).decode("ascii").split()
+            if len(note) == 5 and note[:2] == [self.digest, _listing(self.path)]:
+                return note
+        except (EnvironmentError, ValueError):
+            pass
+        return None
+
+
+def describe(path):
+    """Return what a note says about the files of a folder; renaming it changes nothing of that."""
+    return [_listing(path), _contents(path)]
+
+
+def _entries(path):
+    """Return the os.DirEntry of everything below a folder, in a fixed order."""
+    entries = sorted(os.scandir(path), key=lambda entry: entry.name)  # novm
+    for entry in list(entries):
+        if entry.is_dir(follow_symlinks=False):
+            entries += _entries(entry.path)
+    return entries
+
+
+def _listing(path):
+    lines = []
+    for entry in _entries(path):
+        lines.append(entry.path[len(path) :])
+        if not entry.is_dir(follow_symlinks=False):
+            stat = entry.stat(follow_symlinks=False)
+            # No program can set st_ctime, but on Windows it is the time of creation.
+            lines.append("%d %d" % (stat.st_size, os.name == "nt" and stat.st_mtime_ns or stat.st_ctime_ns))
+    return digests.sha256_of("\0".join(lines).encode("utf-8", "surrogatepass"))
+
+
+def _contents(path):
+    import zlib
+
+    checksum = 0
+    for entry in _entries(path):
+        if entry.is_file(follow_symlinks=False):
+            stream = open(entry.path, "rb")
+            try:
+                for piece in iter(lambda: stream.read(_PIECE), "".encode("ascii")):
+                    checksum = zlib.crc32(piece, checksum)
+            finally:
+                stream.close()
+    return "%08x" % checksum

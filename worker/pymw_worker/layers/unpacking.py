@@ -1,0 +1,151 @@
+"""The process that verifies, unpacks and compiles a job's layers, before the task's own starts.
+
+    PYTHON -c names.START ARCHIVE SLOT TASKS_PYTHON sealed|plain [SHA256 LAYER FOLDER]...
+
+It is separate from the supervisor, which obeys the client meanwhile, and from the task, whose time limit and
+sandbox don't apply. However many start at once, and whenever they are killed, a task sees only whole folders:
+the holder of the lock makes one under a secret name, renames it, and only then writes its note.
+"""
+
+import binascii
+import os
+import subprocess
+import sys
+import time
+
+from pymw_worker import digests, names, outcome, outputs, text
+from pymw_worker.boinc.slot import host
+from pymw_worker.clock import Deadline
+from pymw_worker.errors import Unloadable, Untrusted
+from pymw_worker.layers import folders
+from pymw_worker.supervisor import workspace
+
+_PATIENCE = 600.0  # seconds for another process to unpack a layer; the client may have suspended it
+# A package may carry files for other versions of Python, which do not compile.
+_COMPILE = """
+import os, py_compile, sys
+for folder, _, files in os.walk(sys.argv[1]):
+    for name in files:
+        try:
+            if name.endswith(".py"):
+                py_compile.compile(os.path.join(folder, name), doraise=True,
+                    invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
+        except py_compile.PyCompileError:
+            pass
+        except OSError:
+            sys.exit(%d)
+"""
+
+
+def main():
+    """End with status 0 if the layers are ready, or after writing the outcome that says why they never are.
+
+    The status outcome.UNWRITABLE means that a later attempt may succeed.
+    """
+    slot, python, kind = sys.argv[1:4]
+    try:
+        try:
+            for start in range(4, len(sys.argv), 3):
+                digest, archive, path = sys.argv[start : start + 3]
+                _prepare(folders.Folder(digest, archive, path, kind == "sealed"), python)
+        except Unloadable:
+            error = sys.exc_info()[1]
+            path = os.path.join(slot, names.OUTCOME)
+            outcome.write(path, outcome.UNLOADABLE, type=error.kind, message=text.message_of(error))
+    except (EnvironmentError, MemoryError):
+        sys.stderr.write("pymw worker: a layer cannot be unpacked: %s\n" % text.reason(sys.exc_info()[1]))
+        sys.exit(outcome.UNWRITABLE)
+
+
+def _prepare(folder, python):
+    """First check, lock, second check, act."""
+    if folder.is_ready():
+        return
+    lock, deadline = host.Lock(folder.path + folders.LOCK), Deadline(_PATIENCE)
+    while not lock.acquire():
+        if deadline.has_passed():
+            raise EnvironmentError("another process has been unpacking it for too long")
+        time.sleep(0.1)
+    try:
+        if not (folder.is_ready() or folder.verify()):
+            _remove_temporary(folder)
+            try:
+                _make(folder, python)
+            finally:
+                _remove_temporary(folder)
+    finally:
+        lock.release()
+
+
+def _make(folder, python):
+    work, copy = _temporary(folder), _temporary(folder)
+    _copy_verified(folder, copy)
+    _extract(copy, work)
+    if os.path.dirname(python) != folder.path:  # a Python comes with its compiled library
+        _compile(work, python)
+    description = folders.describe(work)
+    if os.path.lexists(folder.path):
+        os.rename(folder.path, _temporary(folder))
+    os.rename(work, folder.path)
+    folder.write_note(description)
+
+
+def _temporary(folder):
+    return "%s.%s%s" % (folder.path, binascii.hexlify(os.urandom(4)).decode("ascii"), folders.TEMPORARY)
+
+
+def _remove_temporary(folder):
+    home, own = os.path.split(folder.path)
+    for name in os.listdir(home):
+        if name.startswith(own + ".") and name.endswith(folders.TEMPORARY):
+            workspace.remove(os.path.join(home, name))
+
+
+def _copy_verified(folder, copy):
+    """Copy the archive, because the server could replace it after the check. Raises Untrusted."""
+    digest = digests.sha256(os.path.getsize(folder.archive))
+    stream = open(copy, "wb")
+    try:
+        outputs.copy(folder.archive, lambda piece: (digest.update(piece), stream.write(piece)))
+    finally:
+        stream.close()
+    if digest.hexdigest() != folder.digest:
+        name = os.path.basename(folder.archive)
+        raise Untrusted("the layer %s is not the one that the code bundle names" % name)
+
+
+def _extract(path, target):
+    try:
+        import lzma  # novm
+    except ImportError:
+        raise Unloadable("this Python has no lzma, which the task's layers need", Unloadable.MODULE)
+    import shutil
+    import tarfile
+
+    os.mkdir(target)
+    stream = lzma.open(path)  # novm
+    try:
+        archive = tarfile.open(fileobj=stream, mode="r|")
+        for member in archive:
+            file = os.path.normpath(os.path.join(target, member.name))
+            if not member.isreg() or not file.startswith(os.path.join(target, "")):
+                raise Unloadable("a layer has the member %r, which is not a file in it" % member.name)
+            if not os.path.isdir(os.path.dirname(file)):
+                os.makedirs(os.path.dirname(file))
+            flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | getattr(os, "O_BINARY", 0)
+            written = os.fdopen(os.open(file, flags, member.mode & 493), "wb")  # at most 0755
+            try:
+                shutil.copyfileobj(archive.extractfile(member), written)
+            finally:
+                written.close()
+    finally:
+        stream.close()
+
+
+def _compile(path, python):
+    """Compile the modules now: tasks cannot write here, and each would take three times as long to import."""
+    status = subprocess.call([python, "-S", "-W", "ignore", "-c", _COMPILE % outcome.UNWRITABLE, path])
+    if status == outcome.UNWRITABLE or status < 0:
+        raise EnvironmentError("its modules cannot be compiled now")
+    if status:
+        raise Unloadable("the task's Python does not run on this computer: exit status %d" % status)

@@ -1,0 +1,49 @@
+"""The supervisor's view of a job's layers. Jobs without any import nothing of `pymw_worker.layers`."""
+
+import os
+import sys
+
+from pymw_worker import container
+from pymw_worker.errors import FormatError, Unloadable
+from pymw_worker.supervisor import workspace
+
+
+class JobLayers(object):
+    """The layers of the job in a slot.
+
+    chosen: its layers.choice.Layers; None if it has none. is_unpacking: whether the last process that was
+    started unpacks them, before the task's own.
+    """
+
+    def __init__(self, slot, options, is_sealed):
+        self._arguments = slot, options, is_sealed
+        self._has_client = slot.has_client
+        self.chosen = None
+        self.is_unpacking = False
+
+    def refusal(self, bundle):
+        """Find those of a trusted bundle; return an Unloadable if they don't fit, else None.
+
+        Raises EnvironmentError.
+        """
+        if self.chosen:
+            return None
+        if self._has_client:
+            workspace.sweep_layers(os.path.dirname(os.path.realpath(bundle)))
+        try:
+            fact = container.read(bundle, "bundle").facts.get("layers")
+        except FormatError:
+            return None  # the task's process reports it
+        if fact:
+            from pymw_worker.layers import choice
+
+            try:
+                self.chosen = choice.choose(fact, *self._arguments)
+            except Unloadable:
+                return sys.exc_info()[1]
+        return None
+
+    def must_unpack(self):
+        """Return whether the next process must unpack them: at most once, so that the task does start."""
+        self.is_unpacking = not self.is_unpacking and not self.chosen.are_ready()
+        return self.is_unpacking

@@ -103,6 +103,15 @@ def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
         return keep(file, kind, sha256_of(file))
 
 
+def settle(new: Path, place: Path) -> None:
+    """Rename a complete folder to its place in the cache, unless another build has been faster."""
+    try:
+        new.rename(place)
+    except OSError:
+        if not place.is_dir():
+            raise
+
+
 def forget_older(name: str, newest: Path) -> None:
     """Remove all but the most recently used few of the built files of a name. newest: the one just used."""
     newest.touch()

@@ -263,7 +263,7 @@ def _payload_faults(subject: _Subject) -> Iterator[str]:
     if unlicensed := list(licences.missing(members, texts)):
         subject.warnings.append(
             f"{path.name} lacks the licence of {', '.join(unlicensed)}, which must go with it; build a new "
-            "version on Debian or Ubuntu."
+            "version, with a Python that has it."
         )
     if size != entry.size:
         yield f"{path.name} unpacks to {size} bytes, where the configuration says {entry.size}."

@@ -3,7 +3,7 @@
 All platforms need the same versions of packages. A volunteer's result may be read or checked on another
 platform: if one has numpy 1 and the other numpy 2, tasks fail or their results differ.
 
-The embedded Python comes from this machine's packages or has its standard library, and changes with them. An
+The embedded Python changes with this machine's packages, and with PyMW's pins. An
 existing app version then stays as it is, since the request is the same.
 """
 
@@ -30,7 +30,7 @@ METADATA = re.compile(
 
 # What comes with Python itself, as `interpreters.runtime` lays it out; packages for the tasks are elsewhere.
 _PYTHONS_OWN = re.compile(
-    r"(bin/)?python(\.exe)?|[^/]+\.(dll|dylib)|(lib/)?python\d+\.zip|DLLs/.+|lib/(ld\.so|lib[^/]+\.so[^/]*)"
+    r"(bin/)?python(\.exe)?|[^/]+\.(dll|dylib)|(lib/)?python\d+\.zip|DLLs/.+|lib/(ld\.so|lib[^/]+\.(so[^/]*|dylib))"
     r"|lib/python[\d.]+/lib-dynload/.+|LICENSE\.txt|licenses/.+"
 )
 

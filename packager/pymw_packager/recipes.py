@@ -22,7 +22,7 @@ class Recipe:
     Attributes:
         platform: for which BOINC platform.
         version: of the application, as `normal_version` returns it.
-        interpreter: ``auto``, ``none``, ``freeze``, or the path of a folder or archive with a Python.
+        interpreter: ``auto``, ``none``, ``freeze``, ``debian``, or the path of a folder or archive.
         python_version: minor version of the embedded Python, such as ``3.11``; None: the source's choice.
         prefer: whether the launcher looks for a Python first, or unpacks the payload first.
         requirements: packages for the embedded Python, as pip's arguments.
@@ -65,10 +65,11 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument_group("the Python in the app version").add_argument
     add(
         "--interpreter",
-        metavar="auto|none|freeze|PATH",
+        metavar="auto|none|freeze|debian|PATH",
         default="auto",
         help="auto: the platform's usual source; none; freeze: the Python that runs this command, "
-        "for this machine's platform only; PATH: a folder or archive with a Python (default: %(default)s)",
+        "for this machine's platform only; debian: from this machine's apt sources, for Linux; PATH: a "
+        "folder or archive with a Python (default: %(default)s)",
     )
     add(
         "--python-version",

@@ -60,6 +60,8 @@ def _oldest_windows(built: AppVersion) -> str:
     """Return the oldest Windows that the embedded Python runs on; "" for other systems or without one."""
     if built.recipe.platform.system != "windows" or not built.python:
         return ""
+    if built.recipe.interpreter == "auto" and built.recipe.platform.interpreter == "conda":
+        return "Windows 10"  # for the Visual C++ runtime that it is built with
     minor = tuple(int(part) for part in built.python.split(".")[:2])
     return next(system for newest, system in _WINDOWS if minor <= newest)
 
@@ -96,9 +98,12 @@ def print_platforms(platforms: Sequence[Platform], console: Console) -> None:
 
 def sources(platform: Platform) -> str:
     """Return the sources of the embedded Python of a platform, for people."""
-    first = {"wheels": "PyPI wheels", "debian": "Debian packages", "none": "none: volunteers need one"}[
-        platform.interpreter
-    ]
+    first = {
+        "conda": "conda-forge",
+        "wheels": "PyPI wheels",
+        "debian": "Debian packages",
+        "none": "none: volunteers need one",
+    }[platform.interpreter]
     return first + (", freeze" if platform.is_this_host() else "")
 
 

@@ -110,8 +110,4 @@ def _install(tool: str, place: Path, say: Say) -> None:
             f"{tool}, which this build needs, could not be installed",
             {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
         )
-        try:
-            target.rename(place)
-        except OSError:
-            if not place.is_dir():  # Windows has no lock: another build may have been faster
-                raise
+        cache.settle(target, place)

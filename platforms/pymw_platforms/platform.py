@@ -30,7 +30,7 @@ else:
 
 System = Literal["linux", "windows", "macos", "browser"]
 ExecutableFormat = Literal["ELF", "PE", "Mach-O", "WebAssembly"]
-InterpreterSource = Literal["wheels", "debian", "none"]
+InterpreterSource = Literal["conda", "wheels", "debian", "none"]
 
 # A web page, whose client is PyMW's own. It has no launcher, and runs tasks in the wasi runtime only.
 BROWSER = "wasm32-browser"

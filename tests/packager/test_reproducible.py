@@ -92,7 +92,7 @@ def test_everything_else_may_differ(packages: Packages, tmp_path: Path) -> None:
     now = subprocess.run([sys.executable, "-c", SHORT], env=later, capture_output=True, check=True).stdout
     assert float(now) > time.time() + 300 * 24 * 3600
     (there / "cache" / "pymw").mkdir(parents=True)
-    for kept in ("wheels", "apt", "debs"):  # what was downloaded
+    for kept in ("wheels", "conda"):  # what was downloaded
         (there / "cache" / "pymw" / kept).symlink_to(cache.folder(kept))
     command = [sys.executable, "-c", QUICK_PACKAGE, "--platform", PLATFORM, "--app-version", VERSION]
     done = subprocess.run(

@@ -42,12 +42,13 @@ def installed(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def environment(installed: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
-    """An environment with no compiler on PATH and a new cache, which shares only the fetched wheels."""
+    """An environment with no compiler on PATH and a new cache, which shares only what is fetched."""
     cache = tmp_path_factory.mktemp("cache")
-    fetched = platformdirs.user_cache_path("pymw", appauthor=False) / "wheels"
-    fetched.mkdir(parents=True, exist_ok=True)
     (cache / "pymw").mkdir()
-    (cache / "pymw" / "wheels").symlink_to(fetched)
+    for kind in ("wheels", "conda", "tools"):
+        fetched = platformdirs.user_cache_path("pymw", appauthor=False) / kind
+        fetched.mkdir(parents=True, exist_ok=True)
+        (cache / "pymw" / kind).symlink_to(fetched)
     return {"PATH": str(installed), "XDG_CACHE_HOME": str(cache), "HOME": str(cache)}
 
 

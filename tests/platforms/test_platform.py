@@ -67,7 +67,7 @@ def test_facts_of_a_platform_agree_with_each_other(platform: Platform) -> None:
     formats = {"linux": "ELF", "windows": "PE", "macos": "Mach-O"}
     assert platform.executable_format == formats[platform.system]
     assert platform.python == ("python.exe" if platform.system == "windows" else "python")
-    assert (platform.interpreter == "debian") == (platform.system == "linux")
+    assert (platform.interpreter == "debian") == (platform.system == "linux" and platform.bits == 32)
     assert platform.wheel_tags
     same = [p for p in all_platforms() if p.executable_machine == platform.executable_machine]
     assert [p.name for p in same if p.system == platform.system] == [platform.name]

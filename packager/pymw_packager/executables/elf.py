@@ -1,4 +1,4 @@
-"""Reads which libraries a Linux program or library is linked to (System V ABI, `elf.h`)."""
+"""Reads which libraries a Linux program or library is linked to, and strips it (System V ABI, `elf.h`)."""
 
 import struct
 from dataclasses import dataclass
@@ -104,3 +104,13 @@ def _file_offset(address: int, segments: list[_Segment]) -> int:
 def _text(content: bytes, offset: int) -> str:
     """Return the text that ends with a zero byte."""
     return content[offset : content.index(b"\0", offset)].decode()
+
+
+def stripped(content: bytes) -> bytes:
+    """Return a 64-bit program or library without what is never loaded: symbols, debugging data, sections."""
+    (table,) = struct.unpack_from("<Q", content, 32)
+    size, count = struct.unpack_from("<HH", content, 54)
+    segments = [_segment(content, table + index * size, True) for index in range(count)]
+    loaded = bytearray(content[: max(table + count * size, *(one.offset + one.size for one in segments))])
+    loaded[40:48], loaded[60:64] = bytes(8), bytes(4)  # e_shoff; e_shnum and e_shstrndx
+    return bytes(loaded)

@@ -1,7 +1,8 @@
 """Builds embedded Pythons from one of several sources.
 
-    wheels     Windows and macOS: CPython's own files, out of a wheel
-    debian     Linux, any architecture: the packages of Debian or Ubuntu, with their C library
+    conda      64-bit Linux, Windows and macOS: conda-forge's Python; on Linux with its C library
+    wheels     32-bit Windows: CPython's own files, out of a wheel
+    debian     32-bit Linux, or any other: the packages of Debian or Ubuntu, with their C library
     freeze     this host: the running Python, by PyInstaller
     archive    any platform: a folder or archive that the user names
 
@@ -20,8 +21,6 @@ from pymw_packager.user_path import user_path
 
 __all__ = ["Runtime", "build"]
 
-LEANABLE = ("wheels", "debian")
-
 
 def build(
     platform: Platform,
@@ -37,25 +36,30 @@ def build(
 
     Args:
         platform: the platform on which it will run.
-        source: ``auto`` (as the platform's definition says), ``freeze``, or the path of a folder or archive.
+        source: ``auto`` (the platform's usual one), ``debian``, ``freeze``, or a folder or archive.
         python_version: the requested minor version, such as ``3.11``; None: the source's choice.
         requirements: pip's arguments that name packages for the tasks.
         destination: the new folder; it appears when it is complete.
         progress: called with each step, in a few words.
-        lean: leave out what tasks seldom need; only for Pythons from wheels or Debian's packages.
+        lean: leave out what tasks seldom need; only for PyMW's own sources.
 
     Raises:
         PackagerError: one sentence that says what is wrong and what to do.
     """
     # They import all that installs packages, which commands that build nothing do without.
     from pymw_packager.interpreters import archive, debian, freeze, library, package_imports, wheels  # noqa: PLC0415
+    from pymw_packager.interpreters.conda import assembly  # noqa: PLC0415
 
-    source = platform.interpreter if source == "auto" else source
-    sources = {"wheels": wheels.assemble, "debian": debian.assemble, "freeze": freeze.assemble}
-    assemble: Callable[..., str] = sources.get(source) or partial(archive.assemble, user_path(source))
-    if lean and source not in LEANABLE:
+    sources: dict[str, Callable[..., str]] = {"debian": debian.assemble, "freeze": freeze.assemble}
+    if source == "debian" and platform.system != "linux":
+        raise UsageError(f"--interpreter debian is only for Linux, not for {platform.name}; leave it out.")
+    if source == "auto":
+        source = platform.interpreter
+        sources |= {"conda": assembly.assemble, "wheels": wheels.assemble}
+    assemble = sources.get(source) or partial(archive.assemble, user_path(source))
+    if lean and (source == "freeze" or source not in sources):
         raise UsageError(
-            "--lean works only with a Python from wheels or Debian's packages, but the one for "
+            "--lean works only with a Python that PyMW fetches itself, but the one for "
             f"{platform.name} has another source; leave out --lean."
         )
     assemble = partial(assemble, lean=True) if lean else assemble

@@ -217,8 +217,9 @@ def for_architecture(architecture: str) -> Apt:
     """
     if not shutil.which("apt-get") or not shutil.which("dpkg-deb"):
         raise MissingToolError(
-            "an embedded Python for Linux is built from Debian's packages, but this machine lacks apt-get or "
-            "dpkg-deb; use a Debian or Ubuntu machine, or name an interpreter with --interpreter PATH."
+            "this Python is built from Debian's packages, but this machine lacks apt-get or dpkg-deb; build "
+            "for 64-bit Linux (--platform x86_64-pc-linux-gnu, --platform aarch64-unknown-linux-gnu), for "
+            "volunteers who have a Python (--interpreter none), or name one with --interpreter PATH."
         )
     apt = Apt(architecture, cache.folder("apt") / architecture)
     apt.refresh()

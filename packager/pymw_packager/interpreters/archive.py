@@ -13,6 +13,7 @@ import tempfile
 import zipfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from importlib import metadata
 from pathlib import Path
 
 import zstandard
@@ -21,13 +22,14 @@ from pymw_platforms import Platform
 from pymw_packager import native_programs, subprocesses
 from pymw_packager.errors import FormatError, InterpreterError, UsageError
 from pymw_packager.executables import elf, machine_types
+from pymw_packager.executables.missing_libraries import PACKAGES
 from pymw_packager.files import raise_error
 from pymw_packager.interpreters import contents, library, requirements, runtime, wheels
 
 INTERPRETER = re.compile(r"python(3(\.\d+)?)?(\.exe)?$", re.IGNORECASE)
 
 # Left out only among the library's own modules.
-TRAVELLING = frozenset(["lib-dynload", "site-packages"])
+TRAVELLING = frozenset(["lib-dynload", *PACKAGES])
 
 # Folders beside the interpreter that are only for building other programs, or for people.
 BUILDING = frozenset(["Doc", "Scripts", "Tools", "include", "libs", "pkgconfig", "share", "tcl"])
@@ -196,30 +198,53 @@ def _copy(prefix: Path, program: Path, tree: Path) -> None:
         InterpreterError: a link leads out of the folder.
     """
     home = Path(os.path.realpath(prefix))
-    for directory, folders, files in os.walk(home, onerror=raise_error):
-        relative_folder = Path(directory).relative_to(home)
-        linked = [name for name in folders if Path(directory, name).is_symlink()]
-        folders[:] = sorted(set(folders) - BUILDING - (contents.OMITTED - TRAVELLING) - set(linked))
-        for name in sorted(set(files) - contents.OMITTED):
-            file = Path(os.path.realpath(Path(directory, name)))
-            if not file.is_relative_to(home):
-                raise InterpreterError(
-                    f"{Path(directory, name)} is a link out of {prefix}; name a Python with all its files "
-                    "in one folder."
-                )
-            if _is_wanted(file, name, relative_folder, program):
-                (tree / relative_folder).mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(file, tree / relative_folder / name)
-                (tree / relative_folder / name).chmod(0o755 if os.access(file, os.X_OK) else 0o644)
+    for path in _wanted(home, program):
+        file = Path(os.path.realpath(home / path))
+        if not file.is_relative_to(home):
+            raise InterpreterError(
+                f"{home / path} is a link out of {prefix}; name a Python with all its files in one folder."
+            )
+        if file.is_file():
+            runtime.write(tree / path, file.read_bytes(), executable=os.access(file, os.X_OK))
 
 
-def _is_wanted(file: Path, name: str, relative_folder: Path, program: Path) -> bool:
-    """Return whether the runtime gets a file."""
-    if not file.is_file() or name.endswith((".a", ".lib", ".pdb", "._pth")):
+def _wanted(home: Path, program: Path) -> Iterator[Path]:
+    """Yield the paths of the files that a runtime gets: most of Python's own, and all of its packages."""
+    for directory, folders, files in os.walk(home, onerror=raise_error, followlinks=True):
+        folder = Path(directory).relative_to(home)
+        if PACKAGES.isdisjoint(folder.parts):
+            linked = {name for name in folders if Path(directory, name).is_symlink()}
+            unwanted = BUILDING | (contents.OMITTED - TRAVELLING) | linked
+            yield from (folder / name for name in sorted(files) if _is_wanted(name, folder, program))
+        else:
+            here = Path(directory).resolve()
+            unwanted = frozenset(name for name in folders if here.is_relative_to((here / name).resolve()))
+            unwanted |= {"__pycache__"}
+            yield from (folder / name for name in sorted(files))
+        if folder.name in PACKAGES:
+            yield from _data_files(home, folder)
+        folders[:] = sorted(set(folders) - unwanted)
+
+
+def _is_wanted(name: str, folder: Path, program: Path) -> bool:
+    """Return whether the runtime gets a file outside of the packages."""
+    if name in contents.OMITTED or name.endswith((".a", ".lib", ".pdb", "._pth")):
         return False
-    if relative_folder.name == "bin":
+    if folder.name == "bin":
         return name == program.name
-    return not name.endswith((".so", ".pyd")) or library.is_wanted_extension(name)
+    return not name.endswith((".so", ".pyd")) or contents.is_wanted_extension(name)
+
+
+def _data_files(home: Path, packages: Path) -> Iterator[Path]:
+    """Yield the files that packages have installed beside Python's own, as in `share`.
+
+    Their commands stay behind, since these name the Python by its present path.
+    """
+    for package in metadata.distributions(path=[str(home / packages)]):
+        for file in package.files or ():
+            path = Path(os.path.normpath(packages / file))
+            if file.parts[0] == ".." and path.parts[0] not in ("..", "bin", "Scripts"):
+                yield path
 
 
 def _install_program(program: Path, tree: Path, platform: Platform, source: Path) -> None:

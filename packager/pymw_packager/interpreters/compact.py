@@ -11,6 +11,7 @@ in tracebacks.
 from __future__ import annotations  # for Python 3.8 and 3.9
 
 import ast
+import gc
 import importlib.util
 import io
 import marshal
@@ -29,7 +30,7 @@ MOST_UNITS = 8
 
 
 def bare(source: bytes) -> str:
-    """Return a module's text without comments, docstrings and spaces at the ends of lines.
+    """Return a module's text without docstrings.
 
     Raises:
         SyntaxError: the source is not valid.
@@ -45,7 +46,7 @@ def bare(source: bytes) -> str:
             _remove_docstring(lines, node)
         # Most nodes are in expressions, which have no docstrings.
         pending += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
-    return _without_comments(b"\n".join(lines).decode())
+    return b"\n".join(lines).decode()
 
 
 def _remove_docstring(
@@ -63,17 +64,8 @@ def _remove_docstring(
     lines[first : last + 1] = [b""] * (last - first) + [(before + needed + after).rstrip()]
 
 
-def _without_comments(text: str) -> str:
-    lines = text.split("\n")
-    for token in tokenize.generate_tokens(io.StringIO(text).readline):
-        if token.type == tokenize.COMMENT:
-            row, column = token.start
-            lines[row - 1] = lines[row - 1][:column].rstrip()
-    return "\n".join(lines)
-
-
 def narrow(text: str) -> str:
-    """Return a module's text with one space for each level of indentation, and none in continuation lines."""
+    """Return a module's text without comments, with one space for each level of indentation."""
     lines = text.split("\n")
     depth, last_row, begins_statement = 0, 0, True
     for token in tokenize.generate_tokens(io.StringIO(text).readline):
@@ -81,7 +73,9 @@ def narrow(text: str) -> str:
             depth += 1 if token.type == tokenize.INDENT else -1
         elif token.type == tokenize.NEWLINE:
             begins_statement = True
-        elif token.type not in (tokenize.NL, tokenize.COMMENT, tokenize.ENDMARKER):
+        elif token.type == tokenize.COMMENT:
+            lines[token.start[0] - 1] = lines[token.start[0] - 1][: -len(token.string)].rstrip()
+        elif token.type not in (tokenize.NL, tokenize.ENDMARKER):
             row, column = token.start
             if row > last_row:  # otherwise the line begins inside a string, or is done
                 lines[row - 1] = " " * depth * begins_statement + lines[row - 1][column:]
@@ -136,6 +130,7 @@ def _signed(value: int) -> bytes:
 
 def main() -> None:
     """Do as the module's docstring says."""
+    gc.disable()  # syntax trees have no cycles, and the collector would walk through each of them
     folder, prefix, sources = (
         Path(sys.argv[1]),
         sys.argv[2],

@@ -243,6 +243,19 @@ ACCELERATORS = frozenset(["_asyncio", "_elementtree", "_zoneinfo"])
 NOT_LEAN_LIBRARIES = ("libcrypto", "libssl", "sqlite3", "libsqlite3")
 
 
+def is_wanted_extension(name: str, *, lean: bool = False) -> bool:
+    """Return whether a runtime gets an extension module with this file name, such as ``_ssl.pyd``."""
+    stem, _, suffix = name.partition(".")
+    if lean and stem in NOT_LEAN_EXTENSIONS | ACCELERATORS:
+        return False
+    return suffix.endswith(("so", "pyd")) and stem not in OMITTED_EXTENSIONS
+
+
+def is_wanted_module(path: str) -> bool:
+    """Return whether a runtime gets a file of the standard library, such as ``xml/dom/minidom.py``."""
+    return path.endswith(".py") and OMITTED.isdisjoint(path.split("/")) and not path.startswith("config-")
+
+
 def is_not_lean(module: str) -> bool:
     """Return whether a lean Python lacks a module, such as ``xml.dom``."""
     return is_among(module.replace(".", "/") + ".py", NOT_LEAN) or module in NOT_LEAN_EXTENSIONS

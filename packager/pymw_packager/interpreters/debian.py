@@ -1,4 +1,4 @@
-"""Builds runtimes for Linux on any architecture from Debian's or Ubuntu's packages, with their C library.
+"""Builds runtimes for 32-bit Linux, or any other, from Debian's or Ubuntu's packages, with their C library.
 
 With its own C library and loader, the runtime needs only a kernel from the volunteer's system. It includes a
 library only if something in it is linked to it, and only once, under its soname.
@@ -7,17 +7,15 @@ library only if something in it is linked to it, and only once, under its soname
 import re
 import shutil
 import tempfile
-import zipfile
 from collections.abc import Callable, Sequence
 from pathlib import Path, PurePosixPath
 
 from pymw_platforms import Platform
 
-from pymw_packager import cache, licences, native_programs, subprocesses
+from pymw_packager import licences, native_programs, subprocesses
 from pymw_packager.errors import InterpreterError, NoWheelError
 from pymw_packager.executables import elf
-from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import apt, installation, library, requirements, runtime
+from pymw_packager.interpreters import apt, contents, installation, library, requirements, runtime
 
 # Loaded by the C library itself when a thread is cancelled or a stack is unwound; nothing is linked to it.
 UNWINDER = "libgcc_s.so.1"
@@ -28,10 +26,6 @@ DIST_PACKAGES = "lib/python3/dist-packages"
 # Debian's versions read files of the system, which a volunteer's computer may lack; PyPI's are complete.
 COMPLETE_ON_PYPI = {"python3-tz": "pytz"}
 
-# Libraries inside CPython's builds for Windows and macOS; package names differ between releases. Of the
-# common texts to which their licences refer, all except these are for Debian's own files.
-LIBRARIES_INSIDE = ("libssl3", "libssl3t64", "libffi8", "libexpat1", "libbz2-1.0")
-COMMON_INSIDE = frozenset(["Apache-2.0"])
 COMMON_LICENCES = "usr/share/common-licenses"
 
 # Libraries besides the C library that wheels may use (PEP 513, 571, 599), and Debian's packages of them.
@@ -77,9 +71,8 @@ def assemble(
         own = None if pip_arguments and platform.bits == 32 else library.RUNNING
         minor = _choose(source, minor, own, platform)
         packages = _packages(source, minor)
-        version = next(
-            re.split(r"[^\d.]", p.version)[0] for p in packages if p.name == f"python{minor}-minimal"
-        )
+        versions = {package.name: re.split(r"[^\d.]", package.version)[0] for package in packages}
+        version, glibc = versions[f"python{minor}-minimal"], versions["libc6"]
         progress(f"fetching {len(packages)} packages for {platform.debian_architecture}")
         system = System(source, Path(work), tree)
         system.unpack([package.name for package in packages])
@@ -88,7 +81,6 @@ def assemble(
         archive = tree / runtime.layout("linux", minor).library
         library.write(modules | library.time_zones(), minor, archive, progress, is_lean=lean)
         runtime.mark_library(tree, "linux", minor)
-        glibc = next(package.version.split("-")[0] for package in packages if package.name == "libc6")
         prefix = runtime.Prefix(tree, tree / DIST_PACKAGES, tree / platform.python)
         try:
             requirements.install(platform, version, pip_arguments, prefix, progress, glibc=glibc)
@@ -97,7 +89,7 @@ def assemble(
             if not names:
                 raise
             progress(f"taking {' '.join(names)} from Debian, since PyPI has no wheels for {platform.name}")
-            needed = [package.name for package in source.closure(names)]
+            needed = _without_data(source.closure(names), names)
             complete = [COMPLETE_ON_PYPI[name] for name in needed if name in COMPLETE_ON_PYPI]
             requirements.install(platform, version, complete, prefix, progress, glibc=glibc)
             system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages)
@@ -106,27 +98,6 @@ def assemble(
         system.install_licences()
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
     return version
-
-
-def install_licences(tree: Path) -> None:
-    """Add the licences of `LIBRARIES_INSIDE` to a runtime for another system.
-
-    Raises:
-        FetchError: they cannot be fetched.
-        MissingToolError: this machine has neither Debian nor Ubuntu.
-    """
-
-    def make(archive: Path) -> None:
-        source, work = apt.for_architecture("amd64"), archive.parent
-        system = System(source, work / "packages", work / "tree")
-        system.unpack([package.name for package in source.available(LIBRARIES_INSIDE)])
-        system.install_licences(COMMON_INSIDE)
-        library.pack(work / "tree", archive)
-
-    # Kept, so that builds for Windows and macOS need apt and its indexes only once.
-    with zipfile.ZipFile(cache.made("licenses.zip", sha256_of(Path(__file__)), make)) as archive:
-        for name in archive.namelist():
-            runtime.write(tree / name, archive.read(name))
 
 
 class System:
@@ -152,21 +123,15 @@ class System:
         program = self._folder / f"usr/bin/python{minor}"
         loader = PurePosixPath(elf.links(program.read_bytes(), program.name).loader).name
         runtime.write(self._tree / "bin/python", program.read_bytes(), executable=True)
-        own_loader = _without_preload(self._library(loader).read_bytes())
-        runtime.write(self._tree / "lib/ld.so", own_loader, executable=True)
-        note = b"lib/ld.so is Debian's, changed by PyMW's packager: it does not read /etc/ld.so.preload.\n"
-        runtime.write(self._tree / "licenses/changes", note)
+        runtime.install_loader(self._tree, self._library(loader).read_bytes())
         extensions = runtime.layout("linux", minor).extensions
         for file in sorted((self._folder / f"usr/lib/python{minor}/lib-dynload").glob("*.so")):
-            if library.is_wanted_extension(file.name, lean=lean):
+            if contents.is_wanted_extension(file.name, lean=lean):
                 runtime.write(self._tree / extensions / file.name, file.read_bytes())
         return loader
 
-    def install_licences(self, wanted: frozenset[str] | None = None) -> None:
-        """Copy the licences of all packages, as these require, and the common texts to which they refer.
-
-        wanted: names of the common texts; None for all.
-        """
+    def install_licences(self) -> None:
+        """Copy the licences of all packages, as these require, and the common texts to which they refer."""
         self.unpack(["base-files"])
         common = set[str]()
         for file in sorted(self._folder.glob("usr/share/doc/*/copyright")):
@@ -174,7 +139,7 @@ class System:
                 content = file.read_bytes()
                 runtime.write(self._tree / "licenses" / file.parent.name, content)
                 common |= licences.common(content)
-        for name in sorted(common if wanted is None else common & wanted):
+        for name in sorted(common):
             if (file := self._folder / COMMON_LICENCES / name).is_file():
                 runtime.write(self._tree / "licenses/common-licenses" / name, file.read_bytes())
 
@@ -182,6 +147,9 @@ class System:
         """Copy the Python modules of packages; `install_libraries` then adds the libraries that they need."""
         self.unpack(names)
         modules = self._folder / "usr/lib/python3/dist-packages"
+        for link in modules.rglob("*"):
+            if not link.exists() and not link.readlink().is_absolute():
+                raise _needs_system(link.relative_to(modules).parts[0], link.name)
         shutil.copytree(modules, folder, ignore=_absolute_links, dirs_exist_ok=True)
 
     def install_libraries(self, loader: str) -> None:
@@ -210,9 +178,23 @@ class System:
         return file
 
 
-def _without_preload(loader: bytes) -> bytes:
-    """Make a loader ignore /etc/ld.so.preload, whose libraries may need a newer C library than ours."""
-    return loader.replace(b"\0/etc/ld.so.preload\0", bytes(20))
+def _without_data(packages: Sequence[apt.Package], names: Sequence[str]) -> list[str]:
+    """Return the names of packages; raise InterpreterError if they read data at a fixed path of Debian's."""
+    modules = [package for package in packages if not package.is_library]
+    # Libraries further down, such as those of X11, have data that tasks do without.
+    direct = [package for package in packages if any(package.name in one.depends for one in modules)]
+    if data := [
+        name for package in (*modules, *direct) for name in package.depends if name.endswith("-data")
+    ]:
+        raise _needs_system(" or ".join(names), data[0])
+    return [package.name for package in packages]
+
+
+def _needs_system(package: str, what: str) -> InterpreterError:
+    return InterpreterError(
+        f"PyPI has no wheels for this platform, and Debian's {package} needs {what} at a fixed path of the "
+        "system, which volunteers lack; leave out this package or this platform."
+    )
 
 
 def _choose(source: apt.Apt, minor: str | None, own: str | None, platform: Platform) -> str:
@@ -251,15 +233,16 @@ def _debian_names(source: apt.Apt, pip_arguments: Sequence[str], minor: str) -> 
 
 
 def _packages(source: apt.Apt, minor: str) -> list[apt.Package]:
-    """Return Python's packages and the libraries that they depend on directly."""
+    """Return Python's packages and the libraries that they need, however indirectly."""
     parts = [f"python{minor}-minimal", f"libpython{minor}-minimal", f"libpython{minor}-stdlib"]
     # A separate package up to Python 3.11, the last version with distutils.
     parts += [name for name in ["python3-distutils"] if source.has(name)]
     python = source.show(parts)
     names = {"libc6", *(name for package in python for name in package.depends)}
-    rest = source.available(sorted(names - {package.name for package in python}))
-    source.check((name for name in names if "lib" in name), python + rest)
-    return python + [package for package in rest if package.is_library]
+    direct = source.available(sorted(names - {package.name for package in python}))
+    source.check((name for name in names if "lib" in name), python + direct)
+    needed = source.closure([package.name for package in direct if package.is_library])
+    return python + [package for package in needed if package.is_library]
 
 
 def _needed(file: Path) -> tuple[str, ...]:

@@ -17,7 +17,7 @@ from pymw_platforms import Platform
 
 from pymw_packager import subprocesses, tools
 from pymw_packager.errors import InterpreterError
-from pymw_packager.interpreters import library, requirements, runtime
+from pymw_packager.interpreters import contents, library, requirements, runtime
 
 INSIDE = "_internal"  # where PyInstaller puts everything except the program
 
@@ -94,4 +94,4 @@ def extension_modules() -> list[str]:
     """Return the names of the running Python's extension modules that a runtime gets."""
     folder = Path(os.__file__).parent / "lib-dynload"
     files = [*folder.glob("*.so"), *Path(sys.base_prefix, "DLLs").glob("*.pyd")]
-    return sorted(file.name.partition(".")[0] for file in files if library.is_wanted_extension(file.name))
+    return sorted(file.name.partition(".")[0] for file in files if contents.is_wanted_extension(file.name))

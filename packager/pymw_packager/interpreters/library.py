@@ -21,10 +21,14 @@ if sys.version_info >= (3, 11):
 else:
     from importlib.abc import Traversable
 
+import pymw_platforms
+
 from pymw_packager import cache, subprocesses
 from pymw_packager.errors import InterpreterError
 from pymw_packager.files import raise_error
 from pymw_packager.interpreters import compact, contents, runtime
+from pymw_packager.interpreters.conda import channel, parts
+from pymw_packager.progress import PlainProgress
 
 # What a lean library has in the place of a module.
 MISSING = (
@@ -43,11 +47,6 @@ def __getattr__(name):
     raise AttributeError("module 'hashlib' has no attribute %r" % name)
 """
 
-# Without its first line, up to Python 3.11.7, importlib.invalidate_caches() fails from 3.11.8 on.
-METADATA = "importlib/metadata/__init__.py"
-CLASS_METHOD = b"""    @classmethod
-    def invalidate_caches(cls)"""
-
 # A runtime has its packages where a virtual environment has them, and no others: not the volunteer's, nor in
 # Debian's `local`. Module -> what is replaced in it, and by what.
 AS_IN_AN_ENVIRONMENT = {
@@ -58,14 +57,6 @@ AS_IN_AN_ENVIRONMENT = {
 
 RUNNING = f"{sys.version_info.major}.{sys.version_info.minor}"
 FREE_THREADED = bool(sysconfig.get_config_var("Py_GIL_DISABLED"))  # whether the running Python is
-
-
-def is_wanted_extension(name: str, *, lean: bool = False) -> bool:
-    """Return whether a runtime gets an extension module with this file name, such as ``_ssl.pyd``."""
-    stem, _, suffix = name.partition(".")
-    if lean and stem in contents.NOT_LEAN_EXTENSIONS | contents.ACCELERATORS:
-        return False
-    return suffix.endswith(("so", "pyd")) and stem not in contents.OMITTED_EXTENSIONS
 
 
 def sources(folder: Path, its_own_system: bool = False) -> dict[str, bytes]:
@@ -88,24 +79,7 @@ def sources(folder: Path, its_own_system: bool = False) -> dict[str, bytes]:
 
 def running(its_own_system: bool = False) -> dict[str, bytes]:
     """Return the modules of the running Python's standard library that travel; see `sources`."""
-    modules = sources(Path(os.__file__).parent, its_own_system)
-    # The interpreter that loads them may be of a later bugfix release, and call this method on the class.
-    if (metadata := modules.get(METADATA)) is not None and CLASS_METHOD not in metadata:
-        modules[METADATA] = metadata.replace(CLASS_METHOD.splitlines()[1], CLASS_METHOD)
-    return modules
-
-
-def licence() -> bytes:
-    """Return the running Python's licence, which must go with its library."""
-    folder = Path(os.__file__).parent
-    candidates = [folder / "LICENSE.txt", Path(sys.base_prefix, "LICENSE.txt")]
-    debian = Path(f"/usr/share/doc/libpython{RUNNING}-minimal/copyright")
-    file = next((candidate for candidate in [*candidates, debian] if candidate.is_file()), None)
-    if file is None:
-        raise InterpreterError(
-            f"{folder} lacks LICENSE.txt, which must go with Python; install a whole Python."
-        )
-    return file.read_bytes()
+    return sources(Path(os.__file__).parent, its_own_system)
 
 
 def lean(modules: Mapping[str, bytes]) -> dict[str, bytes]:
@@ -160,7 +134,9 @@ def write(
     """
     progress(f"compiling the library of Python {minor}")
     modules = {
-        path: source.replace(*AS_IN_AN_ENVIRONMENT[path]) if path in AS_IN_AN_ENVIRONMENT else source
+        path: source.replace(b"\r\n", b"\n").replace(*AS_IN_AN_ENVIRONMENT[path])
+        if path in AS_IN_AN_ENVIRONMENT
+        else source
         for path, source in modules.items()
     }
     if is_lean:
@@ -180,7 +156,7 @@ def write_sources(modules: Mapping[str, bytes], archive: Path) -> None:
     with tempfile.TemporaryDirectory(prefix="pymw-library-") as work, warnings.catch_warnings():
         warnings.simplefilter("ignore")  # newer Pythons have more to say about them
         for name, source in modules.items():
-            runtime.write(Path(work, name), compact.bare(source).encode())
+            runtime.write(Path(work, name), compact.narrow(compact.bare(source)).encode())
         pack(Path(work), archive)
 
 
@@ -249,18 +225,24 @@ def _run(python: str, *arguments: str) -> None:
 
 
 def compiler(minor: str) -> str:
-    """Return a Python of this minor version on this machine: the running one, or one in PATH.
+    """Return a Python of this minor version that runs here: the running one, conda-forge's, or one in PATH.
 
     Raises:
         InterpreterError: there is none.
+        FetchError: conda-forge's cannot be fetched.
     """
-    python = sys.executable if minor == RUNNING else shutil.which(f"python{minor}")
-    if not python:
-        raise InterpreterError(
-            f"compiling the library of Python {minor} needs a Python {minor}, but this is {RUNNING} and "
-            f"PATH has no python{minor}; install it, or run pymw-package with it."
-        )
-    return python
+    if minor == RUNNING:
+        return sys.executable
+    host = pymw_platforms.this_host()
+    if host and host.interpreter == "conda" and minor in channel.pinned(host.name):
+        fetched = parts.python(host, minor, PlainProgress().say)
+        return str(fetched.folder / fetched.executable)
+    if python := shutil.which(f"python{minor}"):
+        return python
+    raise InterpreterError(
+        f"compiling the library of Python {minor} needs a Python {minor}, but this is {RUNNING} and "
+        f"PATH has no python{minor}; install it, or run pymw-package with it."
+    )
 
 
 def pack(tree: Path, archive: Path) -> None:

@@ -2,7 +2,7 @@
 
     windows   python.exe  python311.dll  VCRUNTIME140.dll  python311.zip  DLLs/  Lib/site-packages/  Scripts/
     linux     python  bin/python  lib/ld.so  lib/*.so.*  lib/python311.zip  lib/python3.11/
-    macos     python  libpython3.11.dylib  lib/python311.zip  lib/python3.11/
+    macos     python  lib/*.dylib  lib/python311.zip  lib/python3.11/
 
 `python` at the root is our host program; the rest is where CPython's own path configuration looks for it
 (Modules/getpath.py): the zip with the library is the landmark of `sys.prefix` (but see `mark_library`).
@@ -146,6 +146,13 @@ def install_host(program: Path, file: Path) -> None:
         raise InterpreterError(f"{program}, which starts Python, is missing; reinstall it.")
     shutil.copyfile(program, file)
     file.chmod(0o755)
+
+
+def install_loader(tree: Path, loader: bytes) -> None:
+    """Write the C library's loader. It ignores /etc/ld.so.preload, which may need a newer C library."""
+    write(tree / "lib/ld.so", loader.replace(b"\0/etc/ld.so.preload\0", bytes(20)), executable=True)
+    note = b"lib/ld.so is glibc's, changed by PyMW's packager: it does not read /etc/ld.so.preload.\n"
+    write(tree / "licenses/changes", note)
 
 
 def find_version(content: bytes, minor: str) -> str | None:

@@ -1,12 +1,11 @@
-"""Builds runtimes for Windows and macOS from CPython's own files, which a wheel contains.
+"""Builds runtimes for 32-bit Windows and Macs from CPython's own files, which a wheel contains.
 
 So that applications can be built for other systems, the wheels of panda3d have a folder `deploy_libs/` with
 the DLL or dylib of CPython, every extension module of its standard library and the libraries that these need.
-The rest of the library is the same on every system and comes from the running Python, so only runtimes with
-its minor version can be built.
+The rest of the library is the same on every system, and comes from conda-forge's Python of the same release:
+another one's modules may call what this interpreter's built-in ones lack.
 """
 
-import contextlib
 import re
 import sys
 import tempfile
@@ -14,13 +13,15 @@ import zipfile
 from collections.abc import Callable, Iterator, Sequence
 from importlib import resources
 from pathlib import Path, PurePosixPath
+from typing import Any
 
 from pymw_platforms import Platform
 
 from pymw_packager import cache, native_programs
-from pymw_packager.errors import FormatError, InterpreterError, MissingToolError
+from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import macho
-from pymw_packager.interpreters import contents, debian, library, requirements, runtime, stable_abi
+from pymw_packager.interpreters import contents, library, requirements, runtime, stable_abi
+from pymw_packager.interpreters.conda.parts import Parts
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -35,8 +36,6 @@ FREE_THREADED = re.compile(r"\.(?:cp|cpython-)3\d+t-")
 FOREIGN = re.compile(r"(api-ms-win-|ucrtbase|tcl\d|tk\d|libncurses|libpanel)", re.IGNORECASE)
 
 VISUAL_CPP = re.compile(r"(^|/)((msvcp|vcruntime|concrt|vcomp)140\w*\.dll)$", re.IGNORECASE)
-# The wheels with these libraries are tagged for one version of Python, but work with any.
-VISUAL_CPP_TAG = "3.11"
 
 
 def assemble(
@@ -48,10 +47,10 @@ def assemble(
     *,
     lean: bool = False,
 ) -> str:
-    """Put a Python for Windows or macOS into a folder and return its version.
+    """Put a Python for 32-bit Windows into a folder and return its version.
 
     Args:
-        platform: a Windows or macOS platform.
+        platform: windows_intelx86.
         minor: the requested version; None: the running Python's.
         pip_arguments: pip's arguments that name packages for the tasks.
         tree: an empty folder.
@@ -59,34 +58,41 @@ def assemble(
         lean: leave out `contents.NOT_LEAN`.
 
     Raises:
-        InterpreterError: no wheel has this version for this platform, or the running Python is another one.
+        InterpreterError: no wheel has this version for this platform.
         FetchError: a file cannot be fetched, or has the wrong hash.
     """
     minor = minor or library.RUNNING
-    if minor != library.RUNNING:
-        raise InterpreterError(
-            f"a Python for {platform.name} gets its library from the running Python, {library.RUNNING}, not "
-            f"{minor}; run pymw-package with Python {minor}, or name an interpreter with --interpreter PATH."
-        )
-    tag = "macosx_11_0_universal2" if platform.system == "macos" else platform.wheel_tags[0]
-    wheel = fetch_pinned("cpython", tag, minor, progress)
+    wheel = fetch_pinned("cpython", platform.wheel_tags[0], minor, progress)
+    parts = Parts(platform, minor, progress)
     progress(f"taking Python {minor} for {platform.name} from {wheel.name}")
     version = take(wheel, platform, minor, tree, lean=lean)
+    if version != parts.version:
+        raise InterpreterError(
+            f"{wheel.name} has Python {version}, but its pinned library is {parts.version}."
+        )
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
-    runtime.write(tree / "LICENSE.txt", library.licence())
-    with contextlib.suppress(MissingToolError):  # python.org's Python for Windows has them in LICENSE.txt
-        debian.install_licences(tree)
+    parts.install_licences(tree)
     layout = runtime.layout(platform.system, minor)
-    modules = library.running() | library.time_zones()
-    if lean and platform.system == "windows":
-        modules = contents.without(modules, contents.UNIX_ONLY)
-    library.write(modules, minor, tree / layout.library, progress, is_lean=lean)
-    runtime.mark_library(tree, platform.system, minor)
+    modules = {
+        path: source for path, source in parts.modules.items() if not path.startswith("_sysconfigdata")
+    }
+    modules = contents.without(modules, contents.UNIX_ONLY) if lean else modules
+    library.write(modules | library.time_zones(), minor, tree / layout.library, progress, is_lean=lean)
     requirements.install(platform, version, pip_arguments, runtime.prefix(tree, platform, minor), progress)
-    if platform.system == "windows":
-        install_visual_cpp(platform, tree / layout.packages, tree, wheel, progress)
-        stable_abi.install(tree / layout.packages, tree, minor)
+    install_visual_cpp(tree / layout.packages, tree, wheel)
+    stable_abi.install(tree / layout.packages, tree, minor)
     return version
+
+
+def releases() -> dict[str, str]:
+    """Return the release of each minor version that the wheels for Windows contain."""
+    return {runtime.minor_of(release): release for release in _pins()["cpython"]["releases"]}
+
+
+def _pins() -> dict[str, Any]:
+    return dict(
+        tomllib.loads(resources.files(__package__).joinpath("wheels.toml").read_text(encoding="utf-8"))
+    )
 
 
 def take(wheel: Path, platform: Platform, minor: str, tree: Path, *, lean: bool = False) -> str:
@@ -125,7 +131,7 @@ def _is_wanted(name: str, lean: bool) -> bool:
     if FREE_THREADED.search(name):
         return False
     if suffix in (".pyd", ".so"):
-        return library.is_wanted_extension(name, lean=lean)
+        return contents.is_wanted_extension(name, lean=lean)
     if lean and name.startswith(contents.NOT_LEAN_LIBRARIES):
         return False
     return suffix in (".dll", ".dylib", ".py") and not FOREIGN.match(name)
@@ -151,12 +157,12 @@ def fetch_pinned(kind: str, tag: str, minor: str, progress: Callable[[str], None
         InterpreterError: wheels.toml names no wheel for this version and platform.
         FetchError: it cannot be fetched, or has the wrong hash.
     """
-    text = resources.files(__package__).joinpath("wheels.toml").read_text(encoding="utf-8")
-    wheels = tomllib.loads(text)[kind]
+    wheels = _pins()[kind]
     sha256 = wheels.get(tag, {}).get(minor)
     if sha256 is None:
         raise InterpreterError(
-            f"no wheel has Python {minor} for {tag}; name a Python with --interpreter PATH."
+            f"PyMW has Python {', '.join(wheels.get(tag, ()))} for {tag}, not {minor}; choose one with "
+            "--python-version, or name an interpreter with --interpreter PATH."
         )
     python = f"cp{minor.replace('.', '')}"
     abi = f"{python}m" if minor in ("3.6", "3.7") else python
@@ -173,30 +179,18 @@ def fetch_pinned(kind: str, tag: str, minor: str, progress: Callable[[str], None
         return cache.keep(Path(folder, name), "wheels", sha256)
 
 
-def install_visual_cpp(
-    platform: Platform, packages: Path, tree: Path, cpython: Path, progress: Callable[[str], None]
-) -> None:
+def install_visual_cpp(packages: Path, tree: Path, wheel: Path) -> None:
     """Add the Visual C++ libraries that packages need beside ``python.exe``; a fresh Windows lacks them.
 
-    CPython includes VCRUNTIME140.dll. Packages written in C++ may also need MSVCP140.dll, and 64-bit ones
-    VCRUNTIME140_1.dll. Most wheels include these under unique names; numpy's 32-bit ones do not.
+    CPython includes VCRUNTIME140.dll. Packages written in C++ may also need MSVCP140.dll. Most wheels include
+    it under a unique name; numpy's 32-bit ones do not.
 
     Args:
-        platform: a Windows platform.
         packages: the folder of the packages.
         tree: the runtime.
-        cpython: the wheel with CPython's own files, which has the 32-bit ones.
-        progress: called with each step, in a few words.
-
-    Raises:
-        FetchError: the wheel with the 64-bit ones cannot be fetched.
+        wheel: the one with CPython's own files, which has these libraries.
     """
     files = [file for file in packages.rglob("*") if file.suffix in (".pyd", ".dll")]
-    if not files:
-        return
-    wheel = cpython
-    if platform.bits == 64:
-        wheel = fetch_pinned("visual_cpp", platform.wheel_tags[0], VISUAL_CPP_TAG, progress)
     # To Windows, names that differ only in case are one file. CPython's own is replaced, so that all
     # libraries are from one release.
     present = {path.name.lower(): path.name for path in tree.iterdir()}

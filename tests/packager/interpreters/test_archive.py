@@ -161,3 +161,18 @@ def test_a_python_that_does_not_run_here_is_refused(standalone: Path, tmp_path: 
     shutil.rmtree(next((standalone / "python" / "lib").glob("python3*")) / "encodings")
     with pytest.raises(InterpreterError, match=r"does not run here: .*; name a portable one\.$"):
         build(LINUX, standalone, tmp_path / "runtime")
+
+
+def test_installed_packages_travel_whole(standalone: Path, x86_64_runtime: Runtime, tmp_path: Path) -> None:
+    home, packages = standalone / "python", f"lib/python{x86_64_runtime.minor}/site-packages"
+    inside = ["share/proj.db", "bin/tool", "libs/a.lib", "test/__init__.py", "include/a.h", "turtle.py"]
+    files = [*(f"{packages}/geo/{name}" for name in inside), "share/geo/grid"]
+    record = {f"{packages}/geo-1.0.dist-info/RECORD": "../../../share/geo/grid,,\n"}
+    for name, text in (dict.fromkeys([*files, "share/man/python.1"], "") | record).items():
+        (home / name).parent.mkdir(parents=True, exist_ok=True)
+        (home / name).write_text(text)
+    (home / packages / "geo/data").symlink_to("share")
+    (home / packages / "geo/share/up").symlink_to("..")
+    made = build(LINUX, standalone, tmp_path / "runtime").folder
+    assert [name for name in [*files, f"{packages}/geo/data/proj.db"] if not (made / name).is_file()] == []
+    assert not (made / "share/man").exists()

@@ -57,7 +57,7 @@ def test_modules_of_the_library_keep_their_meaning_and_their_lines() -> None:
     ],
 )
 def test_comments_and_docstrings_go_and_nothing_else(source: bytes, text: str) -> None:
-    assert compact.bare(source) == text
+    assert compact.narrow(compact.bare(source)) == text.replace("\n    ", "\n ")
 
 
 def test_indentation_shrinks_except_in_strings() -> None:

@@ -1,4 +1,4 @@
-"""Runtimes for Linux, made of Debian's packages."""
+"""Runtimes for Linux, which bring their C library, and Debian's packages for 32 bits."""
 
 import functools
 import hashlib
@@ -15,7 +15,8 @@ import pytest
 from pymw_packager import interpreters
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.executables import elf, machine_types
-from pymw_packager.interpreters import Runtime, apt
+from pymw_packager.interpreters import Runtime, apt, debian
+from pymw_packager.interpreters.conda import assembly, parts
 
 from tests.bench.chroot import Chroot
 from tests.packager.interpreters import probing
@@ -70,7 +71,8 @@ def test_everything_that_something_is_linked_to_travels_once(
         loader = Path(links[runtime.folder / "bin/python"].loader).name
         libraries = {path.name for path in (runtime.folder / "lib").glob("lib*.so*")}
         needed = {name for link in links.values() for name in link.needed} - {loader}
-        assert libraries == needed | {"libgcc_s.so.1"}
+        for_wheels = {*parts.EXPECTED["linux"], assembly.CPP} if platform.bits == 64 else {"libgcc_s.so.1"}
+        assert libraries == needed | for_wheels
         assert not [path for path in runtime.folder.rglob("*") if path.is_symlink()]
 
 
@@ -87,8 +89,10 @@ def test_without_debians_tools_it_says_what_is_missing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(MissingToolError, match="lacks apt-get or dpkg-deb"):
-        platform = pymw_platforms.load("x86_64-pc-linux-gnu")
+    with pytest.raises(
+        MissingToolError, match=r"lacks apt-get or dpkg-deb; .*--platform x86_64-pc-linux-gnu"
+    ):
+        platform = pymw_platforms.load("i686-pc-linux-gnu")
         interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
 
 
@@ -97,16 +101,17 @@ def test_without_a_network_and_a_cache_it_says_so(tmp_path: Path, monkeypatch: p
     for name in ("http_proxy", "https_proxy"):
         monkeypatch.setenv(name, "http://127.0.0.1:9")
     with pytest.raises(FetchError, match=r"apt could not fetch its indexes: .*\.$"):
-        platform = pymw_platforms.load("x86_64-pc-linux-gnu")
+        platform = pymw_platforms.load("i686-pc-linux-gnu")
         interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
     assert not (tmp_path / "runtime").exists()
 
 
-def test_what_was_fetched_once_is_not_fetched_again(
+def test_what_was_fetched_once_is_not_fetched_again_and_64_bits_need_no_apt(
     x86_64_runtime: Runtime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("http_proxy", "https_proxy"):
         monkeypatch.setenv(name, "http://127.0.0.1:9")
+    monkeypatch.setenv("PATH", str(tmp_path))
     platform = pymw_platforms.load("x86_64-pc-linux-gnu")
     again = interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
     old, new = (
@@ -167,6 +172,15 @@ def test_a_source_that_lacks_a_package_is_one_sentence_that_names_it() -> None:
     assert [package.name for package in source.available(["zlib1g", "libnothing0"])] == ["zlib1g"]
     with pytest.raises(InterpreterError, match=r"sources lack libnothing0 for i386; add a source"):
         source.show(["zlib1g", "libnothing0"])
+
+
+def test_packages_that_read_data_at_fixed_paths_are_refused() -> None:
+    source = apt.for_architecture("i386")
+    for name, data in (("python3-pyproj", "proj-data"), ("python3-matplotlib", "python-matplotlib-data")):
+        with pytest.raises(InterpreterError, match=f"{name} needs {data} at a fixed path.*; leave out"):
+            debian._without_data(source.closure([name]), [name])
+    usual = ["python3-numpy", "python3-pandas", "python3-scipy"]
+    assert set(usual) < set(debian._without_data(source.closure(usual), usual))
 
 
 def test_damaged_indexes_are_not_taken_for_ones_without_the_package(source: apt.Apt, tmp_path: Path) -> None:

@@ -115,9 +115,9 @@ def test_the_running_library_travels_whole_but_for_what_no_task_can_use() -> Non
 
 def test_extension_modules_that_need_more_than_a_volunteer_has_stay_behind() -> None:
     wanted = {"_ssl.pyd", "_ssl.cpython-311-i386-linux-gnu.so", "unicodedata.abi3.so"}
-    assert {name for name in wanted if library.is_wanted_extension(name)} == wanted
+    assert {name for name in wanted if contents.is_wanted_extension(name)} == wanted
     for name in ("_tkinter.pyd", "nis.cpython-311-darwin.so", "_testcapi.pyd", "python311.dll", "readme.txt"):
-        assert not library.is_wanted_extension(name)
+        assert not contents.is_wanted_extension(name)
 
 
 def test_without_a_compiler_of_that_version_it_says_so(
@@ -131,9 +131,3 @@ def test_without_a_compiler_of_that_version_it_says_so(
 def test_a_module_that_does_not_compile_is_one_sentence(tmp_path: Path) -> None:
     with pytest.raises(InterpreterError, match=r"^the Python library could not be compiled: .*\.$"):
         library.write({"bad.py": b"def"}, library.RUNNING, tmp_path / "library.zip", lambda step: None)
-
-
-def test_a_later_bugfix_release_can_forget_what_it_has_found() -> None:
-    names = {"__name__": "importlib.metadata", "__package__": "importlib.metadata"}
-    exec(library.running()["importlib/metadata/__init__.py"], names)
-    assert isinstance(vars(names["MetadataPathFinder"])["invalidate_caches"], classmethod)

@@ -46,7 +46,7 @@ def test_numpy_works_on_linux_without_a_c_library(empty_chroot: Chroot) -> None:
     runtime = build("x86_64-pc-linux-gnu", empty_chroot.path / "runtime")
     done = empty_chroot.run(["/runtime/python", "-E", "-c", PROGRAM])
     assert done.stdout.strip() == PRINTED, done.stderr
-    (packages,) = runtime.folder.glob("lib/python3*/dist-packages")
+    (packages,) = runtime.folder.glob("lib/python3*/site-packages")
     assert not list(packages.rglob("tests/test_*.py"))
     (notes,) = packages.glob("numpy-*.dist-info")
     assert {"METADATA", "LICENSE.txt"} <= {path.name for path in notes.iterdir()}

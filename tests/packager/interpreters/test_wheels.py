@@ -1,15 +1,13 @@
-"""Runtimes for Windows and macOS, made of wheels."""
+"""Runtimes for 32-bit Windows, made of wheels."""
 
 import re
 import sys
-import zipfile
 from pathlib import Path
 
 import pymw_platforms
 import pytest
 from pymw_packager import cache, interpreters
 from pymw_packager.errors import FetchError, InterpreterError
-from pymw_packager.executables import machine_types
 from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import Runtime, library, wheels
 
@@ -79,34 +77,10 @@ def test_the_same_inputs_make_the_same_bytes_wherever_they_are_made(
     assert sys.base_prefix.encode() not in packed
 
 
-@pytest.mark.parametrize("name", ["x86_64-apple-darwin", "arm64-apple-darwin"])
-def test_a_runtime_for_macos_holds_programs_of_its_processor_alone(name: str, tmp_path: Path) -> None:
-    platform = pymw_platforms.load(name)
-    made = interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
-    programs = [path for path in made.folder.rglob("*") if path.suffix in (".so", ".dylib")]
-    assert len(programs) > 40
-    expected = frozenset({("Mach-O", platform.executable_machine)})
-    assert {machine_types.machines(path) for path in [*programs, made.folder / "python"]} == {expected}
-    assert (made.folder / f"libpython{MINOR}.dylib").is_file()
-    assert re.fullmatch(rf"{re.escape(MINOR)}\.\d+", made.version)
-    with zipfile.ZipFile(made.folder / f"lib/python{MINOR.replace('.', '')}.zip") as archive:
-        assert {"os.pyc", "encodings/utf_8.pyc", "asyncio/unix_events.py"} <= set(archive.namelist())
-    assert list((made.folder / f"lib/python{MINOR}").rglob("_sysconfigdata__darwin_*.py"))
-
-
-@pytest.mark.parametrize(
-    ("name", "version", "sentence"),
-    [
-        ("windows_intelx86", "3.8", r"run pymw-package with Python 3\.8"),
-        ("arm64-apple-darwin", "3.99", r"run pymw-package with Python 3\.99"),
-    ],
-)
-def test_what_no_wheel_brings_is_one_sentence_and_leaves_nothing(
-    name: str, version: str | None, sentence: str, tmp_path: Path
-) -> None:
-    platform = pymw_platforms.load(name)
-    with pytest.raises(InterpreterError, match=sentence):
-        interpreters.build(platform, "auto", version, [], tmp_path / "runtime", lambda step: None)
+def test_what_no_wheel_brings_is_one_sentence_and_leaves_nothing(tmp_path: Path) -> None:
+    platform = pymw_platforms.load("windows_intelx86")
+    with pytest.raises(InterpreterError, match=r"has Python 3\.10, .* for win32, not 3\.8; choose one"):
+        interpreters.build(platform, "auto", "3.8", [], tmp_path / "runtime", lambda step: None)
     assert list(tmp_path.iterdir()) == []
 
 

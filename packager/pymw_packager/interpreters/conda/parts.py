@@ -1,0 +1,219 @@
+"""Cuts a Python out of conda's packages: program, modules, the libraries that they need, and licences.
+
+A `.conda` is a zip of two tar archives, compressed with zstd. Reading them takes seconds, so the parts are
+kept in the cache, as a zip with the folders `program`, `extensions`, `libraries`, `modules` and `licenses`.
+"""
+
+import re
+import tarfile
+import tempfile
+import zipfile
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
+from pathlib import Path, PurePosixPath
+
+import zstandard
+from pymw_platforms import Platform
+
+from pymw_packager import cache, native_programs
+from pymw_packager.errors import FormatError, InterpreterError
+from pymw_packager.executables import elf, macho, pe
+from pymw_packager.files import error_context
+from pymw_packager.interpreters import contents, runtime
+from pymw_packager.interpreters.conda import channel
+from pymw_packager.interpreters.runtime import Runtime
+
+_STDLIB = r"(?:Lib|lib/python3\.\d+)"
+# Where packages have each kind of part, with its name as the group.
+PLACES = {
+    "program": re.compile(r"bin/(python)3\.\d\d"),
+    "extensions": re.compile(rf"(?:DLLs|{_STDLIB}/lib-dynload)/([^/]+\.(?:pyd|so))"),
+    "modules": re.compile(rf"{_STDLIB}/(.+\.py)"),
+    "libraries": re.compile(
+        r"(?:Library/bin/|lib/|[^/]+/sysroot/lib(?:64)?/)?([^/]+\.(?:dll|dylib|so\.[\d.]+))"
+    ),
+    "licenses": re.compile(r"(?:info|(?:.*/)?share)/licenses/(.+)(?<!\.RTF)(?<!\.DOCX)"),
+}
+# Copies of `_sysconfigdata…` for conda's own compilers.
+FOR_COMPILERS = re.compile(r"_sysconfigdata_[^_]")
+# What wheels may expect of the system (PEP 513, 600), or of CPython's installer. Those that arrive later,
+# with a task, find them too. On Linux the system's own copies may need a newer C library than ours.
+EXPECTED = {
+    "linux": ("libdl.so.2", "libpthread.so.0", "librt.so.1", "libutil.so.1", "libgcc_s.so.1", "libz.so.1"),
+    "windows": ("python3.dll", "vcruntime140_1.dll"),
+    "macos": (),
+}
+
+
+class Parts:
+    """The parts of a Python, each by its file name.
+
+    Attributes:
+        version: of Python, such as ``3.11.9``.
+        glibc: the version of the C library among the parts, if there is one.
+        modules: the sources of the standard library, by their paths in it.
+    """
+
+    def __init__(self, platform: Platform, minor: str, say: Callable[[str], None]) -> None:
+        """Take them from the cache, or fetch them.
+
+        Raises:
+            InterpreterError: this version is not pinned.
+            FetchError: a file cannot be fetched, or has the wrong hash.
+        """
+        pins = _pins(platform, minor)
+        self._platform, self._minor = platform, minor
+        self.version = next(pin.version for pin in pins if pin.package == "python")
+        self.glibc = next((pin.version for pin in pins if pin.package.startswith("sysroot_")), None)
+        self._parts: dict[str, dict[str, bytes]] = {kind: {} for kind in PLACES}
+        with zipfile.ZipFile(cache.made("parts.zip", _key(pins), partial(_cut, pins, say))) as archive:
+            for path in archive.namelist():
+                kind, _, name = path.partition("/")
+                self._parts[kind][name] = archive.read(path)
+        self.modules = self._parts["modules"]
+
+    def install(self, tree: Path, *, lean: bool = False) -> None:
+        """Write the interpreter and extension modules into a runtime; `install_libraries` completes it."""
+        system = self._platform.system
+        runtime.install_host(
+            native_programs.interpreter_host(self._platform.name), tree / self._platform.python
+        )
+        if system == "linux":
+            program = self._parts["program"]["python"]
+            runtime.write(tree / "bin/python", program, executable=True)
+            loader = PurePosixPath(elf.links(program, "python").loader).name
+            runtime.install_loader(tree, self._parts["libraries"][loader])
+        else:
+            digits = self._minor.replace(".", "")
+            self._write(
+                tree, f"python{digits}.dll" if system == "windows" else f"libpython{self._minor}.dylib"
+            )
+        for name, content in self._parts["extensions"].items():
+            if contents.is_wanted_extension(name, lean=lean):
+                runtime.write(tree / runtime.layout(system, self._minor).extensions / name, content)
+        self.install_licences(tree)
+
+    def install_licences(self, tree: Path) -> None:
+        """Write the licences of Python and of its libraries into a runtime."""
+        for name, content in self._parts["licenses"].items():
+            runtime.write(tree / ("LICENSE.txt" if name == "python/LICENSE" else f"licenses/{name}"), content)
+
+    def install_libraries(self, tree: Path, more: Iterable[str] = ()) -> None:
+        """Write each library that something in the runtime is linked to, those named, and theirs in turn."""
+        files = [file for file in tree.rglob("*") if file.is_file()]
+        programs = (
+            file for file in files if re.search(r"^python$|\.(so|dll|pyd|dylib)\b", file.name.lower())
+        )
+        pending = [*EXPECTED[self._platform.system], *more]
+        pending += (name for file in programs for name in _needed(file.read_bytes(), file.name))
+        libraries = self._parts["libraries"]
+        seen = {name for name in libraries if name.startswith("ld-linux")}  # it is `lib/ld.so`
+        while pending:
+            if (name := pending.pop()) in libraries and name not in seen:
+                seen.add(name)
+                self._write(tree, name)
+                pending += _needed(libraries[name], name)
+
+    def _write(self, tree: Path, library: str) -> None:
+        folder = tree if self._platform.system == "windows" else tree / "lib"
+        runtime.write(folder / library, self._parts["libraries"][library])
+
+
+def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtime:
+    """Return a whole Python for a platform, in the cache: its library is plain sources. Raises as `Parts`."""
+    pins = _pins(platform, minor)
+    version = next(pin.version for pin in pins if pin.package == "python")
+    folder = cache.folder("pythons") / f"{platform.name}-{version}-{_key(pins)[:12]}"
+    if not folder.is_dir():
+        parts = Parts(platform, minor, say)
+        with error_context(folder, "written"), tempfile.TemporaryDirectory(dir=folder.parent) as work:
+            tree = Path(work, "new")
+            tree.mkdir()
+            parts.install(tree)
+            parts.install_libraries(tree)
+            library = (tree / runtime.layout(platform.system, minor).packages).parent
+            for name, source in parts.modules.items():
+                runtime.write(library / name, source)
+            cache.settle(tree, folder)
+    return Runtime(folder, platform.python, version)
+
+
+def _pins(platform: Platform, minor: str) -> list[channel.Pin]:
+    pinned = channel.pinned(platform.name)
+    if minor not in pinned:
+        raise InterpreterError(
+            f"PyMW has Python {', '.join(pinned)} for {platform.name}, not {minor}; choose one with "
+            "--python-version, or name an interpreter with --interpreter PATH."
+        )
+    return pinned[minor]
+
+
+def _key(pins: list[channel.Pin]) -> str:
+    makers = (Path(file).read_bytes() for file in (__file__, contents.__file__, elf.__file__))
+    return cache.digest([*(pin.sha256 for pin in pins), *makers])
+
+
+def _needed(content: bytes, name: str) -> list[str]:
+    """Return the file names of the libraries that a file is linked to; none if it is not a program."""
+    try:
+        if content.startswith(elf.MAGIC):
+            return list(elf.links(content, name).needed)
+        if content.startswith(b"MZ"):
+            return [library.lower() for library in pe.links(content, name).needed]
+        return [PurePosixPath(path).name for path in macho.needed(content, name)]
+    except FormatError:  # `--check` reports it
+        return []
+
+
+def _cut(pins: list[channel.Pin], say: Callable[[str], None], result: Path) -> None:
+    parts: dict[str, bytes] = {}
+    for pin, file in zip(pins, channel.fetch(pins, say), strict=True):
+        parts |= _parts_of(file, pin.package)
+    with zipfile.ZipFile(result, "w") as archive:
+        for path, content in sorted(parts.items()):
+            archive.writestr(zipfile.ZipInfo(path), content)
+
+
+def _parts_of(file: Path, package: str) -> Mapping[str, bytes]:
+    """Return the parts of one package. A library has each of its names, since a runtime has no links."""
+    parts: dict[str, bytes] = {}
+    links: dict[str, str] = {}
+    for member, read in _members(file):
+        if path := _place(member.name, package):
+            if member.isreg():
+                content = read()
+                parts[path] = elf.stripped(content) if content.startswith(elf.MAGIC) else content
+            elif path.startswith("libraries/"):
+                links[path] = f"libraries/{PurePosixPath(member.linkname).name}"
+    for path, target in links.items():
+        if (final := links.get(target, target)) in parts:
+            parts[path] = parts[final]
+    return parts
+
+
+def _place(path: str, package: str) -> str | None:
+    """Return the path of a package's file among the parts; None if no runtime needs it."""
+    for kind, place in PLACES.items():
+        if match := place.fullmatch(path):
+            name = match[1]
+            if kind == "modules" and (not contents.is_wanted_module(name) or FOR_COMPILERS.match(name)):
+                return None
+            name = name.lower() if name.endswith(".dll") else name
+            return f"{kind}/{package}/{name}" if kind == "licenses" else f"{kind}/{name}"
+    return None
+
+
+def _members(file: Path) -> Iterator[tuple[tarfile.TarInfo, Callable[[], bytes]]]:
+    """Yield each member of a package, with a function that reads it before the next one is taken."""
+    with zipfile.ZipFile(file) as package:
+        for name in package.namelist():
+            if name.endswith(".tar.zst"):
+                stream = zstandard.ZstdDecompressor().stream_reader(package.open(name))
+                with stream, tarfile.open(fileobj=stream, mode="r|", bufsize=1 << 16) as archive:
+                    for member in archive:
+                        yield member, partial(_content, archive, member)
+
+
+def _content(archive: tarfile.TarFile, member: tarfile.TarInfo) -> bytes:
+    stream = archive.extractfile(member)
+    return stream.read() if stream else b""

@@ -1,0 +1,96 @@
+"""Pins the newest Pythons of conda-forge: `python -m pymw_packager.interpreters.conda.update`."""
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any
+
+from pymw_packager import tools
+from pymw_packager.interpreters import wheels
+from pymw_packager.interpreters.conda import channel
+from pymw_packager.progress import PlainProgress
+
+MINORS = ("3.10", "3.11", "3.12", "3.13", "3.14")
+# The oldest C library whose loader has --argv0, which our `python` needs. The next one, 2.39, is compiled
+# for x86-64-v3, which many volunteers' processors lack.
+LINUX = ("sysroot_{subdir} 2.34.*", "libstdcxx", "libgomp")
+# BOINC's platform -> conda's, its oldest system, and the packages besides Python.
+TARGETS: dict[str, tuple[str, dict[str, str], Sequence[str]]] = {
+    "x86_64-pc-linux-gnu": ("linux-64", {"__glibc": "2.34", "__linux": "3.10", "__unix": "0"}, LINUX),
+    "aarch64-unknown-linux-gnu": (
+        "linux-aarch64",
+        {"__glibc": "2.34", "__linux": "3.10", "__unix": "0"},
+        LINUX,
+    ),
+    "windows_x86_64": ("win-64", {"__win": "10"}, ()),
+    "x86_64-apple-darwin": ("osx-64", {"__osx": "10.13", "__unix": "0"}, ()),
+    "arm64-apple-darwin": ("osx-arm64", {"__osx": "11.0", "__unix": "0"}, ()),
+}
+# ICU, which some builds of SQLite are linked to, is larger than all of Python.
+CONSTRAINTS = ("icu <0",)
+# fmt: off
+UNUSED = (
+    "_openmp_mutex", "ca-certificates", "kernel-headers_", "ld_impl_", "libgcc-ng", "libnsl", "ncurses",
+    "python_abi", "readline", "tk", "tzdata", "ucrt",
+)
+# fmt: on
+# The 32-bit Windows Python of `wheels` takes only its standard library and these licences from here.
+LICENSED = ("openssl", "libffi", "bzip2", "libexpat", "liblzma")
+HEADING = (
+    "# Written by `python -m pymw_packager.interpreters.conda.update`: platform, Pythons, file, SHA-256.\n"
+)
+
+
+async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, python: str) -> list[Any]:
+    """Return the records of the packages that a Python, such as ``3.11.*``, needs."""
+    subdir, system, more = TARGETS[platform]
+    virtual = [
+        rattler.GenericVirtualPackage(
+            rattler.PackageName(name), rattler.Version(value), rattler.BuildString("0")
+        )
+        for name, value in system.items()
+    ]
+    records = await rattler.solve(
+        sources,
+        [f"python {python}", *(spec.format(subdir=subdir) for spec in more)],
+        gateway=gateway,
+        platforms=[subdir, "noarch"],
+        virtual_packages=virtual,
+        constraints=CONSTRAINTS,
+    )
+    # On Linux the program has all of CPython in it.
+    unused = (*UNUSED, "libpython") if "__linux" in system else UNUSED
+    return [
+        one for one in records if not one.name.normalized.startswith(unused) and one.name.normalized != "vc"
+    ]
+
+
+async def _pins() -> str:
+    rattler = tools.load("py-rattler", "rattler")
+    gateway = rattler.Gateway()
+    sources = channel.addresses(channel.conda_settings(), PlainProgress().say)[:1]
+    solved = {
+        (name, minor): await _solve(rattler, gateway, sources, name, f"{minor}.*")
+        for name in TARGETS
+        for minor in MINORS
+    }
+    for minor, release in wheels.releases().items():
+        found = await gateway.query(sources, ["linux-64"], [f"python =={release}"], recursive=False)
+        records = [one for source in found for one in source if one.file_name.endswith(".conda")]
+        python = max(
+            (one for one in records if not str(one.build).endswith("t")), key=lambda one: one.timestamp
+        )
+        licensed = [one for one in solved["x86_64-pc-linux-gnu", minor] if one.name.normalized in LICENSED]
+        solved["windows_intelx86", minor] = [python, *licensed]
+    users: dict[tuple[str, str, str], list[str]] = {}
+    for (platform, minor), records in solved.items():
+        for one in records:
+            users.setdefault((platform, f"{one.subdir}/{one.file_name}", one.sha256.hex()), []).append(minor)
+    lines = (
+        f"{platform} {','.join(minors)} {path} {sha256}\n"
+        for (platform, path, sha256), minors in sorted(users.items())
+    )
+    return HEADING + "".join(lines)
+
+
+if __name__ == "__main__":
+    channel.PINS.write_text(asyncio.run(_pins()), encoding="utf-8", newline="\n")

@@ -1,0 +1,162 @@
+"""Runtimes for the 64-bit platforms, made of conda-forge's packages."""
+
+import functools
+import http.server
+import struct
+import subprocess
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pymw_platforms
+import pytest
+from pymw_packager import app_version, interpreters, payload, tools
+from pymw_packager.errors import FetchError, FormatError, InterpreterError
+from pymw_packager.executables.missing_libraries import LibrarySearch
+from pymw_packager.files import sha256_of
+from pymw_packager.interpreters import library, wheels
+from pymw_packager.interpreters.conda import channel, parts, update
+from pymw_packager.progress import Progress
+from pymw_packager.recipes import Recipe
+
+from tests.bench.soak import SOAKING
+
+pytestmark = pytest.mark.slow
+
+LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
+PLATFORMS = [platform for platform in pymw_platforms.all_platforms() if platform.interpreter == "conda"]
+
+
+def quiet(step: str) -> None:
+    """Show nothing."""
+
+
+def test_every_python_is_pinned_for_every_platform() -> None:
+    assert {platform.name for platform in PLATFORMS} == set(update.TARGETS)
+    for name in (*update.TARGETS, "windows_intelx86"):
+        pinned = channel.pinned(name).items()
+        pythons = [(minor, pin.version) for minor, pins in pinned for pin in pins if pin.package == "python"]
+        assert [(minor, version[:4]) for minor, version in pythons] == [(m, m) for m in update.MINORS]
+    assert dict(pythons) == wheels.releases(), "the library is of the interpreter's release"
+
+
+@pytest.mark.parametrize("minor", update.MINORS if SOAKING else [library.RUNNING])
+@pytest.mark.parametrize("name", update.TARGETS if SOAKING else ["windows_x86_64", "x86_64-apple-darwin"])
+def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str) -> None:
+    platform = pymw_platforms.load(name)
+    python = parts.python(platform, minor, quiet)
+    search = LibrarySearch(platform)
+    programs = [
+        file for file in python.folder.rglob("*.*") if {".so", ".pyd", ".dll", ".dylib"} & {*file.suffixes}
+    ]
+    for file in programs:
+        search.add(file.name, file.read_bytes())
+    assert len(programs) > 20
+    assert (list(search.missing()), search.damaged) == ([], [])
+    if name == "x86_64-apple-darwin":
+        assert max(map(oldest_macos, programs)) <= (10, 13)
+
+
+def oldest_macos(file: Path) -> tuple[int, int]:
+    """Return what a Mach-O file's LC_VERSION_MIN_MACOSX or LC_BUILD_VERSION asks for."""
+    content, offset = file.read_bytes(), 32
+    while True:
+        command, size, first, second = struct.unpack_from("<4I", content, offset)
+        if version := {0x24: first, 0x32: second}.get(command):
+            return version >> 16, version >> 8 & 0xFF
+        offset += size
+
+
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="compiles a library for each")
+@pytest.mark.parametrize("minor", update.MINORS)
+def test_any_version_is_built_without_a_python_of_that_version(
+    minor: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(payload, "LEVEL", 1)
+    recipe = Recipe(platform=LINUX, version="1.00", python_version=minor, requirements=("numpy",))
+    assert (app_version.build(recipe, tmp_path, Progress()).python or "").startswith(f"{minor}.")
+
+
+def test_a_version_that_is_not_pinned_is_one_sentence_naming_those_that_are(tmp_path: Path) -> None:
+    with pytest.raises(InterpreterError, match=r"has Python 3\.10, 3\.11, .* not 3\.2; choose one with"):
+        interpreters.build(LINUX, "auto", "3.2", [], tmp_path / "runtime", quiet)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_the_python_in_the_cache_runs_as_it_is() -> None:
+    python = parts.python(LINUX, library.RUNNING, quiet)
+    code = "import ctypes, platform, ssl, sqlite3; print(platform.python_version())"
+    command: list[str | Path] = [python.folder / "python", "-E", "-c", code]
+    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout == f"{python.version}\n"
+
+
+@pytest.fixture
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """An empty home folder and cache, with the tools that read settings."""
+    tools.load("pyyaml", "yaml", quiet)
+    tools.load("py-rattler", "rattler", quiet)
+    for name in ("CONDA_CHANNEL_ALIAS", "CONDARC", "MAMBA_ROOT_PREFIX", "XDG_CONFIG_HOME", "PIXI_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    return tmp_path
+
+
+@pytest.fixture
+def pin(home: Path) -> channel.Pin:
+    """A file in the folder `served/conda-forge`."""
+    file = home / "served/conda-forge/noarch/tiny-1.0-0.conda"
+    file.parent.mkdir(parents=True)
+    file.write_bytes(b"a package")
+    return channel.Pin(f"noarch/{file.name}", sha256_of(file))
+
+
+@pytest.fixture
+def mirror(home: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """The address of a server of the folder `served`."""
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=str(home / "served"))
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield f"http://127.0.0.1:{server.server_address[1]}"
+        server.shutdown()
+        thread.join()
+
+
+@pytest.mark.parametrize(
+    ("file", "text"),
+    [
+        (".condarc", "channel_alias: {mirror}/"),
+        (".condarc", "channel_alias: {disk}"),
+        (".condarc", "custom_channels:\r\n  conda-forge: {mirror}"),
+        (".config/conda/condarc", "channels: [defaults, '{mirror}/conda-forge/']"),
+        (".mambarc", "mirrored_channels:\n  conda-forge: ['{mirror}/gone', '{mirror}/conda-forge']"),
+        (".pixi/config.toml", "[mirrors]\n'{usual}' = ['{mirror}/conda-forge']"),
+    ],
+)
+def test_the_users_mirror_is_used(file: str, text: str, home: Path, pin: channel.Pin, mirror: str) -> None:
+    (usual,) = channel.addresses({}, quiet)
+    (home / file).parent.mkdir(parents=True, exist_ok=True)
+    (home / file).write_text(text.format(mirror=mirror, usual=usual, disk=(home / "served").as_uri()))
+    assert usual not in channel.addresses(channel.conda_settings(), quiet)
+    (fetched,) = channel.fetch([pin], quiet)
+    assert fetched.read_bytes() == b"a package"
+    assert channel.fetch([pin], pytest.fail) == [fetched], "it was kept"
+
+
+def test_a_file_with_another_hash_is_refused_without_showing_a_password(
+    home: Path, pin: channel.Pin, mirror: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", mirror.replace("//", "//me:secret@"))
+    with pytest.raises(FetchError, match=r"^tiny.* from http://me:\*\*\*@.* has SHA-256 .* name a mirror"):
+        channel.fetch([pin._replace(sha256="0" * 64)], quiet)
+    assert not [path for path in (home / "cache").rglob("*") if path.is_file()]
+
+
+def test_settings_that_cannot_be_read_are_named(home: Path, pin: channel.Pin) -> None:
+    (home / ".condarc").write_text("channels: [")
+    with pytest.raises(FormatError, match=r"\.condarc is not a valid file"):
+        channel.fetch([pin], quiet)

@@ -27,7 +27,8 @@ from pymw_packager import (
     task_keys,
     worker_archive,
 )
-from pymw_packager.errors import FormatError, ImmutableError, PackagerError, UsageError
+from pymw_packager.check import check
+from pymw_packager.errors import FormatError, ImmutableError, InterpreterError, PackagerError, UsageError
 from pymw_packager.executables import machine_types
 from pymw_packager.files import error_context, sha256_of, write_bytes
 from pymw_packager.interpreters import Runtime
@@ -88,8 +89,8 @@ def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
     destination = output / APP / recipe.version / own_name
     _require_same_keys(recipe, destination)
     with progress.running(), _work_folder(destination) as work:
-        new_folder = work / "app_version"
-        new_folder.mkdir()
+        new_folder = work / recipe.version / own_name  # `check` reads both names
+        new_folder.mkdir(parents=True)
         requirements = _with_versions(recipe, destination, work / "versions.txt")
         runtime = _runtime(replace(recipe, requirements=requirements), work / "runtime", progress)
         packages = earlier_builds.versions_in_runtime(runtime.folder) if runtime else {}
@@ -105,6 +106,7 @@ def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
         else:
             worker = worker_archive.build(network=recipe.network)
         files = _write_files(recipe, new_folder, python, entry, worker)
+        _verify(recipe, new_folder, runtime, progress)
         unchanged = _install(new_folder, destination, recipe.launcher)
         if entry and not (destination / entry.name).exists():
             progress.say(
@@ -115,6 +117,19 @@ def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
                 files, entry, launcher_config.of_app_version(destination).payload, destination
             )
         return AppVersion(recipe, destination, python, files, unchanged, packages)
+
+
+def _verify(recipe: Recipe, folder: Path, runtime: Runtime | None, progress: Progress) -> None:
+    """Check a new app version as a server will, and import its packages; raise PackagerError for a fault."""
+    from pymw_packager.interpreters import trying  # noqa: PLC0415  slow to import
+
+    verdict = check(folder)
+    if verdict.faults:
+        raise InterpreterError(f"the app version would not work: {verdict.faults[0]}")
+    notes = [f"note: {warning.removesuffix('.')}" for warning in verdict.warnings]
+    # After packing, since packages may write into their own folders when they are imported.
+    for note in [*notes, *(trying.import_packages(runtime, recipe.platform) if runtime else ())]:
+        progress.say(note)
 
 
 def _require_same_keys(recipe: Recipe, destination: Path) -> None:

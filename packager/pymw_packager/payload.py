@@ -37,6 +37,10 @@ JOB_SIZE = 8 << 20
 CHAIN_LOG = WINDOW_LOG + 1
 MOST_THREADS = 8
 
+HAS_EXECUTE_BIT = os.name != "nt"
+# How scripts, ELF files, and Mach-O files for one or several processors begin.
+PROGRAMS = (b"#!", b"\x7fELF", b"\xce\xfa\xed\xfe", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe")
+
 
 @dataclass(frozen=True)
 class Payload:
@@ -184,8 +188,16 @@ def _members(runtime: Path) -> Iterator[Member]:
             if not (is_folder or stat.S_ISREG(status.st_mode)):
                 raise InterpreterError(f"{path} is neither a file nor a folder; a payload can hold no links.")
             name = path.relative_to(runtime).as_posix()
-            executable = is_folder or bool(status.st_mode & 0o100)
+            executable = is_folder or _is_executable(path, status)
             yield Member(name, 0 if is_folder else status.st_size, is_folder, executable)
+
+
+def _is_executable(file: Path, status: os.stat_result) -> bool:
+    """Return whether a file gets the execute bit. Windows has none, so there the file's content decides."""
+    if HAS_EXECUTE_BIT:
+        return bool(status.st_mode & 0o100)
+    with file.open("rb") as stream:
+        return stream.read(4).startswith(PROGRAMS)
 
 
 def _refuse_twins(members: list[Member], platform: Platform) -> None:

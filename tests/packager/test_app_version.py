@@ -280,3 +280,22 @@ def test_all_platforms_of_a_version_trust_the_same_keys(tmp_path: Path) -> None:
         build(tmp_path, unsigned)
     assert build(tmp_path, replace(unsigned, trust=("ab" * 32,))).folder.is_dir()
     assert build(tmp_path, replace(unsigned, version="1.05")).folder.is_dir()
+
+
+def test_an_app_version_that_a_server_would_refuse_is_not_written(tmp_path: Path) -> None:
+    windows = load("windows_intelx86")
+    python = plant_python(tmp_path / "python", windows, windows)
+    (python / "other.dll").write_bytes(native_program(load("windows_x86_64")))
+    with pytest.raises(InterpreterError, match=r"would not work: .*other\.dll is"):
+        build(tmp_path / "output", Recipe(platform=windows, version="1.04", interpreter=str(python)))
+    assert not (tmp_path / "output").exists()
+
+
+def test_programs_get_their_execute_bit_where_files_have_none(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(payload, "HAS_EXECUTE_BIT", False)
+    files = {"linux": native_program(LINUX), "mac": native_program(MAC), "script": b"#!/bin/sh", "text": b"x"}
+    for name, content in files.items():
+        (tmp_path / name).write_bytes(content)
+    assert [member.name for member in payload._members(tmp_path) if member.executable] == list(files)[:3]

@@ -86,6 +86,6 @@ INSTEAD = [
     (
         "pymw project serve",
         "the same with --host and --port",
-        "it ends with the page; one volunteer is played",
+        "it ends with the page; its app versions have no Python; one volunteer is played",
     ),
 ]

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import platformdirs
 from pymw.boinc.embedded.project import Project
+from pymw_packager import usual
 from pymw_packager.client_process import free_port
 
 from tests.docs.blocks import ROOT, Block
@@ -51,7 +52,7 @@ class Reader:
         said = ""
         for part in re.split(rf"^({SERVE}.*)\n", block.commands, flags=re.MULTILINE):
             if part.startswith(SERVE):
-                self._serve(self.folder / part.removeprefix(SERVE).split()[0])
+                self._serve(block, self.folder / part.removeprefix(SERVE).split()[0])
             elif part.strip():
                 instead = MAKE + ("" if block.output else PACKAGE)
                 said += self._run(block, ["bash", "-c", START + instead + part])
@@ -71,13 +72,15 @@ class Reader:
         assert done.returncode == 0, f"{block} ended with {done.returncode}:\n{block.text}\n{done.stdout}"
         return done.stdout
 
-    def _serve(self, project: Path) -> None:
+    def _serve(self, block: Block, project: Path) -> None:
         """Serve a project until the page ends, on a port that is free, to one volunteer."""
+        with Project.open(project) as opened:
+            key, package = opened.owner_key(), opened.packaging_command()
+        if not any(project.glob("apps/pymw/*")):
+            self._run(block, ["bash", "-c", f"{PACKAGE}{package} --app-version {usual.VERSION}"])
         server = Server(project, free_port())
         server.start()
         self._running.callback(server.stop)
-        with Project.open(project) as opened:
-            key = opened.owner_key()
         self._running.enter_context(
             volunteers(f"http://127.0.0.1:{server.port}/pymw/", key, 1, self.folder / "volunteer")
         )

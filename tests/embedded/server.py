@@ -12,10 +12,10 @@ from pymw_packager.client_process import dies_with_us
 
 
 class Server:
-    """`pymw project serve` in a separate process."""
+    """`pymw project serve` in a separate process. builds: whether it may build app versions."""
 
-    def __init__(self, folder: Path, port: int, *options: str) -> None:
-        self.options = options
+    def __init__(self, folder: Path, port: int, *options: str, builds: bool = False) -> None:
+        self.options = options if builds else (*options, "--no-build")
         self.folder = folder
         self.port = port
         self.log = folder.with_name(folder.name + ".log")

@@ -71,7 +71,11 @@ def test_what_create_prints_works_as_pasted(tmp_path: Path) -> None:
         command = ["sh", "-c", text]
         return subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout
 
-    paste(commands["package with"].replace("--platform windows_intelx86", "--interpreter none"))
+    paste(
+        commands["to choose platforms yourself, first package with"].replace(
+            "--platform windows_intelx86", "--interpreter none"
+        )
+    )
     assert (folder / "apps" / "pymw" / "1.00" / "x86_64-pc-linux-gnu").is_dir()
     with Project.open(folder) as project:
         key = project.owner_key()

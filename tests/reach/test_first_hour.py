@@ -19,7 +19,7 @@ from tests.reach import roots
 pytestmark = [*only_soaking("installs and packages everything from nothing"), pytest.mark.timeout(1800)]
 
 CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"  # made while Debian's package is configured
-SYSTEM = ("bash", "coreutils", "sed", "grep", "findutils", "tar", "apt", "dpkg", "debian-archive-keyring")
+SYSTEM = ("bash", "coreutils", "sed", "grep", "findutils", "tar")
 PACKAGES = (*SYSTEM, "git", "python3-venv", "boinc-client")
 ENTER = "set -eo pipefail; . pymw-env/bin/activate; "
 INSTALL, PROGRAM, PROJECT, PROGRAM_ON_VOLUNTEERS = (
@@ -32,13 +32,11 @@ Type = Callable[[str], str]
 
 @pytest.fixture(params=["bookworm", "trixie"])
 def system(request: pytest.FixtureRequest) -> Chroot:
-    """Debian 12 or 13 with what README.md says that one needs."""
+    """Debian 12 or 13 with what README.md says that one needs, and without apt."""
     chroot = roots.debian(request.param, "amd64", *PACKAGES)
     for name in (CERTIFICATES, "etc/resolv.conf", "etc/hosts"):
         (chroot.path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(f"/{name}", chroot.path / name)
-    # The mirror that reaches this computer; an installed system has its own.
-    shutil.copytree("/etc/apt", chroot.path / "etc" / "apt", dirs_exist_ok=True)
     shell = chroot.path / "usr" / "bin" / "sh"  # like the certificates
     if not shell.exists():
         shell.symlink_to("bash")
@@ -77,13 +75,18 @@ def test_every_step_of_readme_works_in_a_fresh_system(system: Chroot) -> None:
         (home / "program.py").write_text(PROGRAM, encoding="utf-8")
         value = float(typed(ENTER + "python program.py"))
 
-        create, package, serve = PROJECT.strip().splitlines()
+        create, serve = PROJECT.strip().splitlines()
         port = free_port()
         told = typed(f"{ENTER}{create} --url http://127.0.0.1:{port}/pymw/")
         attach = next(line for line in told.splitlines() if "volunteers attach with" in line)
-        typed(ENTER + package)
         with running(f"{ENTER}{serve} --host 127.0.0.1 --port {port}"):
             wait_for(lambda: answers(port), 60, "the server", (home / "running.log").read_text)
+            wait_for(
+                lambda: "added" in (home / "running.log").read_text(),
+                900,
+                "an app version",
+                (home / "running.log").read_text,
+            )
             gui = free_port()
             (home / "client").mkdir()
             with running(f"cd client && boinc --gui_rpc_port {gui}"):
@@ -96,5 +99,5 @@ def test_every_step_of_readme_works_in_a_fresh_system(system: Chroot) -> None:
 
 
 def test_the_steps_are_those_of_a_reader() -> None:
-    assert INSTALL.count("\n") == 4 and len(PROJECT.splitlines()) == 3
+    assert INSTALL.count("\n") == 4 and len(PROJECT.splitlines()) == 2
     assert Path(ROOT / "README.md").read_text(encoding="utf-8").count("```python") == 2

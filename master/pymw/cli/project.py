@@ -17,10 +17,8 @@ EXAMPLES = """\
 examples:
   pymw project create lab --url http://192.0.2.7:8080/pymw/
       Create the project. The URL is where clients will reach this machine.
-  pymw-package --key lab/keys/task.pub --platform windows_intelx86 --output lab/apps
-      Build what clients download: every version in lab/apps is served.
   pymw project serve lab
-      Serve it, until Ctrl-C. Then, on another computer, with the key that `create` printed:
+      Serve it, until Ctrl-C; at first it builds what clients download. Then, on another computer:
       boinccmd --project_attach http://192.0.2.7:8080/pymw/ KEY
   pymw project status lab
       Show its workunits, results and computers."""
@@ -66,6 +64,7 @@ def add_commands(actions: Any) -> None:
         action="store_false",
         help="don't let web browsers run tasks",
     )
+    server.add_argument("--no-build", dest="build", action="store_false", help="don't build app versions")
     _add_moves(actions)
     server.add_argument(
         "--files", action="store_true", help="serve only its files, in addition to another `serve`"

@@ -30,8 +30,8 @@ def create(options: argparse.Namespace) -> int:
     settings |= {"keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
     with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
         print(f"{project.folder}: the project {project.settings.name}")
-        print(f"package with: {project.packaging_command()}")
         print(f"serve it with: pymw project serve {typed(project.folder)}")
+        print(f"to choose platforms yourself, first package with: {project.packaging_command()}")
         attach = f"boinccmd --project_attach {project.settings.url}"
         if not sys.stdout.isatty():
             # Scripts written for earlier versions read their key from the first line of this form.

@@ -6,9 +6,11 @@ import argparse
 import logging
 import sys
 import time
+from contextlib import suppress
 from logging.handlers import TimedRotatingFileHandler
 from pathlib import Path
 
+from pymw_packager import usual
 from pymw_packager.command import OK
 
 from pymw.boinc.embedded import systemd_unit
@@ -65,10 +67,14 @@ def serve(options: argparse.Namespace) -> int:
     with Project.open(options.folder) as project:
         layout = Layout(project.folder)
         for folder in app_versions_in(layout):
-            if project.add_version(folder):
-                print(f"added {folder}", flush=True)
-        url = project.settings.url
-    server.serve(layout, _listening(url, options), options.browsers)
+            with suppress(ProjectError):  # the server tries again, and reports it
+                if project.add_version(folder):
+                    print(f"added {folder}", flush=True)
+        settings, has_versions = project.settings, project.counts().app_versions > 0
+    missing = usual.missing(layout.apps, has_versions=has_versions) if options.build else []
+    key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
+    with usual.building(missing, layout.apps, key):
+        server.serve(layout, _listening(settings.url, options), options.browsers)
     return OK
 
 

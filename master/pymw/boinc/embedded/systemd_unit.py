@@ -41,8 +41,8 @@ SystemCallErrorNumber=EPERM"""
 def text(folder: Path, settings: Settings, port: int, options: Sequence[str] = ()) -> str:
     """Return a unit that starts the project's server at boot, as the current user.
 
-    The server may write to the project's folder only. port: at which it listens. options: of `pymw project
-    serve`. Its log goes to the journal, which removes what is old.
+    The server may write only to the project's folder and a cache. port: at which it listens. options: of
+    `pymw project serve`. Its log goes to the journal, which removes what is old.
     """
     capability = "CAP_NET_BIND_SERVICE" if port < _FIRST_FREE_PORT else ""
     command = [sys.executable, "-m", "pymw.project", "serve", str(folder), *options]
@@ -61,6 +61,8 @@ RestartSec=5
 TimeoutStopSec=30
 LimitNOFILE=65536
 ReadWritePaths={_quoted(str(folder))}
+CacheDirectory=pymw
+Environment=XDG_CACHE_HOME=%C
 AmbientCapabilities={capability}
 CapabilityBoundingSet={capability}
 {_HARDENING}

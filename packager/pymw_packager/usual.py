@@ -1,0 +1,118 @@
+"""Builds the usual app versions in the background, for a project that has none.
+
+Each is built by its own `pymw-package`, one after the other, so that the first volunteers can start early and
+a build that fails or takes all memory does not take the server with it.
+"""
+
+import logging
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from pymw_packager.client_process import dies_with_us
+from pymw_packager.names import APP
+
+# Lower than any that users build, which therefore replace these.
+VERSION = "0.01"
+# The folder of each app version, and the options that build it.
+BUILDS = {
+    name: ("--platform", name)
+    for name in (
+        "x86_64-pc-linux-gnu",
+        "windows_x86_64",
+        "arm64-apple-darwin",
+        "x86_64-apple-darwin",
+        "aarch64-unknown-linux-gnu",
+    )
+}
+COMMAND = (sys.executable, "-c", "from pymw_packager import usual; usual.main()")
+# Compressing as usual would keep the first volunteers waiting for longer than all other steps together.
+QUICK_LEVEL = 12
+_SECONDS_TO_END = 10.0
+
+log = logging.getLogger(__name__)
+
+
+def missing(output: Path, *, has_versions: bool) -> list[str]:
+    """Return the app versions that are still to be built; none once the owner has built any.
+
+    Args:
+        output: the project's folder of app versions.
+        has_versions: whether the project serves any, which may be from another folder.
+    """
+    built = [folder for folder in output.glob(f"{APP}/[!.]*/[!.]*") if folder.is_dir()]
+    if any(folder.parent.name != VERSION for folder in built) or (has_versions and not built):
+        return []
+    return [name for name in BUILDS if name not in {folder.name for folder in built}]
+
+
+@contextmanager
+def building(names: Sequence[str], output: Path, key: Path | None) -> Iterator[None]:
+    """Build these app versions while the block runs, and log the progress. key: the one that they trust."""
+    builder = _Builder(output, key)
+    thread = threading.Thread(target=builder.build, args=(names,), name="builder")
+    thread.start()
+    try:
+        yield
+    finally:
+        builder.stop()
+        thread.join()
+
+
+class _Builder:
+    def __init__(self, output: Path, key: Path | None) -> None:
+        self._options = [
+            "--app-version",
+            VERSION,
+            "--output",
+            str(output),
+            *(["--key", str(key)] if key else []),
+        ]
+        self._output = output
+        self._lock = threading.Lock()
+        self._is_stopped = False
+        self._process: subprocess.Popen[str] | None = None
+
+    def build(self, names: Sequence[str]) -> None:
+        for number, name in enumerate(names, 1):
+            with self._lock:
+                if self._is_stopped:
+                    return
+                log.info("building the app version for %s (%d of %d)", name, number, len(names))
+                self._process = process = subprocess.Popen(
+                    [*dies_with_us(), *COMMAND, *BUILDS[name], *self._options],
+                    cwd=self._output.parent,  # the owner's current folder may have a `random.py`
+                    stdin=subprocess.DEVNULL,
+                    stdout=subprocess.DEVNULL,
+                    stderr=subprocess.PIPE,
+                    encoding="utf-8",
+                    errors="replace",
+                )
+            with process:
+                for line in process.stderr or ():
+                    log.info("%s", line.rstrip())
+            if process.returncode and not self._is_stopped:
+                log.error("%s has no app version, as its build failed; the next start tries again", name)
+
+    def stop(self) -> None:
+        """End the running build, which removes what it has begun."""
+        with self._lock:
+            self._is_stopped = True
+        if self._process is not None:
+            self._process.terminate()
+            try:
+                self._process.wait(_SECONDS_TO_END)
+            except subprocess.TimeoutExpired:
+                self._process.kill()
+
+
+def main() -> None:
+    """Run `pymw-package`, with quick compression for the first platform."""
+    from pymw_packager import cli, payload  # noqa: PLC0415  the server does without them
+
+    if next(iter(BUILDS)) in sys.argv:
+        payload.LEVEL = QUICK_LEVEL
+    sys.exit(cli.main())

@@ -1,0 +1,70 @@
+"""`pymw project serve` builds app versions for a project that has none, and starts with faulty ones."""
+
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.project import Project
+from pymw_packager import launcher_config, usual
+from pymw_packager.client_process import free_port
+
+from tests.bench.packages import Packages
+from tests.embedded.server import Server, wait_for
+
+pytestmark = pytest.mark.slow
+
+LINUX = "x86_64-pc-linux-gnu"
+
+
+def test_volunteers_are_taken_as_soon_as_the_first_is_built(tmp_path: Path) -> None:
+    with Project.create(tmp_path / "lab", name="lab", url="http://127.0.0.1:1/pymw/") as project:
+        server, apps = Server(project.folder, free_port(), builds=True), Layout(project.folder).apps
+        server.start()
+        try:
+            wait_for(lambda: project.counts().app_versions, 500, "an app version", server.log.read_text)
+        finally:
+            assert server.stop() == 0
+    config = launcher_config.of_app_version(apps / "pymw" / usual.VERSION / LINUX)
+    assert config.trust and config.payload
+    assert f"building the app version for {LINUX} (1 of" in server.log.read_text()
+    assert "compiling the library" in server.log.read_text()
+    assert LINUX not in usual.missing(apps, has_versions=True)
+
+
+def test_only_what_is_missing_is_built_and_nothing_once_the_owner_has_built_any(tmp_path: Path) -> None:
+    first, *others = usual.missing(tmp_path, has_versions=False)
+    assert usual.missing(tmp_path, has_versions=True) == [], "they were added from another folder"
+    (tmp_path / "pymw" / usual.VERSION / first).mkdir(parents=True)
+    assert usual.missing(tmp_path, has_versions=True) == others
+    (tmp_path / "pymw" / "1.00" / first).mkdir(parents=True)
+    assert usual.missing(tmp_path, has_versions=True) == []
+
+
+def test_a_build_that_fails_does_not_prevent_the_next(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", "raise SystemExit('no network')"))
+    caplog.set_level("INFO")
+    with usual.building(list(usual.BUILDS)[:2], tmp_path, None):
+        wait_for(lambda: caplog.text.count("its build failed") == 2, 100, "two builds", lambda: caplog.text)
+    assert caplog.text.count("no network") == 2
+
+
+def test_a_faulty_app_version_does_not_keep_the_server_from_starting(
+    project: Project, packages: Packages
+) -> None:
+    built = packages.get(LINUX, "none")
+    versions = Layout(project.folder).apps / "pymw"
+    shutil.copytree(built, versions / built.parent.name / built.name)
+    (versions / "1.00" / LINUX).mkdir(parents=True)
+    server = Server(project.folder, free_port(), builds=True)
+    server.start()
+    try:
+        refusal = f"{versions / '1.00' / LINUX} is not added"
+        wait_for(lambda: refusal in server.log.read_text(), 100, "the refusal", server.log.read_text)
+    finally:
+        assert server.stop() == 0
+    assert project.counts().app_versions == 1
+    assert "building" not in server.log.read_text()

@@ -1,10 +1,13 @@
-"""The module, its licences and one program as the repository has them, so that few need to compile CPython.
+"""The module, its library, its licences and one program, as the repository has them.
 
-`make programs` does, and builds with compiled packages, or for other platforms.
+With these, an app version for browsers or for 64-bit Linux needs neither sources nor a compiler.
+`make programs` writes them.
 """
 
+import shutil
 import sys
 import tempfile
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -15,13 +18,15 @@ from pymw_packager import cache
 from pymw_packager.errors import FormatError
 from pymw_packager.files import sha256_of, write_bytes
 from pymw_packager.progress import PlainProgress
-from pymw_packager.wasi import licences, module, native
+from pymw_packager.wasi import library, licences, module, native
+from pymw_packager.wasi.facts import LIBRARY
 
 FOLDER = module.HOME / "built"
 MODULE = FOLDER / "pymw.wasm.zst"
 PLATFORM = "x86_64-pc-linux-gnu"  # that of most servers and tests
 PROGRAM_FILE = FOLDER / f"{PLATFORM}.zst"
-INPUTS = FOLDER / "inputs.txt"  # for both files, the hash of what they were made from, and their own
+LIBRARY_FILE = FOLDER / f"{LIBRARY}.zst"
+INPUTS = FOLDER / "inputs.txt"  # for each of these files, the hash of what it was made from, and its own
 LICENCES = FOLDER / licences.NAME
 
 
@@ -47,6 +52,11 @@ def program(platform: Platform, wasm: Path) -> Path | None:
     return _unpacked(PROGRAM_FILE, native.program_name(platform))
 
 
+def standard_library(wasm: Path) -> Path | None:
+    """Return the library in the user's cache; None if the repository has none of this module."""
+    return _unpacked(LIBRARY_FILE, LIBRARY) if _hashes(LIBRARY_FILE)[0] == library.inputs(wasm) else None
+
+
 def _unpacked(file: Path, name: str) -> Path:
     _, sha256 = _hashes(file)
     if sha256_of(file) != sha256:
@@ -69,9 +79,13 @@ def main() -> None:
     if program(platform, wasm) is None:
         _write(PROGRAM_FILE, partial(native.compiled, platform, wasm, progress))
         _note(PROGRAM_FILE, native.inputs(platform, wasm))
+    _write(
+        LIBRARY_FILE, partial(shutil.copyfile, library.build(wasm, (), progress))
+    )  # also for new time zones
+    _note(LIBRARY_FILE, library.inputs(wasm))
 
 
-def _write(file: Path, compile_into: partial[None]) -> None:
+def _write(file: Path, compile_into: Callable[[Path], object]) -> None:
     with tempfile.TemporaryDirectory() as work:
         made = Path(work, "made")
         compile_into(made)
@@ -80,7 +94,7 @@ def _write(file: Path, compile_into: partial[None]) -> None:
 
 def _note(file: Path, inputs: str) -> None:
     """Write down what a file was made from."""
-    known = {each.name: _hashes(each) for each in (MODULE, PROGRAM_FILE)}
+    known = {each.name: _hashes(each) for each in (MODULE, PROGRAM_FILE, LIBRARY_FILE)}
     known[file.name] = [inputs, sha256_of(file)]
     write_bytes(INPUTS, "".join(f"{name} {' '.join(words)}\n" for name, words in known.items()).encode())
 

@@ -1,6 +1,5 @@
 """Makes the runtime's standard library: one zip for all platforms, compiled by the finished module."""
 
-import sys
 import tempfile
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -30,13 +29,17 @@ def build(wasm: Path, packages: Sequence[str], progress: Progress) -> Path:
         packages: with compiled parts in the module, whose Python files belong to the library.
         progress: shows the steps.
     """
-    ours = [*sorted(module.GUEST.rglob("*.py")), *sorted(module.CHANGES.glob("*.patch"))]
-    makers = [Path(str(maker.__file__)) for maker in (sys.modules[__name__], common, compact, contents)]
+    makers = [Path(str(maker.__file__)).read_bytes() for maker in (common, compact, contents)]
     zones = [part for name, data in sorted(common.time_zones().items()) for part in (name, data)]
     additions = [module.addition(name) for name in packages]
-    parts = [path.read_bytes() for path in (*ours, *makers)]
-    key = cache.digest([sha256_of(wasm), *parts, *zones, *(package.digest() for package in additions)])
+    key = cache.digest([inputs(wasm), *makers, *zones, *(package.digest() for package in additions)])
     return cache.made(LIBRARY, key, partial(_build, wasm, additions, progress))
+
+
+def inputs(wasm: Path) -> str:
+    """Return the hash of the module and of our own parts of the library."""
+    ours = [*sorted(module.GUEST.rglob("*.py")), *sorted(module.CHANGES.glob("*.patch")), Path(__file__)]
+    return cache.digest([sha256_of(wasm), *(path.read_bytes() for path in ours)])
 
 
 def _build(wasm: Path, additions: Sequence[Any], progress: Progress, result: Path) -> None:

@@ -5,6 +5,7 @@ library.zip         the standard library
 LICENSE.txt         of all that they are made of
 """
 
+import gzip
 import hashlib
 import io
 import shutil
@@ -20,24 +21,15 @@ from pymw_packager import cache, payload
 from pymw_packager.errors import FormatError, UsageError
 from pymw_packager.files import error_context, sha256_of
 from pymw_packager.interpreters import runtime
-from pymw_packager.names import WASI, content_name
+from pymw_packager.names import content_name
 from pymw_packager.payload import Payload
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import built, library, licences, module, native, webassembly
+from pymw_packager.wasi import built, library, licences, module, native
 from pymw_packager.wasi.facts import LIBRARY, PROGRAM
 
 SUMS = "SHA256SUMS"
 # Zig compiles for 32-bit Macs, but does not link.
 WITHOUT = frozenset(["i686-apple-darwin"])
-
-_GZIP = """
-import zlib
-packer = zlib.compressobj(9, zlib.DEFLATED, 31)
-with open("/files/plain", "rb") as plain, open("/files/packed", "wb") as packed:
-    while piece := plain.read(1 << 20):
-        packed.write(packer.compress(piece))
-    packed.write(packer.flush())
-"""
 
 
 def exists(platform: Platform) -> bool:
@@ -63,7 +55,7 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
     wasm = module.build(packages, progress) if packages else built.unpacked()
     files = [
         built.program(platform, wasm) or native.build(platform, wasm, progress),
-        library.build(wasm, packages, progress),
+        built.standard_library(wasm) or library.build(wasm, packages, progress),
         licences.build(packages, progress) if packages else built.LICENCES,
     ]
     digests = [sha256_of(file) for file in files]
@@ -85,19 +77,12 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
 
 def pack_for_browsers(tree: Path, stem: str, folder: Path, platform: Platform, progress: Progress) -> Payload:
     """Write a payload as `payload.pack` does, but with gzip, which web pages can unpack."""
-    with tempfile.TemporaryDirectory(prefix="pymw-gzip-") as work:
-        files, modules = Path(work, "files"), Path(work, "lib")
-        files.mkdir()
-        with (files / "plain").open("wb") as file:
-            size = payload.write_tar(tree, file, platform, progress, f"compressing {stem}")
-        runtime.write(modules / LIBRARY, (tree / WASI / LIBRARY).read_bytes())
-        # The runtime itself compresses, since the zlib of another machine may write other bytes.
-        webassembly.Program(tree / WASI / PROGRAM).run(
-            ["python", "-c", _GZIP], {"/files": files, "/lib": modules}, f"{stem} could not be compressed"
-        )
-        sha256 = sha256_of(files / "packed")
-        path = folder / content_name(stem, sha256, ".tar.gz")
-        shutil.copyfile(files / "packed", path)
+    plain = io.BytesIO()
+    size = payload.write_tar(tree, plain, platform, progress, f"compressing {stem}")
+    packed = gzip.compress(plain.getvalue(), mtime=0)
+    sha256 = hashlib.sha256(packed).hexdigest()
+    path = folder / content_name(stem, sha256, ".tar.gz")
+    path.write_bytes(packed)
     return Payload(path, sha256, size)
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from pymw_packager.errors import FormatError
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import built, licences, module, native
+from pymw_packager.wasi import built, library, licences, module, native
 from pymw_platforms import load
 
 from tests.bench.soak import SOAKING
@@ -30,6 +30,15 @@ def test_the_sources_make_the_same_program(tmp_path: Path) -> None:
     if SOAKING:
         native.compiled(platform, wasm, Progress(), tmp_path / "program")
         assert kept.read_bytes() == (tmp_path / "program").read_bytes(), "run make programs"
+
+
+@pytest.mark.soak
+def test_the_sources_make_the_same_library() -> None:
+    kept = built.standard_library(built.unpacked())
+    assert kept is not None, "run make programs"
+    if SOAKING:
+        made = library.build(built.unpacked(), (), Progress())
+        assert kept.read_bytes() == made.read_bytes(), "run make programs"
 
 
 def test_a_damaged_module_is_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -112,6 +112,11 @@ def greedy():
         taken.append(bytearray(10**7))
 
 
+def large():
+    """Take more than half of the promised memory in one block."""
+    return len(bytes(540_000_000))
+
+
 def drawn():
     """Draw without a seed."""
     import random

@@ -94,6 +94,10 @@ def test_memory_has_an_end(master: pymw.Master) -> None:
         master.submit(programs.greedy).result(60)
 
 
+def test_one_block_may_take_most_of_the_memory(master: pymw.Master) -> None:
+    assert master.submit(programs.large).result(60) == 540_000_000
+
+
 def test_a_time_limit_stops_it(master: pymw.Master) -> None:
     with pytest.raises(errors.TimeLimitExceeded):
         master.options(timeout=1).submit(programs.walk, 100_000).result(30)

@@ -28,6 +28,8 @@ _STATUSES = {
 }
 
 _LEAST_MEMORY = 1 << 30  # bytes that each task may have
+# The runtime's malloc rounds each block up to a power of two. The excess takes only addresses.
+_ROUNDING = 2
 _OTHERS = 20  # a twentieth of a job's disk space is reserved for other files than the task's
 
 _SLOWEST = 600.0  # seconds after which a missing snapshot is requested again: the disk was full
@@ -97,7 +99,7 @@ class WasiProcess(object):
             command += ["--folder", "%s=%s" % (name, path)]
         for name, value in sorted(_VARIABLES.items()):
             command += ["--env", "%s=%s" % (name, value)]
-        command += ["--memory", "%d" % max(_LEAST_MEMORY, self._options.memory or 0)]
+        command += ["--memory", "%d" % (_ROUNDING * max(_LEAST_MEMORY, self._options.memory or 0))]
         if self._disk > 0:
             command += ["--room", "%d" % (self._disk - self._disk // _OTHERS)]
         command += ["--seed", self._options.task, "--snapshot", self._files.checkpoint]

@@ -32,6 +32,7 @@ def progress(fraction):
 
 def tell(fraction):
     """Write the progress for the supervisor. Interfaces without one put another function here."""
+    fraction = (_part[0] + fraction) / _part[1]
     if sys.platform == "wasi":
         now, interval = fraction, STEP
     else:
@@ -41,7 +42,7 @@ def tell(fraction):
     _last_write[0] = now
     slot = os.environ.get(names.SLOT_VARIABLE)
     if slot:
-        _write(os.path.join(slot, names.PROGRESS), (_part[0] + fraction) / _part[1])
+        _write(os.path.join(slot, names.PROGRESS), fraction)
 
 
 def begin_part(number, parts):

@@ -86,6 +86,14 @@ def test_why_a_task_waits_for_a_wasi_app_version(project: Project, play: Play, s
         assert why("native") == "a computer gets it when it has room for it"
 
 
+def test_a_program_that_forgot_the_runtime_is_told_so(project: Project, submit: Submit) -> None:
+    submit()
+    with serve.only_server(Layout(project.folder)):
+        add(project, "wasm32-browser__wasi")
+        reason = project.reasons(["wu"])["wu"]
+    assert reason.is_fixable and reason.text.startswith('the program does not say runtime="wasi"')
+
+
 def test_a_workunit_of_before_is_a_native_one_and_the_same() -> None:
     old = Workunit(name="wu", inputs=())
     assert "runtime" not in json.loads(old.text())

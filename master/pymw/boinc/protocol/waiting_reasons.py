@@ -8,12 +8,18 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
+from pymw_platforms import BROWSER
+
 from pymw.errors import PyMWError
 from pymw.terminal import in_a_line
 
 DAY = 86_400.0
 NATIVE = "native"
 _UNITS = ((DAY, "days"), (3600.0, "hours"), (60.0, "minutes"))
+_FORGOTTEN_RUNTIME = (
+    'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
+    'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
+)
 _ORDINALS = {2: "second", 3: "third"}
 _LONGEST_PROBLEM = 200  # characters
 
@@ -146,6 +152,9 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
     option = f" --runtime {project.runtime}" if project.runtime not in ("", NATIVE) else ""
     if project.stopped:
         yield Reason("stopped", project.stopped, True)
+    has_only_browsers = {*chain(*project.computers)} == {BROWSER}
+    if project.runtime == NATIVE and (not project.versions or has_only_browsers):
+        yield Reason("runtime", _FORGOTTEN_RUNTIME, True)
     if not project.versions:
         text = f"the project has no {kind}app version: build one with pymw-package{option}"
         yield Reason("version", text, True)

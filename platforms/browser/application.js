@@ -1,8 +1,10 @@
 // The files of the app version: the runtime's module, Python's library and PyMW's worker.
 import { decode } from "./files.js";
-import { withMemory } from "./guest.js";
+import { adapted } from "./module.js";
+import { MEMORY } from "./protocol.js";
 
-const PAGE = 65536;
+// The module's malloc rounds each block up to a power of two, and never touches the excess.
+const ADDRESSES = 2 * MEMORY;
 
 // A tar archive has a head of 512 bytes for each file, and fills up its content to as many.
 function unpack(archive) {
@@ -17,7 +19,7 @@ function unpack(archive) {
 }
 
 // download: gives the bytes of a file by its name. launcher: the name of the one with the configuration.
-export async function load(launcher, download, memory) {
+export async function load(launcher, download) {
   const lines = decode(await download(launcher))
     .split("\n")
     .map((line) => line.split(" = "));
@@ -25,8 +27,7 @@ export async function load(launcher, download, memory) {
   const [worker, packed] = await Promise.all([download(settings.worker), download(settings.payload)]);
   const plain = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
   const files = unpack(new Uint8Array(await new Response(plain).arrayBuffer()));
-  // Some browsers isolate the page, as its headers ask, but still let its threads share no memory.
-  const bytes = withMemory(files[settings.task_runtime], memory / PAGE, "SharedArrayBuffer" in self);
+  const bytes = adapted(files[settings.task_runtime], ADDRESSES);
   const keys = ["trust", "revoked"].filter((name) => settings[name]).flatMap((name) => [`--${name}`, settings[name]]);
   return { module: await WebAssembly.compile(bytes), archives: { library: files["wasi/library.zip"], worker }, keys };
 }

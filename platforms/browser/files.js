@@ -47,8 +47,7 @@ const encoder = new TextEncoder(),
   strict = new TextDecoder("utf-8", { fatal: true });
 
 export const encode = (text) => encoder.encode(text);
-// Browsers decode no memory that is shared, so this is a copy.
-export const decode = (bytes) => new TextDecoder().decode(bytes.slice());
+export const decode = (bytes) => new TextDecoder().decode(bytes);
 
 export function folder(entries = {}, isFixed = false) {
   return { kind: FOLDER, entries: new Map(Object.entries(entries)), isFixed };
@@ -89,7 +88,7 @@ function check(name) {
 export function find(path, from, bytes) {
   let text;
   try {
-    text = strict.decode(bytes.slice());
+    text = strict.decode(bytes);
   } catch {
     refuse(error.invalid);
   }

@@ -18,6 +18,7 @@ import {
   resize,
   writeAt,
 } from "./files.js";
+import { PAGE, RETURNED, WANTED } from "./module.js";
 import { hash } from "./numbers.js";
 import { fill } from "./random.js";
 
@@ -25,8 +26,7 @@ export const SUSPENDED = 1;
 const SECOND = 1_000_000_000n,
   STEP = 1000n,
   DATE = 1_767_225_600n * SECOND; // 2026-01-01
-const PAGE = 65536,
-  MOST_FILES = 1024;
+const MOST_FILES = 1024;
 const CREATE = 1,
   FOLDER_ONLY = 2,
   NEW_ONLY = 4,
@@ -48,43 +48,40 @@ const NO_MEMORY = 77,
   STACK_OVERFLOW = 78,
   TRAP = 79;
 
-// Lets the module have this much memory at most, which other threads can see or not. Its section with the number 5 says so.
-export function withMemory(bytes, pages, isShared) {
-  const number = (at) => {
-    let value = 0,
-      shift = 0,
-      byte;
-    do {
-      byte = bytes[at++];
-      value |= (byte & 127) << shift;
-      shift += 7;
-    } while (byte & 128);
-    return [value, at];
-  };
-  let at = 8,
-    id,
-    size,
-    start;
-  do {
-    id = bytes[at];
-    [size, start] = number(at + 1);
-    if (id !== 5) at = start + size;
-  } while (id !== 5);
-  const [least] = number(start + 2);
-  const leb = (value) => [(value & 127) | 128, ((value >> 7) & 127) | 128, value >> 14];
-  const section = [5, 8, 1, isShared ? 3 : 1, ...leb(least), ...leb(pages)];
-  const changed = new Uint8Array(at + section.length + bytes.length - start - size);
-  changed.set(bytes.subarray(0, at));
-  changed.set(section, at);
-  changed.set(bytes.subarray(start + size), at + section.length);
-  return changed;
+// A task's polls (module.js) cost little time if they are rare, but must not be rare in a loop with slow rounds.
+const LONGEST_STRIDE = 64, // safe points
+  SLOW_POLL = 20; // milliseconds
+
+// A call that may wait for a promise gets its own stack, where the browser has such calls. Ours never wait.
+const onNewStack = (call) => WebAssembly.promising?.(call) ?? call;
+const STACK = 32 << 10; // bytes of C's stack for each of these; about 70 nested evaluation loops
+
+// A call on another stack has failed; only its promise knows why.
+class Nested extends Error {
+  constructor(promise) {
+    super();
+    this.promise = promise;
+  }
 }
+
+async function unnested(run) {
+  try {
+    return await run();
+  } catch (failure) {
+    if (failure instanceof Nested) return unnested(() => failure.promise);
+    throw failure;
+  }
+}
+
+// Browsers have no class for it.
+const isStackOverflow = (failure) => /call stack|too much recursion/i.test(failure.message);
 
 export class Guest {
   // folders: by the names that the program knows them by. key: of its random bytes. print(number, bytes): for stdout (1) and
-  // stderr (2). clock: "real", or "virtual" for one that only the program moves on. room: bytes that a file may have.
-  constructor({ arguments: words, environment, folders, key, print, clock = "virtual", room = Infinity }) {
-    Object.assign(this, { words, environment, print, room, isReal: clock === "real" });
+  // stderr (2). isSupervisor: it gets the real date, and returns to the host to sleep; the host advances its other
+  // clocks with `pass`. A task advances its own. room: bytes that a file may have.
+  constructor({ arguments: words, environment, folders, key, print, isSupervisor = false, room = Infinity }) {
+    Object.assign(this, { words, environment, print, room, isSupervisor });
     this.steady = SECOND; // some programs take a clock that begins at 0 for one that is not there
     this.processor = 0n;
     this.chance = { key, blocks: 0 };
@@ -93,43 +90,66 @@ export class Guest {
     this.roots = Object.values(given);
     for (const [name, node] of Object.entries(given)) this.files.push({ node, path: [node], place: "", given: name });
     this.status = null;
-    this.until = Infinity; // when it stops itself at its next call, where no other thread can stop it
-    this.pause = 0; // milliseconds that a program with a real clock wants to wait
+    this.until = Infinity; // the time at which it stops
+    this.pause = 0; // milliseconds that the supervisor wants to wait
   }
 
   load(module) {
-    const imports = {};
+    const imports = { sched_yield: () => (this.exports.pymw_call.value === WANTED ? this.deepen() : this.poll()) };
     for (const [name, call] of Object.entries(calls)) {
       imports[name] = (...values) => {
-        if (performance.now() > this.until) this.stop();
         try {
           return call(this, ...values) ?? 0;
         } catch (failure) {
           if (failure instanceof Refusal) return failure.number;
+          if (isStackOverflow(failure)) throw failure;
           if (failure instanceof RangeError) return error.fault; // an address outside of the memory
           throw failure;
         }
       };
     }
     this.exports = new WebAssembly.Instance(module, { wasi_snapshot_preview1: imports }).exports;
-    this.stopWord = new Int32Array(this.exports.memory.buffer, this.exports.pymw_stop_address(), 1);
+    this.stopAddress = this.exports.pymw_stop_address();
+    this.stride = 1;
+    this.polled = 0;
+    if (WebAssembly.promising) this.exports.pymw_floor.value = this.exports.__stack_pointer.value - STACK;
+  }
+
+  // Runs an evaluation loop on a new stack (module.js).
+  deepen() {
+    const { pymw_call: call, pymw_floor: floor, pymw_deeper: deeper, __stack_pointer: pointer } = this.exports,
+      before = floor.value;
+    [call.value, floor.value] = [0, Math.max(0, pointer.value - STACK)];
+    const promise = onNewStack(deeper)();
+    if (call.value !== RETURNED) throw new Nested(promise);
+    [call.value, floor.value] = [0, before];
+    return 0;
+  }
+
+  poll() {
+    const now = Date.now(),
+      stride = now - this.polled > SLOW_POLL ? 1 : Math.min(2 * this.stride, LONGEST_STRIDE);
+    if (now > this.until || now < this.polled) this.stop(); // the second: the clock was set back
+    if (stride !== this.stride) this.exports.pymw_stride.value = this.stride = stride;
+    this.polled = now;
+    return 0;
   }
 
   start() {
     return this.enter(() => {
       this.exports._initialize();
-      return this.exports.pymw_start();
+      return onNewStack(this.exports.pymw_start)();
     });
   }
 
   go() {
-    return this.enter(() => this.exports.pymw_go());
+    return this.enter(onNewStack(this.exports.pymw_go));
   }
 
   // Returns whether the program is suspended; if not, it has ended with a status.
-  enter(run) {
+  async enter(run) {
     try {
-      const state = run();
+      const state = await unnested(run);
       if (state === SUSPENDED) return true;
       this.status = state === 0 ? 0 : 1;
     } catch (failure) {
@@ -137,8 +157,8 @@ export class Guest {
       else if (failure instanceof NoMemory) this.trap(NO_MEMORY, failure.message);
       else if (failure instanceof WebAssembly.RuntimeError)
         this.trap(TRAP, `the program's compiled code gave up: ${failure.message}`);
-      else if (failure instanceof RangeError || failure.name === "InternalError")
-        this.trap(STACK_OVERFLOW, "stack overflow: calls are nested too deeply");
+      else if (isStackOverflow(failure))
+        this.trap(STACK_OVERFLOW, "stack overflow: calls are nested too deeply for this browser");
       else throw failure;
     }
     return false;
@@ -149,28 +169,28 @@ export class Guest {
     this.print(2, encode(`${why}\n`));
   }
 
-  // Asks the program to return at its next loop or call. Other threads may do the same.
+  // Asks the program to return at its next loop or call.
   stop() {
-    // The memory may have grown, and then has another buffer.
-    if (this.stopWord.length === 0)
-      this.stopWord = new Int32Array(this.exports.memory.buffer, this.exports.pymw_stop_address(), 1);
-    this.stopWord[0] = 1;
+    this.view.setInt32(this.stopAddress, 1, true);
   }
 
-  // All that the program is, for `goOn`: plain objects, which browsers can store as they are.
+  // All that the program is, for `resume`: plain objects, which browsers can store. It is valid until the program runs.
   snapshot() {
     const memory = new Uint8Array(this.exports.memory.buffer),
+      words = new Int32Array(memory.buffer),
       blocks = [];
     for (let start = 0; start < memory.length; start += PAGE) {
-      const isUsed = new Int32Array(memory.buffer, start, PAGE / 4).some((word) => word !== 0);
-      if (isUsed) blocks.push([start, new Uint8Array(memory.subarray(start, start + PAGE))]);
+      let at = start / 4;
+      const end = at + PAGE / 4;
+      while (at < end && words[at] === 0) at++;
+      if (at < end) blocks.push([start, memory.subarray(start, start + PAGE)]);
     }
     const { steady, processor, chance, files, roots } = this,
       stack = this.exports.__stack_pointer.value;
     return { pages: memory.length / PAGE, stack, blocks, steady, processor, chance, files, roots };
   }
 
-  goOn({ pages, stack, blocks, ...state }) {
+  resume({ pages, stack, blocks, ...state }) {
     const { memory, __stack_pointer: pointer } = this.exports;
     memory.grow(pages - memory.buffer.byteLength / PAGE);
     const bytes = new Uint8Array(memory.buffer);
@@ -220,7 +240,7 @@ export class Guest {
 
   now(clock) {
     if (clock > 3) refuse(error.invalid);
-    if (this.isReal) return BigInt(Math.round(1e6 * (clock === 0 ? Date.now() : performance.now())));
+    if (this.isSupervisor) return clock === 0 ? 1_000_000n * BigInt(Date.now()) : this.steady;
     this.pass(STEP);
     return clock === 0 ? DATE + this.steady : clock === 1 ? this.steady : this.processor;
   }
@@ -231,7 +251,7 @@ export class Guest {
   }
 
   sleep(time) {
-    if (!this.isReal) return this.pass(time);
+    if (!this.isSupervisor) return this.pass(time);
     this.pause = Number(time) / 1e6;
     this.stop();
   }
@@ -505,7 +525,6 @@ const calls = {
   },
   proc_raise: unsupported,
   random_get: (guest, address, size) => fill(guest.bytes(address, size), guest.chance),
-  sched_yield: () => 0,
   sock_accept: unsupported,
   sock_recv: unsupported,
   sock_send: unsupported,

@@ -1,102 +1,192 @@
-// What the person sees and presses. The client works in a web worker, so that the page always answers.
+// What the volunteer sees and presses. The client works in a web worker, so that the page always answers.
+import { requestText } from "./network.js";
+import { PROJECT } from "./storage.js";
 
-const $ = (id) => document.getElementById(id),
-  tasks = new Map();
-const HOLD = "pymw"; // one page of a browser computes at a time
-let client, release;
+const ANSWER = 300; // milliseconds in which another tab says that it helps already
+const REFRESH = 5000; // milliseconds between two requests for everybody's figures
+const NEEDED = ["WebAssembly", "Worker", "BroadcastChannel", "CompressionStream", "DecompressionStream"];
 
+const $ = (id) => document.getElementById(id);
+const tasks = new Map(); // their list items, by name
+let client, tabs, wakeLock;
+let news = {}; // the client's last `problem`, and what the project `says`
+
+// --- What is shown ---
+
+const number = (value) => value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 2 : 0 });
+
+function span(seconds) {
+  if (seconds < 120) return `${Math.round(seconds)} s`;
+  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
+}
+
+// Screen readers repeat a status whenever it is set.
 function show(text) {
   if ($("status").textContent !== text) $("status").textContent = text;
 }
 
-function summary() {
-  if (tasks.size > 0) return `Computing ${tasks.size === 1 ? "a task" : `${tasks.size} tasks`}.`;
-  return "Waiting for tasks.";
+function showStatus() {
+  const doing = tasks.size ? `Computing ${tasks.size === 1 ? "a task" : `${tasks.size} tasks`}.` : "Waiting for tasks.";
+  if (news.problem) show(`${doing} There is a problem, and it is tried again: ${news.problem}`);
+  else show(tasks.size === 0 && news.says ? `${doing} The project says: ${news.says}` : doing);
 }
 
-function showTask(name, fraction, saved) {
+// A task's name has that of the scientist's program or run (job_names.py).
+function title(name) {
+  const [, program, task] = name.match(/^pymw_(?:([A-Za-z0-9-]+)_)?[0-9a-f]{12}_(\d+)_\d+$/) ?? [];
+  return task ? `Task ${task}${program ? ` of “${program}”` : ""}` : name;
+}
+
+function showTask({ name, fraction, cpu, saved }) {
   if (!tasks.has(name)) {
-    const item = document.createElement("li"),
-      bar = document.createElement("progress");
-    bar.setAttribute("aria-label", `Task ${name}`);
-    item.append(name, document.createElement("small"), bar);
-    $("tasks").append(item);
-    tasks.set(name, item);
+    tasks.set(name, $("task").content.firstElementChild.cloneNode(true));
+    tasks.get(name).querySelector(".title").textContent = title(name);
+    $("tasks").append(tasks.get(name));
   }
-  if (fraction > 0) tasks.get(name).querySelector("progress").value = fraction;
-  if (saved)
-    tasks.get(name).querySelector("small").textContent = `, saved at ${new Date(saved).toLocaleTimeString()}`;
+  const part = (selector) => tasks.get(name).querySelector(selector);
+  if (fraction > 0) part("progress").value = fraction; // otherwise the bar only moves: the task does not tell
+  if (cpu) part(".done").textContent = `${fraction > 0 ? `${Math.floor(100 * fraction)} % after ` : ""}${span(cpu)}`;
+  if (saved) part(".saved").textContent = `, saved at ${new Date(saved).toLocaleTimeString()}`;
 }
 
-function hear({ name, isStarting, fraction, saved, hasEnded, done, problem, refused, says }) {
-  if (isStarting || fraction !== undefined || saved) showTask(name, fraction, saved);
-  if (hasEnded) {
+function showTotals({ done = 0, cpu = 0, credit = 0 }) {
+  $("done").textContent = number(done);
+  $("cpu").textContent = span(cpu);
+  $("credit").textContent = number(credit);
+}
+
+async function showEverybody() {
+  try {
+    if (document.hidden) return;
+    const { connected, results, credit, work } = JSON.parse(await requestText($("everybody").dataset.url));
+    for (const [id, value] of Object.entries({ connected, results, "all-credit": credit })) $(id).textContent = number(value);
+    $("work").hidden = !work;
+    if (!work) return;
+    $("work").querySelector(".title").textContent = `The program “${work.name}”`;
+    $("work").querySelector(".done").textContent = `${number(work.ended)} of ${number(work.calls)} done`;
+    $("work").querySelector("progress").value = work.ended / work.calls;
+  } catch {
+    // The client says so if the server does not answer.
+  } finally {
+    setTimeout(showEverybody, REFRESH);
+  }
+}
+
+// --- What is remembered. A browser may refuse that, and still help. ---
+
+function remember(name, value) {
+  try {
+    localStorage.setItem(`pymw ${PROJECT} ${name}`, JSON.stringify(value));
+  } catch {}
+}
+
+function recall(name) {
+  try {
+    return JSON.parse(localStorage.getItem(`pymw ${PROJECT} ${name}`)) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+// --- The client ---
+
+function hear(message) {
+  const { name, hasLeft, totals, saved, unsaved, end, isRefused } = message;
+  if (end !== undefined) {
+    return stop(isRefused ? `The project does not take this browser: ${end}.` : `This browser cannot help: ${end}`);
+  }
+  if (hasLeft) {
     tasks.get(name)?.remove();
     tasks.delete(name);
+  } else if (name) showTask(message);
+  if (totals) {
+    showTotals(totals);
+    remember("totals", totals);
   }
-  if (done !== undefined) $("done").textContent = done;
-  if (refused) {
-    stop();
-    show(`The project does not take this browser: ${refused}.`);
-  } else if (problem) show(`${summary()} There is a problem, and it is tried again: ${problem}`);
-  else show(tasks.size === 0 && says ? `${summary()} The project says: ${says}` : summary());
+  if (saved || unsaved) $("full").hidden = !unsaved;
+  news = { problem: message.problem ?? news.problem, says: message.says ?? news.says };
+  showStatus();
 }
 
-function limits() {
-  const form = new FormData($("lend"));
-  const browser = navigator.userAgent.match(/(Firefox|Edg|OPR|Chrome|Version)\/[\d.]+/)?.[0] ?? "";
-  return {
-    processors: Number(form.get("processors")),
-    share: Number(form.get("share")),
-    name: form.get("name"),
+function applyChoices() {
+  const choices = Object.fromEntries(new FormData($("lend")));
+  remember("choices", choices);
+  client?.postMessage({
+    name: choices.name,
+    processors: Number(choices.processors),
+    allProcessors: $("processors").length,
+    share: Number(choices.share),
     interval: Number($("lend").dataset.interval),
-    browser,
-  };
+    browser: navigator.userAgent.match(/(Firefox|Edg|OPR|Chrome|Version)\/[\d.]+/)?.[0] ?? "",
+  });
+}
+
+// Only https pages get the lock, and lose it whenever they are hidden.
+async function keepScreenOn() {
+  const lock = await navigator.wakeLock?.request("screen").catch(() => undefined);
+  if (client) wakeLock = lock;
+  else lock?.release();
+}
+
+// Of two tabs, the one that was started later stops. Web Locks would be simpler, but plain http does not have them.
+function watchOtherTabs() {
+  const started = Date.now() + Math.random();
+  tabs = new BroadcastChannel(`pymw ${PROJECT}`);
+  tabs.onmessage = ({ data }) =>
+    data < started ? stop("Another tab of this browser helps already.") : tabs.postMessage(started);
+  tabs.postMessage(started);
 }
 
 async function start() {
   // Where the web server does not forbid frames, another site could place its own words over the button.
   if (self !== top) return show("This page helps only in a tab of its own.");
-  // Without locks, as where the page comes by plain http, nothing keeps a second page away.
-  const isFree = await new Promise((resolve) => {
-    if (!navigator.locks) return resolve(true);
-    navigator.locks.request(HOLD, { ifAvailable: true }, (lock) => {
-      resolve(lock !== null);
-      return lock && new Promise((free) => (release = free));
-    });
-  });
-  if (!isFree) return show("Another tab of this browser helps already.");
+  const missing = NEEDED.find((name) => !self[name]);
+  if (missing) return show(`This browser cannot help: it lacks ${missing}. A newer version may have it.`);
   show("Starting.");
   $("switch").textContent = "Stop helping";
   $("named").hidden = true;
+  watchOtherTabs();
+  const ours = tabs;
+  await new Promise((resolve) => setTimeout(resolve, ANSWER));
+  if (tabs !== ours) return;
   client = new Worker("client.js", { type: "module" });
-  client.onmessage = ({ data }) => hear(data);
+  client.onmessage = ({ data }) => client && hear(data);
   client.onerror = async ({ message }) => {
-    stop();
-    const isReached = message || (await fetch("client.js").then(({ ok }) => ok, () => false));
-    if (isReached) show(`This browser cannot help: ${message ?? "it is too old"}`);
-    else show("The project's server does not answer. Press the button later.");
+    const isReached = message || (await requestText("client.js").then(Boolean, () => false));
+    if (isReached) stop(`This browser cannot help: ${message ?? "it is too old"}`);
+    else stop("The project's server does not answer. Press the button later.");
   };
-  client.postMessage(limits());
+  applyChoices();
+  keepScreenOn();
 }
 
-function stop() {
+function stop(why) {
   client?.terminate();
-  client = undefined;
-  release?.();
+  tabs?.close();
+  wakeLock?.release();
+  client = tabs = wakeLock = undefined;
+  news = {};
   tasks.clear();
   $("tasks").replaceChildren();
   $("switch").textContent = "Start helping";
-  show("Nothing. Press the button to continue.");
+  show(why);
 }
 
-const all = navigator.hardwareConcurrency || 1;
+const all = navigator.hardwareConcurrency || 1,
+  chosen = recall("choices");
 for (let count = 1; count <= all; count++) $("processors").append(new Option(`${count} of ${all}`, count));
-$("processors").value = Math.ceil(all / 2);
-$("lend").addEventListener("change", () => client?.postMessage(limits()));
+$("processors").value = Math.min(all, chosen.processors ?? Math.ceil(all / 2));
+for (const id of ["share", "name"]) $(id).value = chosen[id] ?? $(id).value;
+showTotals(recall("totals"));
+if ($("everybody")) showEverybody();
+$("lend").addEventListener("change", applyChoices);
 $("lend").addEventListener("submit", (event) => {
   event.preventDefault();
-  if (client) stop();
+  if (tabs) stop("Stopped. Press the button to continue.");
   else start();
+});
+document.addEventListener("visibilitychange", () => {
+  if (document.hidden) client?.postMessage({ save: true }); // a phone may end a hidden page at any moment
+  else if (client) keepScreenOn();
 });
 $("switch").disabled = false; // a press before this would only load the page again

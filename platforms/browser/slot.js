@@ -6,7 +6,8 @@ import { Guest } from "./guest.js";
 const CHANNEL = 1024,
   STATUS = 5 * CHANNEL,
   TRICKLE_UP = 6 * CHANNEL; // in the memory that client and worker share
-const TURN = 500; // milliseconds that a task computes, where it has to look at the clock itself
+const TURN = 500; // milliseconds that a task computes at a time
+const LONGEST_STEP = 900; // milliseconds; the worker takes a step of more than a second for sleep (clock.py)
 const KEPT = 2 ** 20; // bytes of what a task has printed last
 const COMMON = ["PYTHONDONTWRITEBYTECODE=1", "PYTHONHASHSEED=0", "PYTHONUTF8=1"];
 const START = "import sys;sys.path[0]=sys.argv.pop(1);import pymw_worker.browser.page as m;m.main()";
@@ -37,9 +38,11 @@ const rest = (milliseconds) => new Promise((resolve) => setTimeout(resolve, mill
 export class Slot {
   // module: of the runtime. library, worker: the bytes of their archives. job: options, inputs (bytes, by name), digests
   // (MD5, by name), about (text of init_data.xml). saved: what `save` got in an earlier run of this job.
-  // share: of the time, in which it computes. events: save(state), progress(fraction), message(text), started(stopWord).
-  constructor(module, { library, worker }, job, saved, share, events) {
-    Object.assign(this, { module, job, share, events });
+  // share: of the time, in which it computes. isOverdue: an earlier run has exceeded the task's time limit.
+  // client: save(state), progress(fraction, cpu), message(text), and now(allowed), which returns the client's clock and
+  // lets the client end this run if the next call does not come within that many milliseconds.
+  constructor({ module, archives: { library, worker }, job, saved, share, isOverdue }, client) {
+    Object.assign(this, { module, job, share, isOverdue, client });
     const own = { boinc_mmap_file: file(new Uint8Array(8 * CHANNEL)), "init_data.xml": file(job.about) };
     this.slot =
       saved?.slot ??
@@ -82,17 +85,11 @@ export class Slot {
       folders: { "/slot": slot, "/page": page, "/lib": lib, "/in": inputs },
       key: crypto.getRandomValues(new Uint8Array(32)),
       print: (_, bytes) => writeAt(this.stderr, bytes, this.stderr.size),
-      clock: "real",
+      isSupervisor: true,
     });
-    const snapshot = this.before && (await unpacked(this.before));
+    this.busySince = await this.client.now();
     supervisor.load(this.module);
-    for (let isRunning = supervisor.start(); isRunning; isRunning = supervisor.go()) {
-      await this.obey();
-      this.listen();
-      if (this.task?.status === null && !this.isResting) await this.compute(snapshot);
-      else await rest(supervisor.pause);
-      this.tell();
-    }
+    await this.takeTurns(supervisor);
     const made = at(page, "made"),
       lines = made ? decode(contentOf(made)).split("\n").filter(Boolean) : [];
     const digests = Object.fromEntries(lines.map((line) => [line.slice(33), line.slice(0, 32)]));
@@ -104,6 +101,21 @@ export class Slot {
       digests,
       cpu: this.earlier + this.cpu,
     };
+  }
+
+  // The worker's clock stands still during pauses, so a time limit does not depend on the volunteer's share.
+  async takeTurns(supervisor) {
+    let unseen = 0; // milliseconds by which its clock is behind
+    for (let isRunning = await supervisor.start(); isRunning; isRunning = await supervisor.go()) {
+      await this.obey();
+      this.listen();
+      if (unseen <= 0 && this.task?.status === null && !this.isResting) unseen = await this.compute();
+      else if (unseen <= 0) await rest((unseen = supervisor.pause));
+      const step = Math.min(unseen, LONGEST_STEP);
+      supervisor.pass(BigInt(Math.round(1e6 * step)));
+      unseen -= step;
+      this.tell();
+    }
   }
 
   // Does what the worker has asked for.
@@ -123,7 +135,7 @@ export class Slot {
     }
   }
 
-  // Starts a command of the runtime, whose options are those of the native program (host/options.zig).
+  // Starts a command of the runtime, whose options are those of the native program (host/options.zig), and --timeout.
   begin(words) {
     const options = { "--folder": [], "--read": [], "--env": [] },
       end = words.indexOf("--");
@@ -138,6 +150,7 @@ export class Slot {
           return [pair.slice(0, middle), at(this.root, pair.slice(middle + 1))];
         }),
       );
+    this.limit = 1000 * Number(options["--timeout"] ?? Infinity);
     this.place = options["--snapshot"].split("/");
     this.task = new Guest({
       arguments: ["python", ...words.slice(end + 1)],
@@ -153,7 +166,7 @@ export class Slot {
     });
   }
 
-  // The worker gets what is new. A task that goes on from a snapshot has its last words from before printed again.
+  // The worker gets what is new. A task that continues from a snapshot has its last words from before printed again.
   print(name, bytes) {
     const printed = this.printed[name],
       stream = this.page.entries.get(name);
@@ -162,25 +175,41 @@ export class Slot {
     if (printed.size > 2 * KEPT) this.printed[name] = file(contentOf(printed).slice(-KEPT));
   }
 
-  // Lets the task run until it is stopped, a fraction of a second later.
-  async compute(snapshot) {
-    const start = performance.now(),
-      { task } = this;
-    if (!globalThis.SharedArrayBuffer) task.until = start + TURN;
-    if (task.exports) task.go();
-    else {
-      task.load(this.module);
-      this.events.started(task.stopWord);
-      if (snapshot && this.saved().entries.has("snapshot")) {
-        for (const name in this.printed) this.page.entries.set(name, file(contentOf(this.printed[name]).slice()));
-        task.goOn(snapshot);
-      } else task.start();
-    }
-    const seconds = (performance.now() - start) / 1000;
-    this.cpu += seconds;
+  // Lets the task run for a turn, and then pauses for the volunteer's share. Returns the milliseconds of the turn.
+  async compute() {
+    const { task, client } = this;
+    if (this.isOverdue) return this.limit + TURN;
+    const start = await client.now(Math.max(0, this.limit - 1000 * (this.earlier + this.cpu)));
+    task.until = Date.now() + TURN;
+    await (task.exports ? task.go() : this.startTask());
+    const end = await client.now();
+    this.cpu += (end - start) / 1000;
+    client.progress(this.fraction, this.earlier + this.cpu);
     if (OWN_STATUSES.includes(task.status) && task.hasExited)
       this.saved().entries.set("snapshot.old", folder({ exit: file() }));
-    await rest((1000 * seconds * (1 - this.share)) / this.share);
+    await this.pause(end - this.busySince);
+    this.busySince = await client.now();
+    return end - start;
+  }
+
+  async startTask() {
+    const { task, before } = this;
+    task.load(this.module);
+    if (!before || !this.saved().entries.has("snapshot")) return task.start();
+    for (const name in this.printed) this.page.entries.set(name, file(contentOf(this.printed[name]).slice()));
+    this.before = undefined;
+    return task.resume(await unpacked(before));
+  }
+
+  // Pauses in steps, since the volunteer may choose another share, or leave. busy: milliseconds since the last pause.
+  async pause(busy) {
+    const start = performance.now();
+    for (;;) {
+      if (this.mustSave) await this.save();
+      const left = start + (busy * (1 - this.share)) / this.share - performance.now();
+      if (left <= 0) return;
+      await rest(Math.min(left, TURN));
+    }
   }
 
   saved() {
@@ -188,6 +217,7 @@ export class Slot {
   }
 
   async save() {
+    this.mustSave = false;
     if (!this.task?.exports || this.task.status !== null) return;
     const { entries } = this.saved(),
       before = entries.get("snapshot");
@@ -196,13 +226,13 @@ export class Slot {
       contents = archives.map(({ data }) => data),
       snapshot = await packed(this.task.snapshot());
     for (const node of archives) node.data = new Uint8Array(); // they come with the app version again
-    await this.events.save({ slot, snapshot, printed, archives, cpu: this.earlier + this.cpu });
+    await this.client.save({ slot, snapshot, printed, archives, cpu: this.earlier + this.cpu });
     for (const [index, data] of contents.entries()) archives[index].data = data;
   }
 
   tell() {
     const { task } = this,
-      size = task?.exports?.memory.buffer.byteLength ?? 0,
+      size = (task?.exports?.memory.buffer.byteLength ?? 0) / 2, // at least: malloc may leave half of it untouched
       status = task?.status ?? "";
     this.page.entries.set("state", file(`${this.cpu} ${size} ${status}`));
   }
@@ -216,9 +246,9 @@ export class Slot {
       return isFull ? decode(data.subarray(channel + 1, data.indexOf(0, channel + 1))) : "";
     };
     const fraction = receive(STATUS).match(/<fraction_done>(.*?)</);
-    if (fraction) this.events.progress(Number(fraction[1]));
+    if (fraction) this.fraction = Number(fraction[1]);
     if (receive(TRICKLE_UP)) {
-      this.events.message(decode(contentOf(this.slot.entries.get("trickle_up.xml"))));
+      this.client.message(decode(contentOf(this.slot.entries.get("trickle_up.xml"))));
       this.slot.entries.delete("trickle_up.xml");
     }
   }

@@ -1,5 +1,8 @@
 // Keeps values under names in the browser's database. They last when the page is closed.
 
+// All projects of a host share the browser's storage, so their names for values contain this.
+export const PROJECT = new URL("..", self.location.href).pathname;
+
 const opened = new Promise((resolve, reject) => {
   const opening = indexedDB.open("pymw", 1);
   opening.onupgradeneeded = () => opening.result.createObjectStore("values");

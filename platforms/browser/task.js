@@ -1,28 +1,33 @@
-// A web worker that computes one task after the other, for one processor.
+// A web worker that computes one task. The client's side of it is processor.js.
 import { Slot } from "./slot.js";
 import { put } from "./storage.js";
 
-let slot;
+let slot, tellTime;
 
 onmessage = async ({ data }) => {
+  if (data.now !== undefined) tellTime(data.now);
   if (slot && data.share) slot.share = data.share;
+  if (slot && data.save) slot.mustSave = true;
   if (!data.job) return;
-  const { name, module, archives, job, saved, share } = data,
-    say = (message) => postMessage({ name, ...message });
-  slot = new Slot(module, archives, job, saved, share, {
-    // Without room for it, the task goes on from the one before.
+  const client = {
+    // Without room for a snapshot, the task would continue from the one before.
     save: (state) =>
-      put(`slot ${name}`, state).then(
-        () => say({ saved: Date.now() }),
-        (failure) => say({ problem: String(failure) }),
+      put(`slot ${data.name}`, state).then(
+        () => postMessage({ saved: Date.now() }),
+        () => postMessage({ unsaved: true }),
       ),
-    progress: (fraction) => say({ fraction }),
-    message: (text) => say({ text }),
-    started: (stopWord) => say({ stopWord: self.SharedArrayBuffer ? stopWord : undefined }),
-  });
+    progress: (fraction, cpu) => postMessage({ fraction, cpu }),
+    message: (text) => postMessage({ text }),
+    now: (allowed = Infinity) =>
+      new Promise((resolve) => {
+        tellTime = resolve;
+        postMessage({ allowed });
+      }),
+  };
   try {
-    say({ ended: await slot.run() });
+    slot = new Slot(data, client);
+    postMessage({ ended: await slot.run() });
   } catch (failure) {
-    say({ failed: String(failure) });
+    postMessage({ failed: failure.message ?? String(failure) });
   }
 };

@@ -21,6 +21,8 @@ _OPTIONS = (
     *("--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"),
     *("--disable-background-networking", "--disable-component-update", "--disable-sync"),
     *("--hide-scrollbars", "--no-proxy-server", "--disable-dev-shm-usage"),
+    # Browsers treat this computer's own addresses like https. By such a name it is any site with plain http.
+    "--host-resolver-rules=MAP *.test 127.0.0.1",
 )
 
 
@@ -77,6 +79,10 @@ class Browser:
     def new_tab(self) -> str:
         """Open another tab, and return its handle. `show` makes it the current one."""
         return str(self._call("POST", "window/new", type="tab")["handle"])
+
+    def tab(self) -> str:
+        """The handle of the current tab."""
+        return str(self._call("GET", "window"))
 
     def show(self, tab: str) -> None:
         """Make a tab the current one."""

@@ -1,9 +1,10 @@
 """The page for browsers as a stock BOINC server has it: files, without a header, beside the scheduler."""
 
 import http.server
+import itertools
 import mimetypes
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 import httpx
@@ -15,9 +16,14 @@ PATH = "/pymw/"
 
 
 @contextmanager
-def served(project: str) -> Iterator[str]:
-    """The URL of the page. All other requests go to the server of an embedded project at this URL."""
+def served(project: str, faults: Mapping[str, str] = {}, unanswered: int = 0) -> Iterator[str]:
+    """The URL of the page. All other requests go to the server of an embedded project at this URL.
+
+    faults: code that runs after a script, by its name. unanswered: the first POSTs, which get no answer.
+    """
     site = browser.site(StockProject("Stock", PATH), 4_700_000)
+    site |= {name: site[name] + code.encode() for name, code in faults.items()}
+    posts, ending = itertools.count(), threading.Event()
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -29,6 +35,9 @@ def served(project: str) -> Iterator[str]:
 
         def do_POST(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            if self.command == "POST" and next(posts) < unanswered:
+                ending.wait()
+                return
             answer = httpx.request(
                 self.command, httpx.URL(project).join(self.path), content=body, trust_env=False
             )
@@ -49,6 +58,7 @@ def served(project: str) -> Iterator[str]:
     try:
         yield f"http://127.0.0.1:{server.server_address[1]}{PATH}{BROWSER_PAGE}"
     finally:
+        ending.set()
         server.shutdown()
         server.server_close()
         thread.join()

@@ -39,7 +39,7 @@ return low;
 """
 TOO_WIDE = "return document.documentElement.scrollWidth - document.documentElement.clientWidth"
 PAGES = (
-    *("overview", "running", "failed", "all", "batches", "computers"),
+    *("overview?still", "running", "failed", "all", "batches", "computers"),
     *("computer/3", "task/23", "task/560", "task/9999"),
 )
 
@@ -91,13 +91,15 @@ def test_the_front_page_fits_a_phone_and_a_desk_by_day_and_night(project: Projec
         browser.sees("Take part in three steps")
         browser.sees("Windows, 64-bit x86")
         browser.click("figure summary")
-        browser.sees("hour (UTC)", "figure table")
+        browser.sees("time (UTC)", "figure table")
         assert browser.errors() == []
 
 
 def test_the_owner_s_pages_fit_too(project: Project, browser: Browser) -> None:
     filled.fill(project)
     filled.open_workunit(project, "w" * 150, "b" * 200)
+    with project._writing() as db:
+        db.execute("UPDATE account SET email = ? || id || '@browser.invalid'", ("f" * 40,))
     filled.add_log(project, 23, b"x" * 5000, b"line\n" * 1000, "Traceback")
     with served(project) as url:
         fits_and_is_readable(browser, f"{url}owner")

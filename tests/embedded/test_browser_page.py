@@ -1,6 +1,7 @@
 """The page by which browsers compute is there where the project has an application for them."""
 
 import pytest
+import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
@@ -40,9 +41,17 @@ def test_the_page_says_what_it_costs_and_cannot_be_framed(invited: Project) -> N
     for answer in (page, site.get("/pymw/browser/client.js")):
         assert answer.status_code == 200
         assert "frame-ancestors 'none'" in answer.headers["content-security-policy"]
-        assert answer.headers["cross-origin-embedder-policy"] == "require-corp"
     assert site.get("/pymw/browser/none.js").status_code == 404
     site.close()
+
+
+def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None:
+    code = segno.make_qr(f"{invited.settings.url}browser/").svg_inline()
+    for browsers in (True, False):
+        site = Site(invited, browsers=browsers)
+        site.sign_in()
+        assert (code.partition(' d="')[2] in site.get("/pymw/owner/overview").text) == browsers
+        site.close()
 
 
 def test_an_owner_can_do_without_browsers(invited: Project) -> None:

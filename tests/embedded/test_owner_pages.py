@@ -132,6 +132,24 @@ def test_the_first_page_shows_counts_problems_and_how_far_batches_are(full: Site
     assert re.search(r"\d+ of \d+, about \d+", page)
 
 
+def test_the_first_page_says_who_is_connected_and_stays_up_to_date(full: Site) -> None:
+    with full.project._writing() as db:
+        db.execute("UPDATE host SET last_rpc = ? - CASE id WHEN 3 THEN 1 ELSE 100 END", (time.time(),))
+    full.sign_in()
+    page = read(full, f"{OWNER}/overview")
+    assert re.findall(r"owner/computer/(\d+)", page) == ["3"]
+    assert 'http-equiv="refresh"' in page
+    assert 'http-equiv="refresh"' not in read(full, f"{OWNER}/overview?still")
+
+
+def test_errors_are_not_listed_above_a_denial(full: Site) -> None:
+    with full.project._writing() as db:
+        db.execute("UPDATE workunit SET error_mask = 0")
+    full.sign_in()
+    page = read(full, f"{OWNER}/failed")
+    assert "MemoryError: too much" in page and "No task has failed" not in page
+
+
 def test_what_a_task_has_raised_is_not_done(full: Site) -> None:
     with full.project._writing() as db:
         db.execute("UPDATE result SET problem = 'ValueError: <b>' WHERE id = 1")

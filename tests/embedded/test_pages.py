@@ -1,6 +1,7 @@
 """The web page that everybody sees."""
 
 import re
+import time
 from pathlib import Path
 from typing import Any
 
@@ -8,8 +9,7 @@ import pytest
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import tallies
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import display
-from pymw.boinc.embedded.web.figures import plot
+from pymw.boinc.embedded.web import display, plots
 from pymw.errors import ProjectError
 
 from tests.embedded import filled
@@ -123,14 +123,30 @@ def test_every_page_forbids_scripts_and_frames(full: Site) -> None:
     assert full.get("/pymw/static/..%2fbase.html").status_code == 404
 
 
-def test_the_plot_stands_for_its_hours() -> None:
-    drawn = plot([tallies.Hour(0, 30, 10), tallies.Hour(3600, 0, 0)])
-    assert (drawn.top, drawn.bars[0].bad_height, drawn.bars[0].good_height) == (40, 25.0, 75.0)
-    assert drawn.bars[0].good_y == 0 and drawn.bars[0].bad_y == 75
-    assert plot([tallies.Hour(0, 0, 0)]).sentence == "No results in the last 1 hours."
+def test_the_plot_stands_for_its_periods() -> None:
+    drawn = plots.Plot([tallies.Period(0, 30, 10), tallies.Period(3600, 0, 0)], "hour", 2, "hours")
+    assert (drawn.top, drawn.height(10), drawn.height(30)) == (40, 25.0, 75.0)
     for most in range(3000):
-        top = plot([tallies.Hour(0, most, 0)]).top
+        top = plots.Plot([tallies.Period(0, most, 0)], "hour", 1, "hours").top
         assert most <= top <= max(4, 1.5 * most) and top % 2 == 0
+
+
+@pytest.mark.parametrize(
+    ("minutes_ago", "period"),
+    [([0, 20, 45], "minute"), ([0, 60, 200], "5 minutes"), ([0, 60, 300], "hour"), ([600], "hour")],
+)
+def test_the_plot_has_the_finest_scale_that_shows_all_of_the_work(
+    project: Project, minutes_ago: list[int], period: str
+) -> None:
+    now = time.time()
+    with project._writing() as db:
+        for number, minutes in enumerate(reversed(minutes_ago)):
+            columns = "id, workunit, name, retry, created, state, nonce, outcome, exit_status"
+            db.execute(f"INSERT INTO result ({columns}) VALUES (?1, 1, ?1, 0, 0, 5, 0, 1, 0)", (number,))
+            db.execute("UPDATE result SET received = ? WHERE id = ?", (now - 60 * minutes, number))
+        drawn = plots.read(db, now)
+    assert drawn.period == period
+    assert [each.good for each in drawn.periods if each.good] == [1] * len(minutes_ago)
 
 
 # What strangers write.

@@ -82,7 +82,7 @@ def test_running_counts_are_right_whatever_happens(
     project.forget("b1")
     tally = tallies.tally(db)
     assert tally == recounted(db) and tally.workunits == 4
-    (hour,) = [hour for hour in tallies.hours(db, 48, time.time()) if hour.good + hour.bad]
+    (hour,) = [hour for hour in tallies.periods(db, schema.HOUR, 48, time.time()) if hour.good + hour.bad]
     assert (hour.good, hour.bad) == (3, 3)
     db.close()
 

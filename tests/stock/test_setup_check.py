@@ -34,7 +34,6 @@ class Web:
         web = self
         self.folder = Path()
         self.pages: dict[str, str] = {}
-        self.headers: dict[str, str] = {}
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
@@ -44,8 +43,6 @@ class Web:
                 faults = web.pages.get(name, "")
                 content = faults.encode() or (file.read_bytes() if file.is_file() else b"")
                 self.send_response(200 if content else 404)
-                for header, value in web.headers.items():
-                    self.send_header(header, value)
                 self.end_headers()
                 self.wfile.write(content)
 
@@ -195,7 +192,7 @@ def test_what_went_wrong_since_is_found(project: FreshProject, web: Web, tmp_pat
         assert words in faults, faults
 
 
-def test_the_page_for_browsers_has_its_headers(project: FreshProject, web: Web) -> None:
+def test_the_page_for_browsers_is_checked(project: FreshProject, web: Web) -> None:
     project.database.change("INSERT INTO platform (name) VALUES (%s)", (BROWSER,))
     project.database.change(
         "INSERT INTO app_version (appid, version_num, platformid, plan_class, xml_doc) "
@@ -204,8 +201,6 @@ def test_the_page_for_browsers_has_its_headers(project: FreshProject, web: Web) 
     )
     assert any(fault.endswith("/sandbox/browser/ answers 404 Not Found") for fault in project.faults())
     web.pages["browser/"] = "<html></html>"
-    assert any("/sandbox/browser/ lacks the headers" in fault for fault in project.faults())
-    web.headers["Cross-Origin-Embedder-Policy"] = "require-corp"
     assert "/sandbox/browser/ lets browsers take part" in project.setup("--check", status=None)
     upgrade = project.setup("--upgrade", "--runtime", "wasi", "--dry-run")
     assert "html/user/browser/, the page for browsers" in upgrade

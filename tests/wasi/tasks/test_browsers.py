@@ -13,9 +13,11 @@ import httpx
 import pymw
 import pytest
 from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records.job_queries import Failure
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import task_keys
+from pymw_packager.client_process import free_port
 from pymw_platforms import BROWSER
 
 from tests.bench.packages import Packages
@@ -26,9 +28,9 @@ from tests.embedded import stock_page, work
 from tests.embedded.browser import Browser, chromium, webkit
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.firefox import firefox
-from tests.embedded.server import wait_for
+from tests.embedded.server import Server, wait_for
 from tests.embedded.test_browser import fits_and_is_readable
-from tests.wasi.tasks import everywhere
+from tests.wasi.tasks import everywhere, programs
 
 LINUX = "x86_64-pc-linux-gnu"
 PAGES = 50
@@ -47,6 +49,10 @@ const page = frames[0].document;
 page.getElementById("switch")?.click();
 return page.body.innerText;
 """
+# Lets the client's long waits, for an answer and between tries, take a tenth of their time.
+HURRY = (
+    "const wait = setTimeout; self.setTimeout = (call, time) => wait(call, time >= 5000 ? time / 10 : time);"
+)
 TEXT = "return document.getElementById('status').innerText + document.getElementById('tasks').innerText"
 
 
@@ -70,10 +76,25 @@ def browser() -> Iterator[Browser]:
         yield chromium_browser
 
 
-def join(browser: Any, lab: Lab) -> None:
+def join(browser: Any, lab: Lab, page: str = "") -> None:
     """Open the page and press the button."""
-    browser.open(f"{lab.project.settings.url}browser/")
+    browser.open(page or f"{lab.project.settings.url}browser/")
     wait_for(lambda: browser.script(JOIN), 20, "the page's script", str)
+
+
+def by_plain_http(lab: Lab) -> str:
+    """The page's URL, as a phone in the same network has it: not a secure context."""
+    return f"{lab.project.settings.url}browser/".replace("127.0.0.1", "lab.test")
+
+
+def choose(browser: Browser, name: str, value: float) -> None:
+    """Choose how much to lend."""
+    field = f"document.getElementById('{name}')"
+    browser.script(f"{field}.value = {value}; {field}.dispatchEvent(new Event('change', {{bubbles: true}}))")
+
+
+def master_of(lab: Lab) -> pymw.Master:
+    return pymw.Master("boinc", project=lab.project.folder, runtime="wasi")
 
 
 def telling(lab: Lab, *browsers: Any) -> Callable[[], str]:
@@ -98,7 +119,7 @@ def test_browsers_and_a_boinc_client_agree_byte_for_byte(lab: Lab, browser: Brow
 
 
 def test_a_task_continues_after_a_killed_server_and_a_closed_page(lab: Lab, browser: Browser) -> None:
-    with pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master:
+    with master_of(lab) as master:
         future = master.submit(everywhere.look, 600_000)
         join(browser, lab)
         tell = telling(lab, browser)
@@ -116,7 +137,7 @@ def test_a_first_press_while_the_server_is_down_is_no_refusal(lab: Lab) -> None:
     with (
         chromium() as new,
         stock_page.served(url) as page,
-        pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master,
+        master_of(lab) as master,
     ):
         future = master.submit(everywhere.look, 1000)
         new.open(f"{url}browser/")
@@ -132,6 +153,127 @@ def test_a_first_press_while_the_server_is_down_is_no_refusal(lab: Lab) -> None:
         wait_for(future.done, SECONDS, "the task", telling(lab, new))
 
 
+def spin() -> None:
+    """Never end, and never call the host."""
+    while True:
+        pass
+
+
+def spin_in_c() -> int:
+    """Never reach a safe point."""
+    return sum(range(10**15))
+
+
+def test_share_snapshots_and_time_limits_hold_over_plain_http(lab: Lab, browser: Browser) -> None:
+    tell, limit = telling(lab, browser), 3
+    with master_of(lab) as master:
+        join(browser, lab, by_plain_http(lab))
+        assert browser.script("return isSecureContext") is False
+        stuck = master.options(timeout=0.5).submit(spin_in_c)
+        wait_for(stuck.done, SECONDS, "the time limit", tell)
+        choose(browser, "share", 0.25)
+        began, future = time.monotonic(), master.options(timeout=limit).submit(spin)
+        wait_for(lambda: "saved at" in browser.script(TEXT), SECONDS, "a saved task", tell)
+        wait_for(future.done, SECONDS, "the time limit", tell)
+        assert time.monotonic() - began > 4 * limit
+        assert all(isinstance(each.exception(), pymw.TimeLimitExceeded) for each in (stuck, future))
+    first, second = browser.tab(), browser.new_tab()
+    browser.show(second)
+    browser.open(by_plain_http(lab))
+    assert browser.script("return document.getElementById('share').value") == "0.25"
+    assert browser.text("#done") == "2"
+    browser.script(JOIN)
+    browser.sees("Another tab of this browser helps already")
+    browser.close_tab()
+    browser.show(first)
+    assert browser.text("#switch") == "Stop helping"
+
+
+def recurse(depth: int) -> list[object]:
+    """Nest calls that go through C, and so take the browser's stack."""
+
+    class Nested:
+        def __init__(self, depth: int) -> None:
+            self.depth = depth
+
+        def __len__(self) -> int:
+            return 1 + len(Nested(self.depth - 1)) if self.depth else 0
+
+        def __repr__(self) -> str:
+            return repr([self])
+
+    outcomes: list[object] = [len(Nested(depth))]
+    for endless in (len, repr):
+        try:
+            endless(Nested(-1))
+        except RecursionError:
+            outcomes.append("caught")
+    return outcomes
+
+
+def test_a_task_has_the_stack_and_the_memory_that_it_has_elsewhere(lab: Lab, browser: Browser) -> None:
+    with master_of(lab) as master:
+        browser.open(by_plain_http(lab))
+        browser.script(JOIN.replace("interval = 1", "interval = 600"))
+        strict = master.options(max_error_results=0)
+        deep, large = strict.submit(recurse, 900), strict.submit(programs.large)
+        assert deep.result(SECONDS) == [900, "caught", "caught"]
+        assert large.result(SECONDS) == 540_000_000
+
+
+def test_a_full_storage_stays_visible_and_fewer_processors_stop_tasks(lab: Lab, browser: Browser) -> None:
+    tell, origin = telling(lab, browser), by_plain_http(lab).replace("lab.test", "full.test")
+    browser.devtools("Storage.overrideQuotaForOrigin", origin=origin.partition("/pymw")[0], quotaSize=100_000)
+    with master_of(lab) as master:
+        futures = [master.submit(spin) for _ in range(2)]
+        join(browser, lab, origin)
+        browser.script("document.getElementById('processors').append(new Option('two', 2))")
+        choose(browser, "share", 0.25)
+        choose(browser, "processors", 2)
+        wait_for(lambda: "Computing 2 tasks" in browser.script(TEXT), SECONDS, "two tasks", tell)
+        wait_for(lambda: "storage is full" in browser.text(), SECONDS, "the warning", tell)
+        choose(browser, "processors", 1)
+        wait_for(lambda: "Computing a task" in browser.script(TEXT), SECONDS, "one task", tell)
+        assert [future.cancel() for future in futures] == [True, True]
+    wait_for(lambda: "Waiting for tasks" in browser.script(TEXT), SECONDS, "the abort", tell)
+    assert "storage is full" in browser.text()
+
+
+def test_a_browser_that_cannot_run_tasks_gives_them_back_and_says_why(lab: Lab, browser: Browser) -> None:
+    faults = {
+        "guest.js": "WebAssembly.Instance = function () { throw new RangeError('Out of memory'); };",
+        "client.js": HURRY,
+    }
+    with stock_page.served(lab.project.settings.url, faults, unanswered=1) as page, master_of(lab) as master:
+        future = master.submit(everywhere.look, 1000)
+        browser.open(page)
+        browser.script(f"delete self.DecompressionStream; {JOIN}")
+        browser.sees("This browser cannot help: it lacks DecompressionStream")
+        join(browser, lab, page)
+        wanted = "This browser cannot help: Out of memory"
+        wait_for(lambda: wanted in browser.script(TEXT), SECONDS, "the refusal", telling(lab, browser))
+        wait_for(lambda: "failed: Out of memory" in future.state, 60, "the reason", lambda: future.state)
+        future.cancel()
+
+
+def test_a_page_joins_a_project_that_was_made_anew(
+    packages: Packages, browser: Browser, tmp_path: Path
+) -> None:
+    version, port = packages.get(BROWSER, "none", runtime="wasi"), free_port()
+    for name in ("rehearsal", "lesson"):
+        url = f"http://127.0.0.1:{port}/pymw/"
+        with Project.create(tmp_path / name, name=name, url=url, unsigned=True, next_rpc_delay=1) as project:
+            project.add_version(version)
+            anew = Lab(project, Server(project.folder, port), tmp_path)
+            anew.server.start()
+            try:
+                if name == "rehearsal":
+                    join(browser, anew)
+                wait_for(project.hosts, SECONDS, "the browser", telling(anew, browser))
+            finally:
+                anew.server.kill()
+
+
 def test_the_page_fits_a_phone_and_a_desk_by_day_and_night(lab: Lab, browser: Browser) -> None:
     fits_and_is_readable(browser, f"{lab.project.settings.url}browser/")
 
@@ -139,7 +281,7 @@ def test_the_page_fits_a_phone_and_a_desk_by_day_and_night(lab: Lab, browser: Br
 def test_the_page_works_on_a_stock_server(lab: Lab, browser: Browser) -> None:
     with (
         stock_page.served(lab.project.settings.url) as page,
-        pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master,
+        master_of(lab) as master,
     ):
         future = master.submit(everywhere.look, 1000)
         browser.errors()
@@ -165,7 +307,7 @@ def test_a_task_that_nobody_has_signed_does_not_run(lab: Lab, browser: Browser) 
 @pytest.mark.soak
 @pytest.mark.only_if(SOAKING, reason="a third browser takes another minute")
 def test_the_engine_of_safari_takes_part(lab: Lab) -> None:
-    with webkit() as safari, pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master:
+    with webkit() as safari, master_of(lab) as master:
         future = master.submit(everywhere.look, 1000)
         join(safari, lab)
         wait_for(future.done, SECONDS, "the task", telling(lab, safari))
@@ -203,7 +345,7 @@ def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_pa
 def test_all_tasks_end_though_people_close_their_pages(lab: Lab) -> None:
     url = httpx.URL(lab.project.settings.url).join("browser/")
     chance = random.Random(40)
-    with chromium() as many, pymw.Master("boinc", project=lab.project.folder, runtime="wasi") as master:
+    with chromium() as many, master_of(lab) as master:
         futures = [master.submit(everywhere.look, 1000 * number) for number in range(PAGES)]
 
         def visit(number: int) -> str:

@@ -16,6 +16,7 @@ SCHEMA = 2
 OLDEST = 1  # stores account keys as plain text: see database.upgrade
 APPLICATION = 0x70796D70  # "pymp": PRAGMA application_id of a project
 HOUR = 3600
+KEPT_MINUTES = 480  # for which results are also counted by the minute
 # Tasks a day, per processor: of a new computer, and the least after errors. Until its first result, a
 # computer's reliability is unknown; each success doubles its quota.
 LEAST_QUOTA = 24
@@ -187,6 +188,22 @@ _PROBLEMS = """
 CREATE INDEX IF NOT EXISTS result_problem ON result (id) WHERE problem != '';
 CREATE INDEX IF NOT EXISTS result_problem_of_host ON result (host, id) WHERE problem != '';
 """
+# Results by the minute; and how far each program says it is, in calls, of which a workunit may have many.
+_LIVE = f"""
+CREATE TABLE IF NOT EXISTS minutely (minute INTEGER PRIMARY KEY, good INTEGER NOT NULL, bad INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS batch_calls (
+    batch TEXT PRIMARY KEY, calls INTEGER NOT NULL, calls_ended INTEGER NOT NULL
+) WITHOUT ROWID;
+CREATE TRIGGER IF NOT EXISTS batch_calls_gone AFTER DELETE ON batch_tally BEGIN
+    DELETE FROM batch_calls WHERE batch = OLD.batch;
+END;
+CREATE TRIGGER IF NOT EXISTS minutely_received AFTER UPDATE OF received ON result
+WHEN NEW.received IS NOT NULL AND OLD.received IS NULL AND NEW.{_COUNTED} BEGIN
+    INSERT INTO minutely VALUES (CAST(NEW.received / 60 AS INTEGER), NEW.{_GOOD}, NOT NEW.{_GOOD})
+    ON CONFLICT (minute) DO UPDATE SET good = good + excluded.good, bad = bad + excluded.bad;
+    DELETE FROM minutely WHERE minute < NEW.received / 60 - {KEPT_MINUTES};
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -226,6 +243,7 @@ CREATE TABLE IF NOT EXISTS notice (
 """,
     "result.problem": "ALTER TABLE result ADD COLUMN problem TEXT NOT NULL DEFAULT '';",
     "result_problem_of_host": _PROBLEMS,
+    "minutely_received": _LIVE,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

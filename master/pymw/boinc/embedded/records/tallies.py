@@ -24,8 +24,8 @@ class Tally:
 
 
 @dataclass(frozen=True, slots=True)
-class Hour:
-    """Results received in an hour: successes and errors. start: unix time."""
+class Period:
+    """Results received in some minutes or an hour: successes and errors. start: unix time."""
 
     start: int
     good: int
@@ -43,13 +43,16 @@ def totals(db: sqlite3.Connection) -> tuple[int, int]:
     return int(good), int(bad)
 
 
-def hours(db: sqlite3.Connection, count: int, now: float) -> list[Hour]:
-    """Return the last `count` hours, oldest first; the last one is not over."""
-    last = int(now // HOUR)
-    counts = {row["hour"]: row for row in db.execute("SELECT * FROM hourly WHERE hour > ?", (last - count,))}
-    return [
-        Hour(hour * HOUR, counts[hour]["good"], counts[hour]["bad"])
-        if hour in counts
-        else Hour(hour * HOUR, 0, 0)
-        for hour in range(last - count + 1, last + 1)
-    ]
+def periods(db: sqlite3.Connection, seconds: int, count: int, now: float) -> list[Period]:
+    """Return the last `count` periods of some minutes or of an hour, oldest first; the last is not over."""
+    table, column, unit = ("hourly", "hour", HOUR) if seconds == HOUR else ("minutely", "minute", 60)
+    first, units = int(now // seconds) - count + 1, seconds // unit
+    query = f"SELECT {column} / ?, sum(good), sum(bad) FROM {table} WHERE {column} >= ? GROUP BY 1"
+    counts = {number: (good, bad) for number, good, bad in db.execute(query, (units, first * units))}
+    return [Period(number * seconds, *counts.get(number, (0, 0))) for number in range(first, first + count)]
+
+
+def note_calls(db: sqlite3.Connection, batch: str, ended: int, calls: int) -> None:
+    """Record how many calls the program of a batch has, and how many of them have ended."""
+    statement = "INSERT OR REPLACE INTO batch_calls SELECT batch, ?, ? FROM batch_tally WHERE batch = ?"
+    db.execute(statement, (calls, ended, batch))

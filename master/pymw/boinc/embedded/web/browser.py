@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import functools
 import sqlite3
 from importlib import resources
 from pathlib import Path
 from typing import NamedTuple
 
+import segno
 from pymw_packager import names
 from pymw_platforms import BROWSER
 from starlette.requests import Request
@@ -18,20 +20,18 @@ from pymw.boinc.embedded.web.rendering import STATIC, Renderer, static_file
 # The wheel has the scripts inside pymw_platforms, a checkout beside it.
 _PLATFORMS = Path(str(resources.files("pymw_platforms")))
 _SCRIPTS = _PLATFORMS / "browser" if (_PLATFORMS / "browser").is_dir() else _PLATFORMS.with_name("browser")
+EVERYBODY = "everybody.json"  # beside the page; a stock server lacks it
 _TYPES = {".css": "text/css", ".js": "text/javascript"}
 # Unlike on the other pages, the project's own scripts run.
 _POLICY = (
     "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; worker-src 'self'; connect-src 'self'; "
     "style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'"
 )
-# The last two let its threads share memory: without that, a task can be stopped only when it calls its host.
 _HEADERS = {
     "Content-Security-Policy": f"{_POLICY}; frame-ancestors 'none'",  # the page itself cannot forbid frames
     "X-Content-Type-Options": "nosniff",
     "Cache-Control": "no-cache",
     "Cross-Origin-Resource-Policy": "same-origin",
-    "Cross-Origin-Opener-Policy": "same-origin",
-    "Cross-Origin-Embedder-Policy": "require-corp",
 }
 _SIZE = """
 SELECT sum(nbytes) FROM app_file WHERE app_version = (
@@ -41,6 +41,12 @@ SELECT sum(nbytes) FROM app_file WHERE app_version = (
 def download(db: sqlite3.Connection) -> int:
     """Return how many bytes a browser downloads, once; 0 if the project lacks an app version for it."""
     return db.execute(_SIZE, (names.folder_name(BROWSER, names.WASI),)).fetchone()[0] or 0
+
+
+@functools.cache
+def qr_code(url: str) -> str:
+    """Return the QR code of an address as SVG, black on white by night too: some cameras need that."""
+    return segno.make_qr(url).svg_inline(omitsize=True, light="#fff", title="QR code of the address")
 
 
 class StockProject(NamedTuple):
@@ -53,7 +59,7 @@ class StockProject(NamedTuple):
 
 def site(project: StockProject, nbytes: int) -> dict[str, bytes]:
     """Return the page and its files, by name, for another web server. nbytes: see `download`."""
-    page = _page(Renderer(project, static=""), nbytes)
+    page = _page(Renderer(project, static=""), nbytes, "")
     files = {name: static_file(name) for name in STATIC}
     scripts = {file.name: file.read_bytes() for file in _files()}
     return {"index.html": bytes(page.body), **files, **scripts}
@@ -63,9 +69,11 @@ def _files() -> list[Path]:
     return [file for file in _SCRIPTS.iterdir() if file.suffix in _TYPES]
 
 
-def _page(render: Renderer, nbytes: int) -> Response:
+def _page(render: Renderer, nbytes: int, everybody: str) -> Response:
     megabytes = round(nbytes / 1e6)
-    return render.page("browser.html", private=False, megabytes=megabytes, policy=_POLICY)
+    return render.page(
+        "browser.html", private=False, megabytes=megabytes, policy=_POLICY, everybody=everybody
+    )
 
 
 class BrowserPage:
@@ -77,7 +85,7 @@ class BrowserPage:
 
     def page(self, nbytes: int) -> Response:
         """Return the page. nbytes: see `download`."""
-        answer = _page(self._render, nbytes)
+        answer = _page(self._render, nbytes, EVERYBODY)
         answer.headers.update(_HEADERS)
         return answer
 

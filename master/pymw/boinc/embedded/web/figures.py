@@ -17,14 +17,11 @@ from pymw_packager.errors import PackagerError
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import app_versions, tallies
 from pymw.boinc.embedded.records.app_versions import AppVersion
-from pymw.boinc.embedded.records.tallies import Hour, Tally
-from pymw.boinc.embedded.web import display
-from pymw.boinc.embedded.web.display import number
+from pymw.boinc.embedded.records.schema import HOUR
+from pymw.boinc.embedded.records.tallies import Tally
+from pymw.boinc.embedded.settings import Settings
+from pymw.boinc.embedded.web import display, listings, plots
 
-HEIGHT = 100.0
-_EASY = (10, 12, 16, 20, 30, 40, 50, 60, 80, 100)
-
-HOURS = 48
 DAY = 86_400.0
 PLATFORM_DAYS = 30
 _PLATFORMS = 8
@@ -42,59 +39,6 @@ SELECT result.received, result.elapsed, host.platform
 FROM finished JOIN workunit ON workunit.id = finished.workunit
     JOIN result ON result.id = workunit.canonical JOIN host ON host.id = result.host
 WHERE sequence > (SELECT max(sequence) FROM finished) - 20 ORDER BY sequence DESC LIMIT 5"""
-
-
-@dataclass(frozen=True, slots=True)
-class Bar:
-    """An hour: where its errors and, on top of them, its successes begin, and how high they are."""
-
-    good_y: float
-    good_height: float
-    bad_y: float
-    bad_height: float
-
-
-@dataclass(frozen=True, slots=True)
-class Plot:
-    """Bars, the oldest hour first. top: results at the full height. sentence: the plot in words."""
-
-    bars: tuple[Bar, ...]
-    top: int
-    sentence: str
-
-
-def plot(hours: Sequence[Hour]) -> Plot:
-    """Draw hours, the last of which is not over."""
-    top = _above(max((hour.good + hour.bad for hour in hours), default=0))
-    unit = HEIGHT / top
-    bars = []
-    for hour in hours:
-        bad, good = hour.bad * unit, hour.good * unit
-        bars.append(Bar(_round(HEIGHT - bad - good), _round(good), _round(HEIGHT - bad), _round(bad)))
-    return Plot(tuple(bars), top, _sentence(hours))
-
-
-def _above(most: int) -> int:
-    """Return the next even number that is easy to read."""
-    if most <= 10:
-        return max(4, most + most % 2)
-    power = int("1" + "0" * (len(str(most)) - 2))
-    return next(step * power for step in _EASY if step * power >= most)
-
-
-def _sentence(hours: Sequence[Hour]) -> str:
-    good, bad = sum(hour.good for hour in hours), sum(hour.bad for hour in hours)
-    if not good + bad:
-        return f"No results in the last {len(hours)} hours."
-    most = max(hour.good + hour.bad for hour in hours)
-    return (
-        f"{number(good)} good results and {number(bad)} errors in {len(hours)} hours, "
-        f"at most {number(most)} in one hour."
-    )
-
-
-def _round(number: float) -> float:
-    return round(number, 2)
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,7 +109,7 @@ class Figures:
 
     at: float
     tally: Tally
-    hours: list[Hour]
+    plot: plots.Plot
     active: int
     day: int
     total: int
@@ -180,20 +124,43 @@ class Figures:
         return self.tally.unsent + self.tally.in_progress > unfinished
 
 
-def active(db: sqlite3.Connection, now: float) -> int:
-    """Return how many computers have asked in the last day."""
-    return int(db.execute(_ACTIVE, (now - DAY,)).fetchone()[0])
+def active(db: sqlite3.Connection, now: float, seconds: float = DAY) -> int:
+    """Return how many computers have asked in the last seconds."""
+    return int(db.execute(_ACTIVE, (now - seconds,)).fetchone()[0])
+
+
+def connected_seconds(settings: Settings) -> float:
+    """Return for how long after its last request a computer counts as connected."""
+    return max(30.0, 3 * settings.next_rpc_delay)
+
+
+def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict[str, object]:
+    """Return what a volunteer's browser shows of all volunteers, and of the newest unfinished batch."""
+    row = next(
+        (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["tasks"]), None
+    )
+    return {
+        "connected": active(db, now, connected_seconds(settings)),
+        "results": tallies.totals(db)[0],
+        "credit": db.execute("SELECT total(credit) FROM host WHERE credit > 0").fetchone()[0],
+        "work": row
+        and {"name": display.batch(row["batch"]), "ended": row["calls_ended"], "calls": row["calls"]},
+    }
+
+
+def results_of_day(db: sqlite3.Connection, now: float) -> int:
+    """Return how many good results have come in the last 24 hours."""
+    return sum(hour.good for hour in tallies.periods(db, HOUR, 24, now))
 
 
 def read(db: sqlite3.Connection, account_names: bool, now: float) -> Figures:
     """Return the current figures."""
-    hours = tallies.hours(db, HOURS, now)
     return Figures(
         at=now,
         tally=tallies.tally(db),
-        hours=hours,
+        plot=plots.read(db, now),
         active=active(db, now),
-        day=sum(hour.good for hour in hours[-24:]),
+        day=results_of_day(db, now),
         total=tallies.totals(db)[0],
         platforms=_platforms(db, now),
         top=[

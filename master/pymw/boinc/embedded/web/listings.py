@@ -48,9 +48,17 @@ _FAILED = f"""
 SELECT {_COLUMNS} FROM workunit WHERE error_mask != 0 AND id < ? ORDER BY id DESC LIMIT ?"""
 _NEWEST = f"SELECT {_COLUMNS} FROM workunit WHERE id < ? ORDER BY id DESC LIMIT ?"
 _OF_BATCH = f"SELECT {_COLUMNS} FROM workunit WHERE batch = ? AND id < ? ORDER BY id DESC LIMIT ?"
-_BATCHES = """
-SELECT * FROM batch_tally WHERE (created, batch) < (?, ?) ORDER BY created DESC, batch DESC LIMIT ?"""
-_BATCH = "SELECT * FROM batch_tally WHERE batch = ?"
+# Progress counts calls if the program reports them: a map puts many into a workunit, and makes few at a time.
+_PROGRESS = """
+SELECT batch_tally.*, coalesce(calls, tasks) AS calls, coalesce(calls_ended, done + failed) AS calls_ended
+FROM batch_tally LEFT JOIN batch_calls USING (batch)"""
+_BATCHES = f"{_PROGRESS} WHERE (created, batch) < (?, ?) ORDER BY created DESC, batch DESC LIMIT ?"
+_BATCH = f"{_PROGRESS} WHERE batch = ?"
+_CONNECTED = f"""
+SELECT host.id, account.name AS account_name,
+    EXISTS (SELECT 1 FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS is_computing
+FROM host INDEXED BY host_seen LEFT JOIN account ON account.id = host.account
+WHERE last_rpc >= ? ORDER BY host.id DESC LIMIT {ROWS}"""
 _RETRIES = f"""
 SELECT result.id, result.workunit, result.created, workunit.name AS workunit_name, workunit.batch
 FROM result JOIN workunit ON workunit.id = result.workunit
@@ -140,6 +148,11 @@ def retries(db: sqlite3.Connection) -> list[sqlite3.Row]:
 def who_computes(db: sqlite3.Connection) -> list[sqlite3.Row]:
     """Return the recently seen computers with the most tasks."""
     return db.execute(_WHO).fetchall()
+
+
+def connected(db: sqlite3.Connection, since: float) -> list[sqlite3.Row]:
+    """Return the newest of the computers that have asked since a time."""
+    return db.execute(_CONNECTED, (since,)).fetchall()
 
 
 def hosts(db: sqlite3.Connection, after: str, search: str = "", by_errors: bool = False) -> Page:

@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
+from pymw_packager.names import BROWSER_PAGE
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
@@ -28,8 +29,7 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import bans, problems, submission, tallies, waiting
 from pymw.boinc.embedded.records.problems import Cause
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import figures, listings, metrics
-from pymw.boinc.embedded.web.figures import plot
+from pymw.boinc.embedded.web import browser, figures, listings, metrics, plots
 from pymw.boinc.embedded.web.listings import Page
 from pymw.boinc.embedded.web.rendering import Renderer
 from pymw.errors import ProjectError
@@ -39,6 +39,7 @@ log = logging.getLogger(__name__)
 
 SIGN_INS_PER_MINUTE = 10  # from one address
 COOKIE = "pymw_owner"
+_REFRESH_SECONDS = 5  # of the first page
 _CAUSES = 3  # of failures on the first page
 _ATTEMPTS = 10  # of a workunit on a page, each with a log that may be large
 
@@ -101,8 +102,16 @@ class OwnerPages:
     """The pages that need the owner's key. Without it, a browser is sent to the sign-in page."""
 
     def __init__(
-        self, layout: Layout, settings: Settings, key: str, render: Renderer, read: Reader, writer: Writer
+        self,
+        layout: Layout,
+        settings: Settings,
+        key: str,
+        render: Renderer,
+        read: Reader,
+        writer: Writer,
+        browsers: bool,
     ) -> None:
+        self._browsers = browsers
         self._layout = layout
         self._settings = settings
         self._key = key
@@ -185,15 +194,20 @@ class OwnerPages:
 
     async def _overview(self, http: Request) -> Response:
         def read(db: sqlite3.Connection) -> dict[str, Any]:
-            hours = tallies.hours(db, figures.HOURS, time.time())
+            now, seconds = time.time(), figures.connected_seconds(self._settings)
+            invitation = self._settings.url + BROWSER_PAGE if self._browsers and browser.download(db) else ""
             return {
                 "tally": tallies.tally(db),
                 "total": tallies.totals(db)[0],
-                "active": figures.active(db, time.time()),
-                "notices": problems.notices(db, time.time()),
-                "hours": hours,
-                "plot": plot(hours),
+                "day": figures.results_of_day(db, now),
+                "connected": figures.active(db, now, seconds),
+                "computers": listings.connected(db, now - seconds),
+                "notices": problems.notices(db, now),
+                "plot": plots.read(db, now),
                 "causes": problems.causes(db)[:_CAUSES],
+                "invitation": invitation,
+                "qr_code": invitation and browser.qr_code(invitation),
+                "refresh": 0 if http.query_params else _REFRESH_SECONDS,
             }
 
         if self._session(http) is None:

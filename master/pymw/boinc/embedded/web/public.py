@@ -15,7 +15,7 @@ from typing import TypeVar
 
 from pymw_packager.names import BROWSER_PAGE
 from starlette.requests import Request
-from starlette.responses import RedirectResponse, Response
+from starlette.responses import JSONResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from pymw.boinc.embedded.http.writer import Writer
@@ -24,7 +24,7 @@ from pymw.boinc.embedded.records import app_versions, database
 from pymw.boinc.embedded.settings import Settings, is_email
 from pymw.boinc.embedded.web import browser, figures
 from pymw.boinc.embedded.web.browser import BrowserPage
-from pymw.boinc.embedded.web.figures import Figures, plot
+from pymw.boinc.embedded.web.figures import Figures
 from pymw.boinc.embedded.web.owner import OwnerPages
 from pymw.boinc.embedded.web.rendering import Renderer
 
@@ -44,9 +44,10 @@ class Pages:
         self._lock = threading.Lock()
         self._render = Renderer(settings)
         self._figures: Figures | None = None
+        self._everybody: tuple[float, dict[str, object]] = (0.0, {})
         self._browser_page = BrowserPage(self._render) if browsers else None
         key = layout.read_key("owner_key")
-        self._owner = OwnerPages(layout, settings, key, self._render, self.read, writer)
+        self._owner = OwnerPages(layout, settings, key, self._render, self.read, writer, browsers)
 
     def routes(self) -> list[Route]:
         """Return the routes of all pages."""
@@ -59,6 +60,7 @@ class Pages:
             Route(f"{path}account_finish.php", partial(self._words, "joined.html"), methods=["GET"]),
             Route(f"{path}get_passwd.php", partial(self._words, "password.html"), methods=["GET"]),
             Route(f"{path}{BROWSER_PAGE}", self._browser, methods=["GET"]),
+            Route(f"{path}{BROWSER_PAGE}{browser.EVERYBODY}", self._send_everybody, methods=["GET"]),
             *([self._browser_page.route(path)] if self._browser_page else []),
             *self._owner.routes(),
         ]
@@ -87,7 +89,6 @@ class Pages:
             figures=current,
             costs=await asyncio.to_thread(figures.costs_of, self._layout, versions),
             browser_page=BROWSER_PAGE if takes_browsers else "",
-            plot=plot(current.hours),
             # Only on request: not every reader wants a page that changes by itself.
             refresh=REFRESH_SECONDS if "live" in http.query_params else 0,
             contact_is_email=is_email(self._settings.contact),
@@ -98,6 +99,12 @@ class Pages:
         if self._browser_page is None or nbytes == 0:
             return self._render.redirect("")
         return self._browser_page.page(nbytes)
+
+    async def _send_everybody(self, http: Request) -> Response:
+        now = time.time()
+        if not 0 <= now - self._everybody[0] < FRESH_SECONDS:
+            self._everybody = now, await self.read(lambda db: figures.of_everybody(db, self._settings, now))
+        return JSONResponse(self._everybody[1], headers={"Cache-Control": "no-store"})
 
     async def _words(self, template: str, http: Request) -> Response:
         return self._render.page(template, contact_is_email=is_email(self._settings.contact))

@@ -1,0 +1,135 @@
+// One running task, as the client sees it: its downloads, and the web worker that computes it (task.js).
+import { load } from "./application.js";
+import { block, element, value } from "./markup.js";
+import { NetworkError, local, request } from "./network.js";
+import { optionsOf, references } from "./protocol.js";
+import { get } from "./storage.js";
+
+const TICK = 250; // milliseconds between two readings of the clock
+const LONGEST_TICK = 1000; // a longer one means that the device has slept, or has frozen the page
+const GRACE = 3000; // milliseconds that a task has to stop by itself
+
+let awake = 0,
+  lastTick = performance.now();
+
+// Returns the milliseconds in which the page was running. A task's own thread can't tell sleep from a long computation.
+function now() {
+  const before = lastTick;
+  lastTick = performance.now();
+  return (awake += Math.min(lastTick - before, LONGEST_TICK));
+}
+setInterval(now, TICK);
+
+// The task is beyond its time limit, and in code that has no safe point.
+export class Overdue extends Error {}
+
+async function download(info, headers) {
+  const url = value(info, "url"),
+    nbytes = Number(value(info, "nbytes"));
+  const bytes = await request(local(url), { headers });
+  if (bytes.length !== nbytes) throw new NetworkError(`${url} has ${bytes.length} bytes instead of ${nbytes}`);
+  return bytes;
+}
+
+// The loaded app versions, by their launcher's file_info. Its signature tells a project from an earlier one at the same
+// address, which has the same names for other files; so the browser's cache must not answer unchecked either.
+const applications = new Map();
+
+function applicationOf({ app, files }) {
+  const [[, launcher]] = references(app),
+    key = files[launcher];
+  if (!applications.has(key)) {
+    const headers = (name) => (name === launcher ? { "Cache-Control": "no-cache" } : {});
+    applications.set(key, load(launcher, (name) => download(files[name], headers(name))));
+    applications.get(key).catch(() => applications.delete(key));
+  }
+  return applications.get(key);
+}
+
+export class Processor {
+  // task: as in the scheduler's reply. limits: what the volunteer lends. tell(message): gets the task's news.
+  constructor(name, task, limits, tell) {
+    Object.assign(this, { name, task, limits, tell });
+    this.deadline = Infinity;
+    this.stopped = new Promise((resolve) => (this.onStop = resolve));
+  }
+
+  // Returns how the worker has ended (see Slot.run); undefined after `stop`. isOverdue: the task has been, and must end.
+  async run(hostid, isOverdue) {
+    try {
+      const start = await Promise.race([this.prepare(hostid), this.stopped]);
+      return start && (await Promise.race([this.compute({ ...start, isOverdue }), this.stopped]));
+    } finally {
+      clearInterval(this.watchdog);
+      this.worker?.terminate();
+      this.worker = undefined;
+    }
+  }
+
+  async prepare(hostid) {
+    const { workunit, files } = this.task,
+      { module, archives, keys } = await applicationOf(this.task);
+    const saved = await get(`slot ${this.name}`).catch(() => undefined),
+      [inputs, digests] = [{}, {}];
+    await Promise.all(
+      references(workunit).map(async ([logical, file]) => {
+        digests[logical] = value(files[file], "md5_cksum");
+        if (!saved) inputs[logical] = await download(files[file]);
+      }),
+    );
+    const about = block(
+      "app_init_data",
+      element("hostid", hostid),
+      element("client_pid", 1),
+      element("ncpus", 1),
+      element("wu_cpu_time", saved?.cpu ?? 0),
+      element("starting_elapsed_time", saved?.cpu ?? 0),
+      element("rsc_disk_bound", value(workunit, "rsc_disk_bound")),
+      element("checkpoint_period", this.limits.interval * this.limits.share), // the worker's clock stands in pauses
+    );
+    return { module, archives, saved, job: { options: [...keys, ...optionsOf(workunit)], inputs, digests, about } };
+  }
+
+  compute(start) {
+    return new Promise((resolve, reject) => {
+      this.worker = new Worker("task.js", { type: "module" });
+      // Without a message, the script could not be fetched.
+      this.worker.onerror = ({ message }) =>
+        reject(message ? new Error(message) : new NetworkError("the project's server does not answer"));
+      this.worker.onmessageerror = () => reject(new Error("a task's result could not be passed on"));
+      this.worker.onmessage = ({ data }) => {
+        if (data.ended) resolve(data.ended);
+        else if (data.failed) reject(new Error(data.failed));
+        else if (data.allowed !== undefined) {
+          this.deadline = now() + data.allowed + GRACE;
+          this.worker?.postMessage({ now: now() });
+        } else {
+          this.tell(data);
+          if (this.isLeaving && (data.saved || data.unsaved)) this.stop();
+        }
+      };
+      this.watchdog = setInterval(() => now() > this.deadline && reject(new Overdue()), TICK);
+      this.worker.postMessage({ name: this.name, share: this.limits.share, ...start });
+    });
+  }
+
+  limit(limits) {
+    this.limits = limits;
+    this.worker?.postMessage({ share: limits.share });
+  }
+
+  save() {
+    this.worker?.postMessage({ save: true });
+  }
+
+  // Stops after a last snapshot, if that comes soon.
+  leave() {
+    this.isLeaving = true;
+    this.save();
+    setTimeout(() => this.stop(), GRACE);
+  }
+
+  stop() {
+    this.onStop();
+  }
+}

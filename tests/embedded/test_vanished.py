@@ -19,10 +19,14 @@ Submit = Callable[..., Workunit]
 
 @pytest.fixture(autouse=True)
 def up_for_long(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The server runs for longer than computers may be silent."""
-    monkeypatch.setattr(
-        work_choice.SilentHosts, "_next", property(lambda _: 0.0, lambda *_: None), raising=False
-    )
+    """The server runs for longer than computers may be silent, and checks at each request."""
+    up_for(monkeypatch, 86_400)
+    monkeypatch.setattr(work_choice, "_PAUSE", 0)
+
+
+def up_for(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    started = property(lambda _: time.monotonic() - seconds, lambda *_: None)
+    monkeypatch.setattr(work_choice.SilentHosts, "_started", started, raising=False)
 
 
 def silence(project: Project, client: Played) -> None:
@@ -62,6 +66,20 @@ def test_a_closed_browser_is_replaced_sooner(project: Project, play: Play, submi
     change(project, "UPDATE host SET platform = ? WHERE id = ?", BROWSER, gone.hostid)
     idle.ask()
     assert list(idle.tasks) == ["wu_1"]
+
+
+def test_silence_counts_only_while_the_server_runs(
+    project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    submit()
+    gone, idle = play(), play()
+    gone.ask()
+    silence(project, gone)
+    for seconds, platform, tasks in ((100, BROWSER, []), (130, "other", []), (130, BROWSER, ["wu_1"])):
+        up_for(monkeypatch, seconds)
+        change(project, "UPDATE host SET platform = ? WHERE id = ?", platform, gone.hostid)
+        idle.ask()
+        assert list(idle.tasks) == tasks
 
 
 def test_a_computer_that_cannot_take_it_leaves_no_trace(project: Project, play: Play, submit: Submit) -> None:

@@ -211,8 +211,7 @@ class SilentHosts:
     def __init__(self, settings: Settings) -> None:
         self._silent_seconds = max(_SILENT_SECONDS, _PERIODS * settings.next_rpc_delay)
         self._per_account = settings.one_result_per_account
-        # Before that, computers are silent because the server was down.
-        self._next = time.monotonic() + self._silent_seconds
+        self._started = self._next = time.monotonic()
 
     def replace(self, db: sqlite3.Connection, host: Host, limit: int, now: float) -> list[str]:
         """Make at most `limit` results for an idle computer; return their names. Call it in a transaction."""
@@ -221,8 +220,8 @@ class SilentHosts:
         self._next = time.monotonic() + _PAUSE
         account = host.account if self._per_account else None
         values = {
-            "since": now - self._silent_seconds,
-            "page_since": now - self._silent_seconds / _CLOSED,
+            "since": self._since(self._silent_seconds, now),
+            "page_since": self._since(self._silent_seconds / _CLOSED, now),
             "host": host.id,
             "account": account,
             "limit": limit,
@@ -233,6 +232,10 @@ class SilentHosts:
             target = row["target_nresults"]
             transitions.make_results(db, row["id"], row["name"], row["results"], 1, target, now)
         return [f"{row['name']}_{row['results']}" for row in rows]
+
+    def _since(self, seconds: float, now: float) -> float:
+        """Return since when a computer must have asked; 0 until the server has run that long."""
+        return now - seconds if time.monotonic() - self._started >= seconds else 0.0
 
     def withdraw(self, db: sqlite3.Connection, names: Sequence[str]) -> None:
         """Remove those that the computer did not take."""

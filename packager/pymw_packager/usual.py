@@ -12,8 +12,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from pymw_platforms import BROWSER
+
 from pymw_packager.client_process import dies_with_us
-from pymw_packager.names import APP
+from pymw_packager.names import APP, WASI, folder_name
 
 # Lower than any that users build, which therefore replace these.
 VERSION = "0.01"
@@ -28,6 +30,8 @@ BUILDS = {
         "aarch64-unknown-linux-gnu",
     )
 }
+_FOR_BROWSERS = folder_name(BROWSER, WASI)
+_OPTIONS = {**BUILDS, _FOR_BROWSERS: ("--platform", BROWSER, "--runtime", WASI)}
 COMMAND = (sys.executable, "-c", "from pymw_packager import usual; usual.main()")
 # Compressing as usual would keep the first volunteers waiting for longer than all other steps together.
 QUICK_LEVEL = 12
@@ -47,6 +51,17 @@ def missing(output: Path, *, has_versions: bool) -> list[str]:
     if any(folder.parent.name != VERSION for folder in built) or (has_versions and not built):
         return []
     return [name for name in BUILDS if name not in {folder.name for folder in built}]
+
+
+def build_for_browsers(output: Path, key: Path | None) -> bool:
+    """Build the app version for browsers, which takes seconds, if there is none; return whether there is one.
+
+    key: the one that it trusts.
+    """
+    pattern = f"{APP}/[!.]*/{_FOR_BROWSERS}"
+    if not any(output.glob(pattern)):
+        _Builder(output, key).build([_FOR_BROWSERS])
+    return any(output.glob(pattern))
 
 
 @contextmanager
@@ -83,7 +98,7 @@ class _Builder:
                     return
                 log.info("building the app version for %s (%d of %d)", name, number, len(names))
                 self._process = process = subprocess.Popen(
-                    [*dies_with_us(), *COMMAND, *BUILDS[name], *self._options],
+                    [*dies_with_us(), *COMMAND, *_OPTIONS[name], *self._options],
                     cwd=self._output.parent,  # the owner's current folder may have a `random.py`
                     stdin=subprocess.DEVNULL,
                     stdout=subprocess.DEVNULL,

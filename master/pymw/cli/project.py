@@ -41,6 +41,7 @@ def add_commands(actions: Any) -> None:
     create = _command(actions, "create", "create a project", "create")
     create.add_argument("--name", help="the name that clients show (default: the folder's name)")
     create.add_argument("--url", help="where clients reach it (default: this computer, port 8080)")
+    create.add_argument("--description", default="", help="what the work is for, as its web pages say it")
     signing = create.add_mutually_exclusive_group()
     signing.add_argument(
         "--key",
@@ -58,7 +59,11 @@ def add_commands(actions: Any) -> None:
         type=user_path,
         help="write the log to this file; one file per day is kept for 30 days",
     )
-    server.add_argument(
+    browsers = server.add_mutually_exclusive_group()
+    browsers.add_argument(
+        "--browser", action="store_true", help="build only what web browsers need, and print their address"
+    )
+    browsers.add_argument(
         "--no-browsers",
         dest="browsers",
         action="store_false",

@@ -27,7 +27,7 @@ def create(options: argparse.Namespace) -> int:
     url = options.url or f"http://{_address()}:8080/pymw/"
     name = options.name or options.folder.absolute().name
     settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
-    settings |= {"keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
+    settings |= {"description": options.description, "keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
     with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
         print(f"{project.folder}: the project {project.settings.name}")
         print(f"serve it with: pymw project serve {typed(project.folder)}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import io
 import logging
 import sys
 import time
@@ -10,8 +11,10 @@ from contextlib import suppress
 from logging.handlers import TimedRotatingFileHandler
 from pathlib import Path
 
+import segno
 from pymw_packager import usual
 from pymw_packager.command import OK
+from pymw_packager.names import BROWSER_PAGE
 
 from pymw.boinc.embedded import systemd_unit
 from pymw.boinc.embedded.http import serve as server
@@ -65,17 +68,33 @@ def serve(options: argparse.Namespace) -> int:
     if options.files:
         return _serve_files(options)
     with Project.open(options.folder) as project:
-        layout = Layout(project.folder)
+        layout, settings = Layout(project.folder), project.settings
+        key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
+        if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
+            raise ProjectError("the app version for browsers could not be built: the log says why")
         for folder in app_versions_in(layout):
             with suppress(ProjectError):  # the server tries again, and reports it
                 if project.add_version(folder):
                     print(f"added {folder}", flush=True)
-        settings, has_versions = project.settings, project.counts().app_versions > 0
+        has_versions = project.counts().app_versions > 0
     missing = usual.missing(layout.apps, has_versions=has_versions) if options.build else []
-    key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
+    if options.browser:
+        missing = []
+        _invite(settings.url)
     with usual.building(missing, layout.apps, key):
         server.serve(layout, _listening(settings.url, options), options.browsers)
     return OK
+
+
+def _invite(url: str) -> None:
+    """Print the address of the page for browsers, and its QR code."""
+    code = io.StringIO()
+    segno.make_qr(url + BROWSER_PAGE).terminal(code, compact=True)
+    with suppress(UnicodeEncodeError):  # the output has no block characters
+        # Its blocks are the light parts, whatever the terminal's own colours are.
+        print(f"\x1b[97;40m{code.getvalue()}\x1b[0m" if sys.stdout.isatty() else code.getvalue())
+    print(f"volunteers open {url}{BROWSER_PAGE}\nthe code for a projector is at {url}owner")
+    print('programs need pymw.Master(..., runtime="wasi")', flush=True)
 
 
 def _serve_files(options: argparse.Namespace) -> int:

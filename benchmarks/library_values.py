@@ -1,11 +1,12 @@
 """Counts the values in a library's documentation that volunteers can return.
 
     python benchmarks/library_values.py numpy pandas scipy    # any installed libraries
+    EVERY=5 python benchmarks/library_values.py sympy         # only each fifth docstring
 
 Runs the examples in the docstrings of each library, and reads every value that they show as if a volunteer
-had returned it. The value counts if it looks the same, and has its own type or the one that pickle gives it.
-Values that can't be pickled, such
-as generators, are left out, and so are modules, functions and classes, which are not results. Docstrings
+had returned it. It is whole if its state is the one that pickle.loads gives it, or else that of the value
+itself (some constructors evaluate); StateComparison names what it leaves out. Values that can't be pickled,
+such as generators, are not counted, nor are modules, functions and classes, which are not results. Docstrings
 whose examples download something or talk to a server are skipped.
 """
 
@@ -31,12 +32,14 @@ from collections.abc import Iterator
 from typing import Any
 
 from pymw import UntrustedResult
+from pymw.interfaces.volunteer_check import StateComparison
 from pymw.results import read_untrusted
 from pymw_worker import values
+from pymw_worker.errors import Unreturnable
 
 SECONDS = 5  # seconds of processor time for the examples of a docstring
+EVERY = int(os.environ.get("EVERY", "1"))
 _SKIPPED = re.compile(r"(^|\.)(tests?|testing|conftest|setup|_?distributor_init|__main__)(\.|$)")
-_ADDRESS = re.compile(r"( at |address=)0x[0-9a-fA-F]+")
 # Closing Python's sockets is not enough: compiled code, such as Arrow's file systems or GDAL, has its own.
 _ONLINE = re.compile(
     r"://|download|fetch|urlopen|requests\.|socket|\bs3|gcs|azure|hadoop|hdfs|flight|connect\(|remote_data"
@@ -53,11 +56,10 @@ _USUAL = {"np": "numpy", "pd": "pandas", "xr": "xarray", "nx": "networkx", "pa":
 
 
 class Count:
-    """The outcome for a library's values. reasons: why some were not returned, and how often."""
+    """The outcome for a library's values. reasons: why some are refused or differ, and how often."""
 
     def __init__(self) -> None:
-        self.values = 0
-        self.whole = 0
+        self.outcomes = Counter[str]()
         self.reasons = Counter[str]()
 
     def add(self, value: Any) -> None:
@@ -65,37 +67,29 @@ class Count:
         if value is None or isinstance(value, _NO_RESULTS):
             return
         try:
-            pickle.loads(pickle.dumps(value))
+            real = pickle.loads(pickle.dumps(value))
         except Exception:
             return
-        self.values += 1
-        reason = why_not_whole(value)
-        self.whole += not reason
+        outcome, reason = outcome_of(value, real)
+        self.outcomes[outcome] += 1
         if reason:
-            self.reasons[reason] += 1
+            self.reasons[
+                f"{outcome} {type(value).__module__}.{type(value).__qualname__}: {reason[:200]}"
+            ] += 1
 
 
-def why_not_whole(value: Any) -> str:
-    """Return "" if a value is returned unchanged, otherwise the reason."""
-    name = f"{type(value).__module__}.{type(value).__qualname__}"
+def outcome_of(value: Any, real: Any) -> tuple[str, str]:
+    """Return "whole", "refused" or "differs", and the reason. real: what pickle makes of the value."""
     try:
         found = read_untrusted(values.dumps(value))
-    except UntrustedResult as error:
-        return f"{name}: {str(error)[:150]}"
+        where = StateComparison().where(found, real)
+        if where is None or StateComparison().where(found, value) is None:
+            return "whole", ""
+        return "differs", where
+    except (UntrustedResult, Unreturnable) as error:
+        return "refused", str(error)
     except Exception as error:
-        return f"{name}: {type(error).__name__}: {str(error)[:150]}"
-    # pint has a class for each registry of units; pickle itself returns that of the default one.
-    if type(found) not in (type(value), type(pickle.loads(pickle.dumps(value)))):
-        return f"{name}: came back as {type(found).__module__}.{type(found).__qualname__}"
-    return "" if looks(found) == looks(value) else f"{name}: looks different"
-
-
-def looks(value: Any) -> str:
-    """Return a value's text, without addresses in memory."""
-    try:
-        return _ADDRESS.sub("", repr(value))
-    except Exception as error:
-        return f"{type(error).__name__}: {error}"
+        return "differs", repr(error)
 
 
 def modules_of(library: str) -> Iterator[types.ModuleType]:
@@ -135,7 +129,7 @@ def measure(library: str) -> Count:
             if test.docstring in seen or not test.examples:
                 continue
             seen.add(test.docstring or "")
-            if any(_ONLINE.search(example.source) for example in test.examples):
+            if len(seen) % EVERY or any(_ONLINE.search(example.source) for example in test.examples):
                 continue
             test.globs = usual | test.globs
             signal.setitimer(signal.ITIMER_PROF, SECONDS)
@@ -168,9 +162,10 @@ def report(library: str) -> None:
         warnings.simplefilter("ignore")
         count = measure(library)
     sys.stdout = output
-    share = 100 * count.whole / max(count.values, 1)
-    print(f"| {library} | {count.values:,} | {share:.1f} % |", flush=True)
-    for reason, times in count.reasons.most_common(int(os.environ.get("REASONS", "8"))):
+    counts = [count.outcomes.total(), *(count.outcomes[name] for name in ("whole", "refused", "differs"))]
+    print(f"| {library} | {' | '.join(f'{each:,}' for each in counts)} |", flush=True)
+    differences_first = sorted(count.reasons.most_common(), key=lambda pair: pair[0][:7] != "differs")
+    for reason, times in differences_first[: int(os.environ.get("REASONS", "8"))]:
         print(f"    {times:5}  {reason}", flush=True)
 
 
@@ -180,7 +175,7 @@ def main() -> None:
         report(sys.argv[2])
         sys.stdout.flush()
         os._exit(0)  # all processes that the examples have started
-    print("| library | values | come back whole |\n|---|---|---|", flush=True)
+    print("| library | values | whole | refused | differ |\n|---|---|---|---|---|", flush=True)
     for library in sys.argv[1:]:
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
             variables = os.environ | {"MPLBACKEND": "agg", "PYTHONHASHSEED": "0"}

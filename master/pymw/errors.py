@@ -143,6 +143,12 @@ class ResultsDisagree(ResultLost):
         self.computers = tuple(computers)
 
 
+TRUSTED_ADVICE = (
+    '. pymw.Master("boinc", ..., trusted=True) reads any value, but then every computer of the project can '
+    "run code on this one"
+)
+
+
 class UntrustedResult(TaskError):
     """An untrusted computer's answer contains more than plain data, is damaged, or is too large.
 

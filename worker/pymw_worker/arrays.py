@@ -1,7 +1,7 @@
 """Pickles numpy's arrays and numbers in one form for all versions of numpy.
 
 A dtype is text such as "<f8", a pair of dtype and shape, or a tuple of names, dtypes, offsets, size and
-whether it is aligned. Contents are in C order. numpy is imported only if a value needs it.
+whether it is aligned. Contents are written in C order. numpy is imported only if a value needs it.
 """
 
 import sys
@@ -34,20 +34,22 @@ def _array(array):
     if array.dtype.hasobject:
         data = list(array.flat)
     else:
-        data = _bytes_of(array)
+        data = bytes_of(array)
     parts = (described, array.shape, data)
-    if type(array).__name__ in VIEWS:
-        parts += (type(array).__name__,)
+    view = type(array).__name__ in VIEWS and type(array).__name__ or None
+    if array.flags.fnc:  # sums depend on the order, in their last digits
+        parts += (view, "F")
+    elif view:
+        parts += (view,)
     return make, parts
 
 
 def _masked(array):
-    import_numpy()
-    numpy = sys.modules["numpy"]
+    numpy = import_numpy()
     mask = numpy.ma.getmask(array)
     if mask is numpy.ma.nomask:
         mask = None
-    return masked, (numpy.asarray(numpy.ma.getdata(array)), mask, array.fill_value)
+    return masked, (numpy.ma.getdata(array), mask, array.fill_value)
 
 
 def _dtype(dtype):
@@ -64,11 +66,23 @@ def _scalar(scalar):
     numpy = sys.modules["numpy"]
     whole = numpy.empty((), scalar.dtype)
     whole[()] = scalar
-    return make_scalar, (described, _bytes_of(whole))
+    return make_scalar, (described, bytes_of(whole))
 
 
 def describe(dtype):
-    """Return a dtype as plain data; None if this form does not support it."""
+    """Return a dtype as plain data; None if that would lose a part of it, such as its metadata."""
+    described = _describe(dtype)
+    if described is None or dtype.isbuiltin == 1:
+        return described
+    try:
+        if to_dtype(described).__reduce__()[2:] == dtype.__reduce__()[2:]:
+            return described
+    except (TypeError, ValueError):
+        pass
+    return None
+
+
+def _describe(dtype):
     if dtype.subdtype is not None:
         inner = describe(dtype.subdtype[0])
         return inner and (inner, tuple(dtype.subdtype[1]))
@@ -77,13 +91,13 @@ def describe(dtype):
         return known and str(dtype.str) or None
     fields = [dtype.fields[name] for name in dtype.names]
     formats = [describe(field[0]) for field in fields]
-    if None in formats or dtype.hasobject or [field for field in fields if len(field) > 2]:
+    if None in formats or dtype.hasobject:
         return None
     offsets = [int(field[1]) for field in fields]
     return list(dtype.names), formats, offsets, int(dtype.itemsize), bool(dtype.isalignedstruct)
 
 
-def _bytes_of(array):
+def bytes_of(array):
     """Return the contents in C order."""
     clean = _without_gaps(array)
     return clean.tobytes() if hasattr(clean, "tobytes") else clean.tostring()
@@ -151,8 +165,8 @@ def make_scalar(described, data):
     return numpy.frombuffer(_raw(data), dtype)[0]
 
 
-def make(described, shape, data, view=None):
-    """Return an array. data: its bytes, or the list of its objects."""
+def make(described, shape, data, view=None, order="C"):
+    """Return an array. data: its bytes, or the list of its objects. order: in memory; "F" for Fortran's."""
     numpy = import_numpy()
     dtype = to_dtype(described)
     if isinstance(data, list):
@@ -164,6 +178,8 @@ def make(described, shape, data, view=None):
         array = numpy.frombuffer(_raw(data), dtype).reshape(shape).copy()
     else:
         array = numpy.zeros(shape, dtype)
+    if order == "F":
+        array = array.copy("F")
     if view in VIEWS:
         return array.view(getattr(numpy, view))
     return array

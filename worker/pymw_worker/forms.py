@@ -11,7 +11,7 @@ import pickle
 import sys
 import types
 
-from pymw_worker import arrays, frames, instances, molecules, raised, tables, text
+from pymw_worker import arrays, frames, instances, molecules, raised, tables, text, zones
 
 _PATHS = ("PurePosixPath", "PosixPath", "PureWindowsPath", "WindowsPath")
 # Immutable types: each occurrence is written, whether or not two are the same object.
@@ -20,28 +20,23 @@ _VALUES = (
     "uuid.UUID zoneinfo.ZoneInfo fractions.Fraction"
 ).split()
 _BUILT_IN = (types.BuiltinFunctionType, types.ModuleType, type(len), type(range(0)), slice, type(Ellipsis))
-_CHANGEABLE = (
-    arrays.CHANGEABLE
-    + tuple(tables.CHANGEABLE)
-    + frames.CHANGEABLE
-    + instances.CHANGEABLE
-    + molecules.CHANGEABLE
-)
+_CHANGEABLE = arrays.CHANGEABLE + tuple(tables.CHANGEABLE) + frames.CHANGEABLE + molecules.CHANGEABLE
 
 
 class Forms(object):
     """The forms of the types in one pickle.
 
     table: functions that reduce an object, by class, as a pickler's dispatch_table. can_pickle: as in
-    raised.by_name.
+    raised.by_name. restore: as in values.dumps.
     """
 
-    def __init__(self, can_pickle=None):
+    def __init__(self, can_pickle=None, restore=True):
         self.table = pickle.dispatch_table  # that of copyreg; Python 2's pickler in C has no other
         if text.PYTHON_3:
             self.table = self.table.copy()
         self.has_errors = False
         self._can_pickle = can_pickle
+        self._copies = restore and instances.Copies() or None
 
     def learn(self, kind):
         """Add a class to the table if it has a form; return whether its objects are mutable."""
@@ -49,13 +44,12 @@ class Forms(object):
             return True
         reducer = self._reducer(kind)
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES
+        is_mutable = not is_value and (reducer is None or reducer in _CHANGEABLE)
         if reducer is None and not is_value:
-            reducer = instances.reducer(kind)
+            reducer = instances.reducer(kind, self._copies)
         if reducer is not None:
             self.table[kind] = reducer
-        if issubclass(kind, BaseException):
-            return True
-        return not is_value and (reducer is None or reducer in _CHANGEABLE)
+        return is_mutable or issubclass(kind, BaseException)
 
     def _reducer(self, kind):
         if raised.has_form(kind):
@@ -72,7 +66,11 @@ class Forms(object):
         enum = sys.modules.get("enum")
         if enum is not None and issubclass(kind, getattr(enum, "Enum", ())):
             return _member
-        return arrays.reducer(kind) or tables.reducer(kind) or frames.reducer(kind) or molecules.reducer(kind)
+        for library in (arrays, tables, frames, molecules, zones):
+            reducer = library.reducer(kind)
+            if reducer is not None:
+                return reducer
+        return None
 
 
 def _moment(moment):

@@ -32,7 +32,7 @@ def _series(value):
 def _column(column):
     """Return the name, type and values of a column; None if its type is not simple."""
     kind = _kind(column.dtype, ("ms", "us", "ns"))
-    if kind is None:
+    if kind is None or _type(sys.modules["polars"], kind) != column.dtype:
         return None
     if kind[0] in ("Datetime", "Duration"):
         return column.name, kind, column.to_physical().to_list()

@@ -6,15 +6,18 @@ to keep pickles readable for other versions, or because they are frozen.
 
 import sys
 
-from pymw_worker import raised, text
+from pymw_worker import raised, states
 
 _MAKE = object().__reduce_ex__(2)[0]  # calls __new__ of a class
 _OWN = ("__reduce__", "__reduce_ex__", "__setstate__")
-_ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
+_CONTAINERS = (list, tuple, dict, set, frozenset)
 
 
-def reducer(kind):
-    """Return the function that reduces instances of a class; None if pickle's own way is the same."""
+def reducer(kind, copies=None):
+    """Return the function that reduces instances of a class; None if pickle's own way is the same.
+
+    copies: a Copies that finds out what unpickling would restore; None: nothing is restored.
+    """
     if sys.version_info < (3, 8):
         return None
     if hasattr(kind, "__getnewargs_ex__"):
@@ -22,16 +25,74 @@ def reducer(kind):
     if kind.__new__ is not object.__new__ or raised.built_in(kind) is not object:
         return None
     if [name for name in _OWN if getattr(kind, name, None) is not getattr(object, name, None)]:
-        return _instance
+        return lambda value: _instance(value, copies)
     return None
 
 
-def _instance(value):
+def _instance(value, copies):
     reduced = value.__reduce_ex__(2)
-    attributes = getattr(value, "__dict__", None), _slots(value)
-    if isinstance(reduced, tuple) and _is_in(attributes, reduced):
-        return _MAKE, (type(value),), attributes, None, None, furnish
-    return reduced
+    attributes = getattr(value, "__dict__", None), states.slots(value)
+    if not isinstance(reduced, tuple) or not _is_in(attributes, reduced):
+        return reduced
+    if copies is not None:
+        attributes = copies.restored(value, reduced, attributes)
+    return attributes and (_MAKE, (type(value),), attributes, None, None, furnish) or reduced
+
+
+class Copies(states.Comparison):
+    """Runs constructors and __setstate__ on copies, since the program that reads the pickle will not.
+
+    The copies are deep, because these methods may change the parts that they get. One memo for the whole
+    value copies each part only once.
+    """
+
+    def __init__(self):
+        states.Comparison.__init__(self)
+        self._memo = {}
+
+    def restored(self, value, reduced, attributes):
+        """Return the attributes that unpickling gives an instance; None if it adds more than plain data."""
+        try:
+            import copy
+
+            if hasattr(type(value), "__deepcopy__"):  # which unpickling does not call
+                twin = copy._reconstruct(value, self._memo, *reduced)
+            else:
+                twin = copy.deepcopy(value, self._memo)
+            theirs = getattr(twin, "__dict__", None), states.slots(twin)
+            if self.difference(attributes, theirs) is None:
+                return attributes
+            return self._merged(attributes[0], theirs[0]), self._merged(attributes[1], theirs[1])
+        except MemoryError:
+            raise
+        except Exception:
+            return None
+
+    def _merged(self, own, restored):
+        """Return restored attributes; for those that are unchanged, the instance's own. Raises ValueError."""
+        merged = restored and dict(restored)
+        for name in restored or ():
+            if name in own and self.difference(own[name], restored[name]) is None:
+                merged[name] = own[name]
+            elif not _is_plain(restored[name]):
+                raise ValueError(name)
+        return merged
+
+    def instance(self, value):
+        """Take an object and its copy for the same: it has its own turn when it is written."""
+        return id(self._memo.get(id(value), value)), {}
+
+    def _array(self, value, plain):
+        if type(value) is not type(plain):
+            return self.instance(value)
+        return states.Comparison._array(self, value, plain)
+
+
+def _is_plain(value):
+    if type(value) not in _CONTAINERS:
+        return type(value) in states.ATOMS
+    parts = list(value) + (type(value) is dict and list(value.values()) or [])
+    return not [each for each in parts if not _is_plain(each)]
 
 
 def _with_keywords(value):
@@ -48,22 +109,6 @@ def by_name(module):
     return import_module, (module.__name__,)
 
 
-CHANGEABLE = (_instance, _with_keywords)
-
-
-def _slots(value):
-    """Return the values of the slots that have one, by name."""
-    found = {}
-    for cls in type(value).__mro__:
-        for name, place in "__slots__" in cls.__dict__ and cls.__dict__.items() or ():
-            if type(place).__name__ == "member_descriptor":
-                try:
-                    found[name] = place.__get__(value)
-                except AttributeError:
-                    pass
-    return found
-
-
 def _is_in(attributes, reduced):
     """Return whether an instance's own pickle has each of its attributes unchanged, or would rebuild it."""
     made_by, args = reduced[:2]
@@ -74,7 +119,7 @@ def _is_in(attributes, reduced):
         return False
     written = set([id(each) for each in tuple(args) + tuple(state.values())])
     own = [each for part in attributes for each in (part or {}).values()]
-    return not [each for each in own if id(each) not in written and type(each) not in _ATOMS]
+    return not [each for each in own if id(each) not in written and type(each) not in states.ATOMS]
 
 
 # Pickles call these functions: their names and parameters are part of the format.
@@ -84,6 +129,11 @@ def import_module(name):
     """Return a module."""
     __import__(name)
     return sys.modules[name]
+
+
+def with_unknown_part(name, make, args):
+    """Return an object that its own pickle makes, because its form would lose the part of this name."""
+    return make(*args)
 
 
 def new(cls, args, keywords):

@@ -5,7 +5,7 @@ A column is a numpy array, or a tuple of its kind and its parts. pandas is impor
 
 import sys
 
-from pymw_worker import instances
+from pymw_worker import instances, states
 
 
 def _pandas():
@@ -67,41 +67,101 @@ def _zone_name(zone):
 
 
 def _or_as_it_is(reduce):
-    """Return a reducer that leaves values which the form does not support to pandas."""
+    """Return a reducer that leaves a value to pandas if its form would lose a part of it."""
 
     def reduced(value):
         try:
-            return reduce(value)
+            form = reduce(value)
+            _account(value, lambda: form[0](*form[1]))
+            return form
         except _Unknown:
-            return value.__reduce_ex__(2)
+            own = value.__reduce_ex__(2)
+            name = "%s with the part %s" % (type(value).__name__, sys.exc_info()[1])
+            return (instances.with_unknown_part, (name,) + own[:2]) + own[2:]
 
     return reduced
 
 
 class _Unknown(Exception):
-    """Columns of this kind have no form."""
+    """Raised with the name of a part that the forms do not have."""
+
+
+def _account(value, build):
+    """Raise _Unknown for a part that no form has, unless what `build` returns has the same."""
+    parts = _parts(value)
+    unknown = [name for name in parts if name not in _IN_FORMS and name not in _metadata(value)]
+    rebuilt = unknown and _parts(build())
+    for name in unknown:
+        if name not in rebuilt or states.Comparison().difference(parts[name], rebuilt[name]) is not None:
+            raise _Unknown(repr(name))
+
+
+def _parts(value):
+    """Return what the pickle of a table, an index or an array has, by name."""
+    if isinstance(value, _pandas().Index):
+        return value.__reduce__()[1][1]
+    if isinstance(value, (_pandas().DataFrame, _pandas().Series)):
+        state = value.__getstate__()
+        return dict(state, **state.get("_flags", {}))
+    return getattr(value, "__dict__", {})
+
+
+def _metadata(value):
+    """Return the attributes that a table of another library's class has besides its contents."""
+    names = type(value).__module__.partition(".")[0] != "pandas" and getattr(value, "_metadata", ()) or ()
+    return [name for name in names if name not in ("name", "_name")]
+
+
+def _rest(table):
+    """Return a table's attrs, and a flag only if it is set: most pickles stay as all workers write them."""
+    unique = not getattr(getattr(table, "flags", None), "allows_duplicate_labels", True)
+    return (dict(getattr(table, "attrs", {})),) + (unique and (True,) or ())
 
 
 def _frame(value):
     columns = [_column(value.iloc[:, number]) for number in range(value.shape[1])]
-    return frame, (value.columns, value.index, columns, dict(getattr(value, "attrs", {})))
+    return frame, (value.columns, value.index, columns) + _rest(value)
 
 
 def _series(value):
-    return series, (_column(value), value.index, value.name, dict(getattr(value, "attrs", {})))
+    return series, (_column(value), value.index, value.name) + _rest(value)
 
 
-def _of_subclass(value):
+def _subclass(value):
     """Reduce a table of another library's class, such as geopandas'."""
     plain = [base for base in (_pandas().DataFrame, _pandas().Series) if isinstance(value, base)][0]
-    own = dict(
-        [(name, getattr(value, name, None)) for name in value._metadata if name not in ("name", "_name")]
-    )
-    return of_subclass, (type(value), plain(value), own)
+    for name in ("__reduce__", "__reduce_ex__", "__setstate__"):
+        if getattr(type(value), name) is not getattr(plain, name) and not _is_geopandas(type(value), name):
+            raise _Unknown(name)
+    own = dict([(name, getattr(value, name, None)) for name in _metadata(value)])
+    return of_subclass, (type(value), plain(value).__finalize__(value), own)
+
+
+def _is_geopandas(cls, name):
+    """Return whether a method is of geopandas, whose __setstate__ only converts pickles of before 2020."""
+    return getattr(getattr(cls, name), "__module__", "").startswith("geopandas.")
 
 
 def _index(value):
-    return index, (_column(value), value.name, getattr(value, "freqstr", None))
+    return index, (_column(value), value.name, _frequency(value))
+
+
+def _frequency(held):
+    """Return the frequency of an index or array: its name if that says all about it, or else the offset."""
+    name = getattr(held, "freqstr", None)
+    if name is None or str(held.dtype).startswith("period["):
+        return name
+    try:
+        if not _is_custom(name) and _pandas().tseries.frequencies.to_offset(name) == held.freq:
+            return name
+    except ValueError:
+        pass
+    return held.freq
+
+
+def _is_custom(name):
+    """Return whether offsets of this name have holidays or office hours, which the name does not tell."""
+    return name.lstrip("-0123456789").upper().startswith(("C", "BH"))
 
 
 def _range(value):
@@ -109,25 +169,35 @@ def _range(value):
 
 
 def _multi(value):
-    codes = [each.astype("i8") for each in map(_pandas().Series, value.codes)]
-    return multi_index, (list(value.levels), [each.to_numpy() for each in codes], list(value.names))
+    codes = [each.astype("i8").to_numpy() for each in map(_pandas().Series, value.codes)]
+    order = value.sortorder is not None and (int(value.sortorder),) or ()
+    return multi_index, (list(value.levels), codes, list(value.names)) + order
 
 
 def _categorical(value):
-    return categorical, (_column(value),)
+    frequency = value.dtype.kind in "mM" and _frequency(value) or None
+    return categorical, (_column(value),) + (frequency is not None and (frequency,) or ())
 
 
 def _column(held):
     """Return a Series, Index or array as a numpy array or a tuple. Raises _Unknown."""
-    pandas, dtype = _pandas(), held.dtype
     array = getattr(held, "array", held)
-    name = str(dtype)
+    parts = _column_of(array, held.dtype)
+    if not isinstance(parts, tuple) or parts[0] != "array":
+        _account(array, lambda: column(parts))
+    return parts
+
+
+def _column_of(array, dtype):
+    pandas, name = _pandas(), str(dtype)
+    if type(array).__module__.partition(".")[0] not in ("pandas", "numpy"):
+        return "array", array
     if isinstance(dtype, pandas.CategoricalDtype):
         codes = pandas.Series(array.codes).astype("i8").to_numpy()
         return "category", codes, pandas.Index(dtype.categories), bool(dtype.ordered)
     if isinstance(dtype, pandas.DatetimeTZDtype):
         if not _zone_name(dtype.tz):
-            raise _Unknown(name)
+            raise _Unknown("tz")
         return (
             "zone",
             pandas.Series(array).dt.tz_convert("UTC").dt.tz_localize(None).to_numpy(),
@@ -141,7 +211,10 @@ def _column(held):
     if isinstance(dtype, pandas.StringDtype):
         absent = pandas.Series(array).isna().to_numpy()
         texts = ["" if gone else str(each) for each, gone in zip(array, absent)]
-        return "text", texts, absent, dtype.na_value is pandas.NA
+        is_usual = dtype.storage in (pandas.StringDtype().storage, "pyarrow_numpy")
+        return ("text", texts, absent, dtype.na_value is pandas.NA) + (
+            not is_usual and (dtype.storage,) or ()
+        )
     if name.startswith("period["):
         return "period", _numpy().asarray(array.asi8), array.freqstr
     if name.startswith("interval"):
@@ -155,35 +228,31 @@ for _bits in (8, 16, 32, 64):
     MASKED["Int%d" % _bits] = "i%d" % (_bits // 8)
     MASKED["UInt%d" % _bits] = "u%d" % (_bits // 8)
 
+# The parts of tables, indexes and arrays that the forms have, and pandas' caches.
+_IN_FORMS = (
+    "_mgr _data _typ _metadata attrs _flags allows_duplicate_labels name _name data freq start stop step"
+    " levels codes names sortorder left right closed _dtype _ndarray _mask _freq _pa_array _left _right"
+    " _cache _readonly"
+).split()
+
 # Frequencies that pandas 2.2 has renamed, and pandas 3 knows only by their new names.
 _PERIODS = {"A": "Y", "H": "h", "T": "min", "S": "s", "L": "ms", "U": "us", "N": "ns"}
 _OFFSETS = dict(_PERIODS, A="YE", AS="YS", Q="QE", M="ME", BA="BYE", BQ="BQE", BM="BME", SM="SME", BH="bh")
 
-_REDUCERS = {
-    "DataFrame": _or_as_it_is(_frame),
-    "Series": _or_as_it_is(_series),
-    "Index": _or_as_it_is(_index),
-    "DatetimeIndex": _or_as_it_is(_index),
-    "TimedeltaIndex": _or_as_it_is(_index),
-    "PeriodIndex": _or_as_it_is(_index),
-    "IntervalIndex": _or_as_it_is(_index),
-    "Int64Index": _or_as_it_is(_index),  # of pandas 1
-    "UInt64Index": _or_as_it_is(_index),
-    "Float64Index": _or_as_it_is(_index),
-    "CategoricalIndex": _or_as_it_is(_index),
-    "RangeIndex": _range,
-    "MultiIndex": _multi,
-    "Categorical": _or_as_it_is(_categorical),
-    "DatetimeArray": _or_as_it_is(_categorical),
-    "TimedeltaArray": _or_as_it_is(_categorical),
-    "PeriodArray": _categorical,
-    "NumpyExtensionArray": _categorical,
-    "IntervalArray": _or_as_it_is(_categorical),
-    "StringArray": _categorical,
-    "ArrowStringArray": _categorical,
-    "Timestamp": _timestamp,
-    "Timedelta": _timedelta,
-}
+_of_subclass = _or_as_it_is(_subclass)
+_REDUCERS = {"Timestamp": _timestamp, "Timedelta": _timedelta}
+for _reduce, _names in (
+    (_frame, "DataFrame"),
+    (_series, "Series"),
+    (_index, "Index DatetimeIndex TimedeltaIndex PeriodIndex IntervalIndex CategoricalIndex"),
+    (_index, "Int64Index UInt64Index Float64Index"),  # of pandas 1
+    (_range, "RangeIndex"),
+    (_multi, "MultiIndex"),
+    (_categorical, "Categorical"),
+    (_categorical, "DatetimeArray TimedeltaArray PeriodArray NumpyExtensionArray IntervalArray"),
+    (_categorical, "StringArray ArrowStringArray"),
+):
+    _REDUCERS.update(dict.fromkeys(_names.split(), _or_as_it_is(_reduce)))
 CHANGEABLE = [_REDUCERS[name] for name in ("DataFrame", "Series", "Categorical")] + [_of_subclass]
 
 
@@ -226,7 +295,7 @@ def column(parts):
         arrays = {"b": "BooleanArray", "f": "FloatingArray"}  # pandas.array would turn NaN into NA
         return getattr(pandas.arrays, arrays.get(data.dtype.kind, "IntegerArray"))(data, parts[2])
     if kind == "text":
-        return _texts(data, parts[2], parts[3])
+        return _texts(*parts[1:])
     if kind == "period":
         return pandas.arrays.PeriodArray(data, dtype=_by_frequency(pandas.PeriodDtype, parts[2], _PERIODS))
     if kind == "interval":
@@ -245,28 +314,34 @@ def _by_frequency(use, frequency, renamed):
         return use(frequency.replace(name, renamed.get(name, name), 1))
 
 
-def _texts(texts, absent, has_na):
+def _texts(texts, absent, has_na, storage=None):
     pandas = _pandas()
     values = [None if gone else each for each, gone in zip(texts, absent)]
     if has_na:
-        return pandas.array(values, dtype="string")
-    return pandas.Series(values, dtype="str").array
+        return pandas.array(values, dtype=pandas.StringDtype(storage))
+    return pandas.Series(values, dtype=storage and pandas.StringDtype(storage, _numpy().nan) or "str").array
 
 
-def frame(columns, rows, data, attrs):
-    """Return a DataFrame. columns, rows: its indexes."""
+def frame(columns, rows, data, attrs, unique=False):
+    """Return a DataFrame. columns, rows: its indexes. unique: whether labels must not repeat."""
     made = _pandas().DataFrame(dict([(n, series(each, rows, None, {})) for n, each in enumerate(data)]), rows)
     made.columns = columns
-    made.attrs.update(attrs)
-    return made
+    return _finished(made, attrs, unique)
 
 
-def series(data, rows, name, attrs):
+def series(data, rows, name, attrs, unique=False):
     """Return a Series."""
     held = column(data)
-    made = _pandas().Series(held, index=rows, dtype=held.dtype, name=name, copy=True)
-    made.attrs.update(attrs)
-    return made
+    return _finished(
+        _pandas().Series(held, index=rows, dtype=held.dtype, name=name, copy=True), attrs, unique
+    )
+
+
+def _finished(table, attrs, unique):
+    table.attrs.update(attrs)
+    if unique:
+        table.flags.allows_duplicate_labels = False
+    return table
 
 
 def of_subclass(cls, table, attributes):
@@ -277,15 +352,19 @@ def of_subclass(cls, table, attributes):
         object.__setattr__(made, name, value)
     if hasattr(table, "name"):
         object.__setattr__(made, "_name", table.name)
-    made.attrs.update(table.attrs)
-    return made
+    return _finished(made, table.attrs, len(_rest(table)) > 1)
 
 
 def index(data, name, frequency):
     """Return an Index of the class that fits its contents."""
     held = column(data)
-    made = _pandas().Index(held, dtype=held.dtype, name=name)
-    if frequency is not None:
+    return _with_frequency(_pandas().Index(held, dtype=held.dtype, name=name), frequency)
+
+
+def _with_frequency(made, frequency):
+    if hasattr(frequency, "freqstr"):
+        made.freq = frequency
+    elif frequency is not None and not _is_custom(frequency):  # older workers name those, too: better none
         try:
             _by_frequency(lambda name: setattr(made, "freq", name), frequency, _OFFSETS)
         except (ValueError, AttributeError):  # versions of pandas name them differently; of periods it is set
@@ -298,11 +377,11 @@ def range_index(start, stop, step, name):
     return _pandas().RangeIndex(start, stop, step, name=name)
 
 
-def multi_index(levels, codes, names):
+def multi_index(levels, codes, names, sortorder=None):
     """Return a MultiIndex."""
-    return _pandas().MultiIndex(levels=levels, codes=codes, names=names)
+    return _pandas().MultiIndex(levels=levels, codes=codes, names=names, sortorder=sortorder)
 
 
-def categorical(parts):
-    """Return a Categorical."""
-    return column(parts)
+def categorical(parts, frequency=None):
+    """Return a Categorical, or another array of pandas."""
+    return _with_frequency(column(parts), frequency)

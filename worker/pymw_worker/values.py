@@ -55,9 +55,13 @@ class _TooLarge(Exception):
     """Raised when more has been written than the budget allows."""
 
 
-def dumps(value):
-    """Return the canonical pickle of a value. Raises Unreturnable or MemoryError."""
-    forms = Forms()
+def dumps(value, restore=True):
+    """Return the canonical pickle of a value. Raises Unreturnable or MemoryError.
+
+    restore: whether __setstate__ and constructors may run on copies (instances.Copies). It must be False for
+    a value that a stranger has sent.
+    """
+    forms = Forms(None, restore)
     try:
         try:
             return _dumps(value, forms)
@@ -66,7 +70,7 @@ def dumps(value):
         except:  # includes SystemExit, which the value's own code may raise
             if not forms.has_errors:
                 raise
-            return _dumps(value, Forms(_can_pickle))
+            return _dumps(value, Forms(_can_pickle, restore))
     except MemoryError:
         raise
     except:
@@ -78,7 +82,7 @@ def dumps(value):
 
 def _can_pickle(value):
     try:
-        _dumps(value, Forms())
+        _dumps(value, Forms(None, False))
     except:
         return False
     return True

@@ -55,7 +55,7 @@ class Column:
 class _Levels(Column):
     """An index with several levels."""
 
-    def __init__(self, levels: Any, codes: Any, _: Any) -> None:
+    def __init__(self, levels: Any, codes: Any, *_: Any) -> None:
         self._levels, self._codes = levels, codes
 
     def tolist(self) -> list[Any]:
@@ -77,7 +77,7 @@ class _Range(Column):
 class Table:
     """A table. In an export it is a dictionary of its columns."""
 
-    def __init__(self, names: Column, _rows: Any, columns: list[Any], _attributes: Any) -> None:
+    def __init__(self, names: Column, _rows: Any, columns: list[Any], *_: Any) -> None:
         self._names, self._columns = names, columns
 
     def columns(self) -> dict[str, Column]:

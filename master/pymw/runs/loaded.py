@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, overload
 
 from pymw import results
-from pymw.errors import RunError, UntrustedResult
+from pymw.errors import TRUSTED_ADVICE, RunError, UntrustedResult
 from pymw.runs import json_values, record, run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.tasks import ending
@@ -194,7 +194,8 @@ class Run(Sequence[KeptTask]):
             end.status = ending.VALUE
         value, error = results.value_of(end, self._read)
         if isinstance(error, UntrustedResult) and error.asked:
-            error = UntrustedResult(f"{error}; {_TRUSTED}", error.asked, error.data)
+            reason = str(error).removesuffix(TRUSTED_ADVICE)
+            error = UntrustedResult(f"{reason}; {_TRUSTED}", error.asked, error.data)
         return value, error
 
     def ending(self, number: int) -> Ending:

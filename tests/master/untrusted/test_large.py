@@ -16,11 +16,12 @@ import pytest
 from pymw.results import untrusted_reader
 from pymw_worker import values
 
+from tests.bench.soak import rounds
 from tests.master.untrusted.values import ALLOW, Colour, Failed, Level, Pair, Plain, Point, Slotted
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
-MANY = 10_000
+MANY = rounds(2_000, 10_000)
 DAY = datetime.date(2020, 1, 1)
 MAKE: dict[str, Callable[[int], Any]] = {
     "integers": lambda n: n**5,

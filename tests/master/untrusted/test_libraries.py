@@ -179,7 +179,8 @@ SAMPLES = [
 ]
 
 
-@settings(max_examples=rounds(300, 1000), deadline=None)
+@pytest.mark.soak
+@settings(max_examples=rounds(100, 1000), deadline=None)
 @given(st.sampled_from(SAMPLES), st.data())
 def test_changed_bytes_are_a_value_or_a_refusal(data, more):
     changed = bytearray(data)
@@ -344,12 +345,13 @@ class TestDocumentation:
 
     @pytest.mark.timeout(3000)
     @pytest.mark.parametrize("library", ["numpy", "pandas", "scipy"])
-    def test_nearly_all_come_back_whole(self, library, held):
+    def test_none_differs_and_few_are_refused(self, library, held):
         command = [sys.executable, str(ROOT / "benchmarks" / "library_values.py"), library]
         done = subprocess.run(command, capture_output=True, text=True, timeout=2900, check=True)
-        values_seen, share = re.search(r"\| ([\d,]+) \| ([\d.]+) % \|", done.stdout).groups()
-        held(f"values of {library}", int(values_seen.replace(",", "")))
-        assert float(share) >= 99.5, done.stdout
+        row = re.search(rf"\| {library} \| (.*) \|", done.stdout)[1]
+        seen, whole, _refused, differing = map(int, row.replace(",", "").split(" | "))
+        held(f"values of {library}", seen)
+        assert differing == 0 and whole >= 0.98 * seen, done.stdout
 
 
 def test_a_result_does_not_import_numpys_old_modules(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import gc
 import pickle
 from typing import Any
 
@@ -107,10 +106,8 @@ def test_an_array_that_others_use_cannot_be_changed() -> None:
     data = b"\x80\x03" + first + b"r\0\1\0\0"
     data += b"0cpymw_worker.arrays\nmasked\n(j\0\1\0\0NG" + bytes(8) + b"tR"
     data += b"j\0\1\0\0" + state + b"b\x86."
-    found, changed = read_untrusted(data)
-    gc.collect()
-    assert (found.data == np.full(MANY_NUMBERS, 1.5)).all()
-    assert changed.shape == (3,)
+    with pytest.raises(UntrustedResult, match="among its own parts"):
+        read_untrusted(data)
 
 
 def test_each_byte_of_an_array_comes_from_its_pickle_or_is_zero() -> None:

@@ -1,9 +1,8 @@
-"""Runs of plain rows and instances of known classes are read exactly as without these shortcuts."""
+"""Runs of plain rows are read exactly as without this shortcut."""
 
 from __future__ import annotations
 
 import enum
-import itertools
 import pickle
 import pickletools
 import random
@@ -17,7 +16,6 @@ from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import untrusted_reader
 from pymw.results.untrusted import hashing, plain_runs
-from pymw.results.untrusted.known_classes import KnownClasses
 from pymw_worker import values
 
 from tests.bench.soak import rounds
@@ -145,22 +143,10 @@ def test_runs_make_no_difference(pieces: list[bytes], head: bytes) -> None:
         assert with_runs == outcome(data)
 
 
-@given(st.lists(st.sampled_from(INSTANCES), max_size=6), st.sampled_from([1, 20]))
-@settings(max_examples=300, deadline=None)
-def test_instances_are_the_same_and_run_nothing(pieces: list[bytes], times: int) -> None:
-    data = b"\x80\x03(" + b"".join(pieces) * times + b"l."
-    with_runs = outcome(data)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(plain_runs, "_SMALL_PICKLE", 1 << 30)
-        assert with_runs == outcome(data)
-    assert ran == []
-
-
 def without_shortcuts(data: bytes) -> str:
     """Return the outcome if each opcode, instance and key gets all checks."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(plain_runs, "_SMALL_PICKLE", 1 << 30)
-        patch.setattr(KnownClasses, "learn", lambda *_: None)
         patch.setattr(hashing, "_FEW", -1)
         return outcome(data)
 
@@ -176,7 +162,8 @@ def tree(chance: random.Random, depth: int) -> Any:
     )
 
 
-@pytest.mark.parametrize("seed", range(rounds(4, 100)))
+@pytest.mark.parametrize("seed", range(rounds(2, 100)))
+@pytest.mark.soak
 def test_shortcuts_make_no_difference_in_trees_with_changed_bytes(seed: int) -> None:
     chance = random.Random(seed)
     for _ in range(12):
@@ -191,16 +178,6 @@ def test_shortcuts_make_no_difference_in_trees_with_changed_bytes(seed: int) -> 
             changed = data[:end] + piece + data[chance.choice([end, end + len(piece)]) :]
             assert outcome(changed) == without_shortcuts(changed)
         assert ran == []
-
-
-@pytest.mark.parametrize("cls", CLASSES)
-def test_a_later_instance_is_checked_like_the_first(cls: type) -> None:
-    first, *_ = parts = parts_of(cls)
-    other_names = [first.replace(Y, b"X\x05\0\0\0" + name) for name in (b"__x__", b"other")]
-    for before, later in itertools.product(parts[:4], [*parts, *other_names]):
-        data = b"\x80\x03(" + before + b"N0" + later + b"l."
-        assert outcome(data) == without_shortcuts(data)
-    assert ran == []
 
 
 ROWS: list[Any] = [
@@ -244,7 +221,7 @@ def test_whatever_a_pickle_has_only_a_few_times_its_length_is_searched(
     data = b"\x80\x04(" + b"".join(piece * times for piece, times in pieces) * 3 + b"l."
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(plain_runs, "_WORTHWHILE", 128)
-        for name in ("_atoms", "_rows", "_instances", "_rows_of_rows"):
+        for name in ("_atoms", "_rows", "_rows_of_rows"):
             counting = Counting(getattr(plain_runs, name)())
             patch.setattr(plain_runs, name, lambda counting=counting: counting)
         outcome(data)

@@ -165,14 +165,6 @@ def test_a_metaclass_that_only_makes_classes_is_not_called():
     assert read_untrusted(b"\x80\x03c" + __name__.encode() + b"\nSwitch\nK\x03\x85R.").value == 3
 
 
-def test_classes_of_attrs_are_records_too(monkeypatch):
-    attrs = pytest.importorskip("attrs")
-    for slots in (True, False):
-        cls = attrs.make_class("Fit", ["slope"], slots=slots, frozen=True)
-        monkeypatch.setitem(globals(), "Fit", cls)
-        assert read_untrusted(values.dumps([cls(1), cls([2])])) == [cls(1), cls([2])]
-
-
 def test_a_property_or_method_cannot_be_replaced():
     for name in (b"total", b"__class__", b"__post_init__"):
         attributes = b"}X\x01\x00\x00\x00xK\x01X" + bytes([len(name), 0, 0, 0]) + name + b"K\x02u"

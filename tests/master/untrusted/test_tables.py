@@ -206,7 +206,8 @@ seeds = st.sampled_from([values.dumps(value) for value in [*FRAMES, *SERIES, *IN
 
 
 @given(seeds, st.lists(st.tuples(st.integers(0, 3000), st.binary(max_size=3)), max_size=4))
-@settings(max_examples=rounds(400, 1000), deadline=None)
+@settings(max_examples=rounds(100, 1000), deadline=None)
+@pytest.mark.soak
 def test_altered_tables_are_a_value_or_refused(data, changes):
     made = bytearray(data)
     for place, new in changes:

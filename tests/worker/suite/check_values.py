@@ -224,12 +224,13 @@ class Arrays(unittest.TestCase):
         ]:
             found = pickle.loads(values.dumps(array))
             self.assertTrue((found == array).all() and found.dtype == array.dtype)
+            self.assertEqual(found.flags.fnc, array.flags.fnc)
 
     def test_arrays_have_the_same_bytes_under_every_numpy(self):
         gaps = numpy.dtype([("a", "i1"), ("b", "f8")], align=True)
         value = [
             numpy.arange(5.0), numpy.arange(3, dtype=">i4"), numpy.array(["a", "bc"]), numpy.float32(2.5),
-            numpy.array([1, "x", None], dtype=object), numpy.ones(2, gaps), numpy.ones((2, 3), order="F"),
+            numpy.array([1, "x", None], dtype=object), numpy.ones(2, gaps), numpy.ones((2, 3)),
             numpy.array(["2020-01-01"], "M8[D]"), numpy.ma.array([1, 2], mask=[0, 1]), numpy.dtype("c16"),
         ]  # fmt: skip
         written = values.dumps(value)

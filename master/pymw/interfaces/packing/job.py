@@ -73,7 +73,7 @@ class PackedJob(Future[Any]):
                 each = replace(common, value=returned[number])
                 if to_keep:
                     with suppress(Exception):  # then the run pickles it itself
-                        each.data = values.dumps(returned[number])
+                        each.data = values.dumps(returned[number], restore=False)
             ends.append((task, each))
         # It is unknown which call printed what.
         ends[:1] = [(task, replace(each, stdout=end.stdout, stderr=end.stderr)) for task, each in ends[:1]]

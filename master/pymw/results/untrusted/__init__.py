@@ -12,10 +12,11 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from pymw.errors import UntrustedResult
+from pymw.errors import TRUSTED_ADVICE, UntrustedResult
 from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.interpreter import Interpreter
 from pymw.results.untrusted.limits import LIMITS, Limits
+from pymw.results.untrusted.placeholders import one_line
 from pymw.results.untrusted.refusals import Tolerant, advice, listed
 
 
@@ -36,7 +37,7 @@ def reader(allow: Iterable[type | str] = (), limits: Limits = LIMITS) -> Callabl
             refused = UntrustedResult(str(error), error.asked, data)
         except Exception as error:  # whatever builders raise for wrong types and values
             # Without the chain: its frames would keep what was built so far.
-            raise UntrustedResult(f"the result is damaged: {_one_line(error)}", data=data) from None
+            raise UntrustedResult(f"the result is damaged: {one_line(error)}", data=data) from None
         raise _explained(refused, classes, limits) if refused.asked else refused
 
     return read
@@ -65,14 +66,9 @@ def _explained(refused: UntrustedResult, classes: Classes, limits: Limits) -> Un
     words = advice(missing)
     all_of_it = f"the result asks for {listed(missing)}, which are not built from what strangers send"
     what = refused if len(missing) == 1 else all_of_it
-    explained = UntrustedResult(f"{what}; {words}", refused.asked, refused.data)
+    explained = UntrustedResult(f"{what}; {words}{TRUSTED_ADVICE}", refused.asked, refused.data)
     if isinstance(value, Exception):
         if hasattr(value, "add_note"):
             value.add_note(f"Not all of this exception was read: {words}")
         explained.raised = value
     return explained
-
-
-def _one_line(error: BaseException) -> str:
-    words = " ".join(str(error).split())[:200]
-    return f"{type(error).__name__}: {words}" if words else type(error).__name__

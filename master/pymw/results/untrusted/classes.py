@@ -19,8 +19,9 @@ from typing import Any
 
 from pymw_worker import raised
 
-from pymw.results.untrusted import exceptions, libraries, program_classes
+from pymw.results.untrusted import accounting, exceptions, libraries, program_classes
 from pymw.results.untrusted.hashing import Hashing
+from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.nesting import ATOMS, slots_of
 from pymw.results.untrusted.placeholders import refusal
 from pymw.results.untrusted.program_classes import static
@@ -77,11 +78,6 @@ def _is_method(cls: type, name: str) -> bool:
     """Return whether an attribute of this name would replace a method, unless it is described."""
     base = next((base for base in cls.__mro__ if name in base.__dict__), None)
     return base is not None and isinstance(base.__dict__[name], _METHODS) and not libraries.is_data(base)
-
-
-def name_of(cls: type) -> str:
-    """Return the full name of a class."""
-    return f"{cls.__module__}.{cls.__qualname__}"
 
 
 class Classes:
@@ -170,8 +166,6 @@ class Classes:
         self, cls: type, args: tuple[Any, ...], keywords: Mapping[str, Any] = MappingProxyType({})
     ) -> Any:
         """Build what __new__ returns. Raises UntrustedResult, TypeError."""
-        if (described := libraries.new(cls)) is not None:
-            return described(cls, *args, **keywords)
         if keywords and (self._bases[cls] is not tuple or static(cls, "_fields") is None):
             raise refusal(name_of(cls), "with keyword arguments for its __new__")
         base: Any = self._bases[cls]
@@ -194,9 +188,7 @@ class Classes:
 
     def call(self, cls: type, args: tuple[Any, ...], hashing: Hashing) -> Any:
         """Build what a call of the class returns. Raises UntrustedResult, TypeError."""
-        if issubclass(cls, enum.Enum | BaseException) or libraries.new(cls) is not None:
-            return self.new(cls, args)
-        if issubclass(cls, tuple) and program_classes.is_named_tuple(cls):
+        if issubclass(cls, enum.Enum | BaseException) or program_classes.is_named_tuple(cls):
             return self.new(cls, args)
         if self._bases[cls] is OrderedDict and not args:
             return self.new(cls, args)
@@ -221,6 +213,7 @@ class Classes:
         if missing := self._fields[cls] - named(cls, state).keys():
             raise AttributeError(f"{name_of(cls)} has no {min(missing)}")
         set_attributes(made, state)
+        accounting.check_set(made, "__setstate__")
 
 
 def _fields(cls: type) -> frozenset[str]:

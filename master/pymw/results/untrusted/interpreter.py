@@ -14,21 +14,15 @@ from types import FunctionType, MappingProxyType, SimpleNamespace
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.results.untrusted import exceptions, libraries, pandas_values, standard_types
+from pymw.results.untrusted import accounting, exceptions, libraries, pandas_values, standard_types
 from pymw.results.untrusted.basic_opcodes import BasicOpcodes
-from pymw.results.untrusted.classes import Classes, name_of
+from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.hashing import Hashing
-from pymw.results.untrusted.known_classes import NEW, KnownClasses
+from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
-from pymw.results.untrusted.placeholders import (
-    Arguments,
-    Name,
-    Placeholder,
-    Unfinished,
-    refusal,
-)
+from pymw.results.untrusted.placeholders import Arguments, Name, Placeholder, Unfinished, refusal
 from pymw.results.untrusted.plain_runs import PlainRuns
 from pymw.results.untrusted.program_classes import definer, made_by_calls, static
 
@@ -47,6 +41,7 @@ _TAKE_NAMES = {
     ("pymw_worker.instances", "new"),
 }
 _SUBCLASS = ("pymw_worker.tables", "of_subclass")  # whose first argument is a class
+_UNKNOWN_PART = ("pymw_worker.instances", "with_unknown_part")
 _PLAIN_REPR = vars(object)["__repr__"]
 
 _MEMOIZE = 0x94  # the opcode that may follow each value
@@ -54,7 +49,6 @@ _MEMOIZE = 0x94  # the opcode that may follow each value
 # Bytes of memory that each takes, with its place in the tables that check it.
 _NAME, _INSTANCE = 400, 600
 _ATTRIBUTE = 100
-_COPIED = 16  # bytes of memory that are made in the time in which one is copied
 
 
 class Interpreter(BasicOpcodes):
@@ -67,7 +61,6 @@ class Interpreter(BasicOpcodes):
         self._classes = classes
         self._names: dict[bytes, Any] = {}  # as lines of the pickle
         self._found: dict[Key, type | None] = {}
-        self._known = KnownClasses(self._found, self._call)
         self._incomplete: dict[int, Any] = {}  # by id; instances that have no attributes yet and need some
         self._errors: list[BaseException] = []
         self._arrays = Arrays(self._budget)
@@ -87,7 +80,7 @@ class Interpreter(BasicOpcodes):
 
     def _interpret(self) -> Any:
         data, handlers, position, before = self._data, _HANDLERS, 0, 0
-        runs = PlainRuns(data, self._budget, self._stack, self._memo, self._known)
+        runs = PlainRuns(data, self._budget, self._stack, self._memo)
         next_try = runs.next_try
         try:
             while position >= 0:
@@ -155,13 +148,6 @@ class Interpreter(BasicOpcodes):
     def global_name(self, position: int) -> int:
         end = self._data.index(b"\n", self._data.index(b"\n", position) + 1)
         both = self._data[position:end]
-        if (cls := self._known.by_name.get(both)) is not None and self._data[end + 1 : end + 3] == NEW:
-            self._budget.take(_INSTANCE)  # three opcodes in one step: the checks of _new have been made
-            made: Any = object.__new__(cls)
-            if self._classes.fields(cls):
-                self._incomplete[id(made)] = made
-            self._stack.append(made)
-            return end + 3
         if (name := self._names.get(both)) is None:
             name = self._names[both] = self._named(*both.decode().split("\n"))
         self._stack.append(name)
@@ -221,8 +207,9 @@ class Interpreter(BasicOpcodes):
             raise refusal(type(called).__name__, "as a function")
         self._pay(args)
         if (described := libraries.call(called.key)) is not None:
-            self._pay_described(called.name, *args)
-            return described(*self._with_classes(args))
+            return accounting.call(described, called.name, self._with_classes(args), self._budget)
+        if called.key == _UNKNOWN_PART and args and type(args[0]) is str:
+            raise refusal(args[0], "that PyMW would lose")
         if called.key == _SUBCLASS:
             args = self._with_classes(args)
         elif isinstance(args, Arguments) and called.key not in _TAKE_NAMES:
@@ -236,6 +223,8 @@ class Interpreter(BasicOpcodes):
         cls = self._find(called.key)
         if cls is None:
             raise refusal(called.name)
+        if libraries.new(cls) is not None:
+            return self._new(called, args)
         return self._classes.call(cls, args, self._hashing)
 
     def _with_classes(self, args: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -247,12 +236,6 @@ class Interpreter(BasicOpcodes):
         size = sum(map(size_of, args))
         self._budget.spend(size)
         self._budget.take(_INSTANCE + size)
-
-    def _pay_described(self, name: str, *args: Any) -> None:
-        """Count what a description will build, before it does."""
-        if cost := libraries.cost(name, *args):
-            self._budget.take(cost)
-            self._budget.spend(cost // _COPIED)
 
     def _call_with_names(self, called: Name, args: Arguments) -> Any:
         first, *rest = args
@@ -271,8 +254,8 @@ class Interpreter(BasicOpcodes):
 
     def _new(self, cls: Any, args: Any, keywords: Mapping[str, Any] = MappingProxyType({})) -> Any:
         """Build what a class's __new__ would return."""
-        if isinstance(cls, type) and type(cls) is not type and libraries.new(cls) is not None:
-            return self._classes.new(cls, args, keywords)  # a description has made the class
+        if isinstance(cls, type) and type(cls) is not type and (described := libraries.new(cls)) is not None:
+            return accounting.new(described, cls, args, keywords, self._budget)  # a description has made it
         if not isinstance(cls, Name) or not isinstance(args, tuple) or isinstance(args, Arguments):
             raise refusal(type(cls).__name__, "as a class")
         self._pay(args)
@@ -281,11 +264,11 @@ class Interpreter(BasicOpcodes):
         found = self._find(cls.key)
         if found is None:
             raise refusal(cls.name)
+        if (described := libraries.new(found)) is not None:
+            return accounting.new(described, found, args, keywords, self._budget)
         made = self._classes.new(found, args, keywords)
         if self._classes.fields(found):
             self._incomplete[id(made)] = made
-        elif issubclass(found, tuple):
-            self._known.learn(made)
         return made
 
     def _furnish(self, made: Any, state: Any) -> None:
@@ -293,8 +276,7 @@ class Interpreter(BasicOpcodes):
         if not self._classes.has(type(made)) or issubclass(type(made), Enum | BaseException):
             raise refusal(type(made).__name__, "with attributes")
         if (described := libraries.state(type(made))) is not None:
-            self._pay_described(name_of(type(made)), state)
-            described(made, state)
+            accounting.complete(described, made, state, self._budget)
         else:
             self._classes.furnish(made, state)
         self._incomplete.pop(id(made), None)
@@ -310,12 +292,7 @@ class Interpreter(BasicOpcodes):
     def build(self, position: int) -> int:
         """Give an object its attributes, as its __setstate__ would."""
         state = self._stack.pop()
-        made = self._stack[-1]
-        if count := self._known.complete(made, state):
-            self._budget.take(_ATTRIBUTE * count)
-            self._incomplete.pop(id(made), None)
-        else:
-            self._complete(made, state)
+        self._complete(self._stack[-1], state)
         return position
 
     def _complete(self, made: Any, state: Any) -> None:
@@ -334,13 +311,11 @@ class Interpreter(BasicOpcodes):
         elif kind is SimpleNamespace:
             standard_types.complete_namespace(made, state)
         elif (described := libraries.state(kind)) is not None:
-            self._pay_described(name_of(kind), state)
-            described(made, state)
+            accounting.complete(described, made, state, self._budget)
         elif issubclass(kind, Exception):
             exceptions.complete(made, state)
         elif self._classes.has(kind) and not issubclass(kind, Enum):
             self._classes.complete(made, state)
-            self._known.learn(made)
         else:
             raise refusal(f"{kind.__name__}.__setstate__")
         self._incomplete.pop(id(made), None)

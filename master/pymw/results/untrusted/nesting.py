@@ -39,18 +39,6 @@ _BY_TYPE: dict[type, Contents] = {
 _BUILT_IN: tuple[Any, ...] = (list, tuple, set, frozenset, dict)
 
 
-def _holds(cls: type) -> type | None:
-    """Return dict if an instance's `__dict__` is all that it holds, tuple if its slots are; else None."""
-    if issubclass(cls, Enum) or raised.built_in(cls) is not object:
-        return None
-    if cls.__dictoffset__:
-        return None if slots_of(cls) else dict
-    return tuple
-
-
-holds: Callable[[type], type | None] = lru_cache(maxsize=1024)(_holds)
-
-
 def contents_with(has_attributes: Callable[[type], bool]) -> Contents:
     """Make a function that returns what a value contains, without calling a method of the user's classes.
 
@@ -64,9 +52,8 @@ def contents_with(has_attributes: Callable[[type], bool]) -> Contents:
         if (known := by_type.get(kind)) is not None:
             return known(value)
         if issubclass(kind, Exception) or (has_attributes(kind) and not issubclass(kind, Enum)):
-            by_type[kind] = (
-                _in_attributes if holds(kind) is dict else _in_slots if holds(kind) else _in_instance
-            )
+            is_plain = raised.built_in(kind) is object and kind.__dictoffset__ and not slots_of(kind)
+            by_type[kind] = _in_attributes if is_plain else _in_instance
             return by_type[kind](value)
         if kind.__module__ == "numpy" and getattr(getattr(value, "dtype", None), "hasobject", False):
             return value.flat  # type: ignore[no-any-return]
@@ -89,10 +76,6 @@ def own_contents(value: Any) -> Iterator[Any]:
     if isinstance(value, BaseException):
         yield value.args
     yield from vars(value).values() if hasattr(value, "__dict__") else ()
-    yield from _in_slots(value)
-
-
-def _in_slots(value: Any) -> Iterator[Any]:
     for slot in slots_of(type(value)).values():
         try:
             yield slot.__get__(value)

@@ -15,8 +15,9 @@ from functools import lru_cache
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.results.untrusted import libraries
+from pymw.results.untrusted import accounting, libraries
 from pymw.results.untrusted.classes import set_attributes
+from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.limits import OBJECT, Budget, too_much
 from pymw.results.untrusted.nesting import ATOMS
 from pymw.results.untrusted.placeholders import Name, Unfinished, refusal
@@ -83,21 +84,25 @@ class Arrays:
         if made.code:
             self._complete_dtype(made, state)
             return
+        if made.is_used:
+            raise refusal(name_of(type(made.value)), "that is among its own parts", checked=True)
         if type(state) is tuple and len(state) in (2, 6, 7):
             of_array, own = _split(state)
             self.complete(made, of_array)
-            (libraries.state(type(made.value)) or set_attributes)(made.value, own)
+            fill = libraries.state(type(made.value)) or set_attributes
+            accounting.complete(fill, made.value, own, self._budget, lambda whole: _split(whole)[1])
             return
         _version, shape, dtype, by_columns, data = state
+        order: Any = "F" if by_columns else "C"
         if type(data) is list and type(dtype).__name__ == "StringDType":
-            made.value = self._array_of_texts(data, shape, dtype, "F" if by_columns else "C")
+            array = self._array_of_texts(data, shape, dtype).copy(order)  # lists are always in C's order
+        elif type(data) is list and self._objects and isinstance(dtype, numpy.dtype) and dtype.hasobject:
+            made.value = self._array_of_objects(data, shape, order)
             return
-        if type(data) is list and self._objects and isinstance(dtype, numpy.dtype) and dtype.hasobject:
-            made.value = self._array_of_objects(data, shape, "F" if by_columns else "C")
-            return
-        array = self._array_from_buffer(data, dtype, shape, "F" if by_columns else "C")
+        else:
+            array = self._array_from_buffer(data, dtype, shape, order)
         if not dtype.isnative:  # then numpy's __setstate__ turns the bytes round
-            turned = numpy.zeros(array.shape, dtype.newbyteorder("="))
+            turned = numpy.zeros(array.shape, dtype.newbyteorder("="), order)
             turned[...] = array
             array = turned
         if type(made.value) is numpy.char.chararray and array.dtype.kind not in "SU":
@@ -117,7 +122,7 @@ class Arrays:
 
     def _complete_dtype(self, made: Unfinished, state: Any) -> None:
         """Give a dtype its byte order, unit, fields or shape."""
-        if type(state) is not tuple or len(state) < 8:
+        if type(state) is not tuple or len(state) not in (8, 9):
             raise ValueError("invalid state of a dtype")
         order, subarray, names, fields, size, alignment = state[1:7]
         if type(order) is not str or order not in _ORDERS or len(order) != 1:
@@ -131,6 +136,11 @@ class Arrays:
             made.value = numpy.dtype(f"{made.code}{_unit(state[8:])}").newbyteorder(order)
         elif made.code[0] not in "SVO":
             made.value = _simple_dtype(made.code, order)
+        if metadata := state[8:] and (state[8][0] if made.code[0] in "mM" else state[8]):
+            if type(metadata) is not dict or not (ATOMS | {type}).issuperset(map(type, metadata.values())):
+                raise refusal("numpy.dtype", "with metadata that is more than names and numbers")
+            self._budget.take(_DTYPE + 10 * OBJECT * len(metadata))
+            made.value = self._known(numpy.dtype(made.value, metadata=metadata), [made.value])
 
     def _structure_of_state(self, names: Any, fields: Any, size: Any, alignment: Any) -> Any:
         if type(names) is not tuple or type(fields) is not dict or type(alignment) is not int:
@@ -252,16 +262,23 @@ class Arrays:
             return self._array(data, dtype, _checked_shape(shape)[::-1]).T
         return self._array(data, dtype, shape)
 
-    def _array_of_worker(self, described: Any, shape: Any, data: Any, view: Any = None) -> Any:
+    def _array_of_worker(
+        self, described: Any, shape: Any, data: Any, view: Any = None, order: Any = "C"
+    ) -> Any:
         dtype = self._described_dtype(described)
-        array = self._array_of_objects(data, shape) if dtype.hasobject else self._array(data, dtype, shape)
+        if order not in ("C", "F"):
+            raise ValueError("invalid order of axes")
+        if dtype.hasobject:
+            array = self._array_of_objects(data, shape, order)
+        else:
+            array = self._array(data, dtype, shape, order)
         if view is None:
             return array
         if view not in ("matrix", "recarray") or dtype.hasobject:
-            raise ValueError("invalid class of arrays")
+            raise refusal(f"numpy.{view}", "of objects")
         return array.view(getattr(numpy, view))
 
-    def _array(self, data: Any, dtype: Any, shape: Any) -> Any:
+    def _array(self, data: Any, dtype: Any, shape: Any, order: Any = "C") -> Any:
         """Make an array of exactly these bytes. Raises UntrustedResult if they do not fit."""
         raw = data.encode("latin-1") if type(data) is str else data  # Python 2 has one type for both
         if type(raw) not in (bytes, bytearray):
@@ -270,10 +287,11 @@ class Arrays:
         if count * self.checked(dtype).itemsize != len(raw) or (dtype.itemsize == 0 and count > 1):
             raise UntrustedResult(f"the result is damaged: {len(raw)} bytes for an array of {count} {dtype}")
         self._budget.take(_ARRAY + len(raw))
-        array = numpy.zeros(shape, dtype)
+        array = numpy.zeros(shape, dtype, order)
         if raw:
-            # Byte by byte: numpy need not copy what lies between the fields of a structure.
-            array.reshape(-1).view("u1")[:] = numpy.frombuffer(raw, "u1")
+            # As raw bytes: numpy need not copy the gaps between the fields of a structure.
+            whole = f"V{array.itemsize}"
+            array.view(whole)[...] = numpy.frombuffer(raw, whole).reshape(array.shape)
             self._check_contents(array)
         return array
 
@@ -290,7 +308,7 @@ class Arrays:
         elif array.dtype.kind == "b" and numpy.ascontiguousarray(array).view("u1").max(initial=0) > 1:
             raise UntrustedResult("the result is damaged: an array has truth values that do not exist")
 
-    def _array_of_objects(self, data: Any, shape: Any, order: str = "C") -> Any:
+    def _array_of_objects(self, data: Any, shape: Any, order: Any) -> Any:
         count = math.prod(_checked_shape(shape))
         if type(data) is not list or len(data) != count:
             raise ValueError(f"expected a list of {count} objects")
@@ -303,23 +321,25 @@ class Arrays:
                 depth = max(depth, self._array_depths.get(id(value), _MAX_ARRAY_DEPTH))
         if depth >= _MAX_ARRAY_DEPTH:
             raise too_much(f"more than {_MAX_ARRAY_DEPTH} arrays of objects in each other")
-        array = array.reshape(shape, order=order)
+        array = array.reshape(shape).copy(order)
         self._array_depths[id(array)] = depth + 1
         return array
 
-    def _array_of_texts(self, data: Any, shape: Any, dtype: Any, order: str) -> Any:
+    def _array_of_texts(self, data: Any, shape: Any, dtype: Any) -> Any:
         count = math.prod(_checked_shape(shape))
         missing = getattr(dtype, "na_object", None)
         if len(data) != count or not {str, type(missing)}.issuperset(map(type, data)):
             raise ValueError(f"expected a list of {count} texts")
         self._budget.take(_ARRAY + 2 * OBJECT * count + sum(len(each) for each in data if type(each) is str))
-        return numpy.array(data, dtype).reshape(shape, order=order)
+        return numpy.array(data, dtype).reshape(shape)
 
     def _masked_array(self, data: Any, mask: Any, fill_value: Any) -> Any:
-        if type(data) is not numpy.ndarray or (mask is not None and type(mask) is not numpy.ndarray):
+        if mask is not None and type(mask) is not numpy.ndarray:
             raise TypeError("invalid masked array")
+        if type(data) not in (numpy.ndarray, numpy.matrix, numpy.recarray):
+            raise refusal("numpy.ma.MaskedArray", f"of {type(data).__name__}", checked=True)
         if data.dtype.hasobject and not ATOMS.issuperset(map(type, data.flat)):
-            raise TypeError("a masked array of objects that are not plain")
+            raise refusal("numpy.ma.MaskedArray", "of objects that are not plain", checked=True)
         if type(fill_value) not in ATOMS and not issubclass(type(fill_value), numpy.generic | numpy.ndarray):
             raise TypeError("a masked array that is filled with something else")
         if mask is not None and (mask.shape != data.shape or mask.dtype.hasobject):

@@ -8,11 +8,12 @@ import sys
 from collections.abc import Callable
 from decimal import Decimal
 from fractions import Fraction
+from importlib.util import find_spec
 from typing import Any
 
 from pymw_worker import tables as worker_tables
 
-from pymw.results.untrusted import libraries, numpy_values
+from pymw.results.untrusted import accounting, libraries, numpy_values
 from pymw.results.untrusted.limits import Budget
 from pymw.results.untrusted.nesting import ATOMS
 from pymw.results.untrusted.placeholders import refusal
@@ -20,7 +21,7 @@ from pymw.results.untrusted.standard_types import Build, Key, zones
 
 _OFFSET = re.compile(r"UTC[+-]\d\d:\d\d", re.ASCII)
 _FREQUENCY = re.compile(r"-?[A-Za-z0-9-]{1,20}", re.ASCII)
-_UNNAMED = re.compile(r"<[^<>]{1,100}>")  # of an index that comes without it: "<DateOffset: years=1>"
+_UNNAMED = re.compile(r"<[^<>]{1,100}>")  # older workers name any offset: "<DateOffset: years=1>"
 _UNITS = ("s", "ms", "us", "ns")
 # What names columns, and is in an index. pandas calls methods of what it finds there.
 _PLAIN = ATOMS | {
@@ -41,11 +42,11 @@ def builders(budget: Budget) -> dict[Key, Build]:
         def build(*parts: Any) -> Any:
             budget.spend(cost)
             budget.take(_MEMORY[cost == _SMALL])
-            check(*parts)
-            try:
+            if "pandas" not in sys.modules and find_spec("pandas") is None:
+                raise refusal(f"pandas ({name})", "which is not installed here")
+            with accounting.checking(f"pandas ({name})"):
+                check(*parts)
                 return getattr(worker_tables, name)(*parts)
-            except ImportError:
-                raise refusal(f"pandas ({name})", "which is not installed here") from None
 
         return build
 
@@ -87,7 +88,8 @@ def _check_column(parts: Any) -> None:
         _need(_is_array(data) and _is_array(absent) and absent.dtype.kind == "b", "mask")
         _need(data.dtype.kind in "biuf" and len(data) == len(absent) and name in worker_tables.MASKED, "mask")
     elif kind == "text":
-        absent, has_na = rest
+        absent, has_na, *storage = rest
+        _need(storage in ([], ["python"], ["pyarrow"]), "storage of text")
         _need(type(data) is list and {str}.issuperset(map(type, data)) and type(has_na) is bool, "text")
         _need(_is_array(absent) and absent.dtype.kind == "b" and len(data) == len(absent), "text")
     elif kind == "period":
@@ -116,24 +118,20 @@ def _check_name(name: Any) -> None:
     _need(all(map(_is_plain, name if type(name) is tuple else (name,))), "name of a column")
 
 
-def _check_attributes(attributes: Any) -> None:
-    _need(type(attributes) is dict, "attributes")
-
-
-def _check_frame(columns: Any, rows: Any, data: Any, attributes: Any) -> None:
+def _check_frame(columns: Any, rows: Any, data: Any, attributes: Any, unique: Any = False) -> None:
     _check_index(columns)
     _check_index(rows)
     _need(type(data) is list, "columns")
     for each in data:
         _check_column(each)
-    _check_attributes(attributes)
+    _need(type(attributes) is dict and type(unique) is bool, "attributes")
 
 
-def _check_series(data: Any, rows: Any, name: Any, attributes: Any) -> None:
+def _check_series(data: Any, rows: Any, name: Any, attributes: Any, unique: Any = False) -> None:
     _check_column(data)
     _check_index(rows)
     _check_name(name)
-    _check_attributes(attributes)
+    _need(type(attributes) is dict and type(unique) is bool, "attributes")
 
 
 def _check_subclass(cls: Any, table: Any, attributes: Any) -> None:
@@ -143,15 +141,20 @@ def _check_subclass(cls: Any, table: Any, attributes: Any) -> None:
     _need(type(attributes) is dict and attributes.keys() <= set(cls._metadata), "attributes of a table")
 
 
-def _check_plain_index(data: Any, name: Any, frequency: Any) -> None:
+def _check_array(data: Any, frequency: Any = None) -> None:
     _check_column(data)
+    if type(frequency) is str:
+        _need(bool(_FREQUENCY.fullmatch(frequency) or _UNNAMED.fullmatch(frequency)), "frequency")
+    elif frequency is not None:
+        _need(isinstance(frequency, sys.modules["pandas"].offsets.BaseOffset), "frequency")
+
+
+def _check_plain_index(data: Any, name: Any, frequency: Any) -> None:
+    _check_array(data, frequency)
     _need(
         type(data) is tuple or not data.dtype.hasobject or all(map(_is_plain, data)), "index of plain values"
     )
     _check_name(name)
-    if frequency is not None:
-        _need(type(frequency) is str, "frequency")
-        _need(bool(_FREQUENCY.fullmatch(frequency) or _UNNAMED.fullmatch(frequency)), "frequency")
 
 
 def _check_range(start: Any, stop: Any, step: Any, name: Any) -> None:
@@ -159,8 +162,8 @@ def _check_range(start: Any, stop: Any, step: Any, name: Any) -> None:
     _check_name(name)
 
 
-def _check_levels(levels: Any, codes: Any, names: Any) -> None:
-    _need(type(levels) is type(codes) is type(names) is list, "levels")
+def _check_levels(levels: Any, codes: Any, names: Any, order: Any = 0) -> None:
+    _need(type(levels) is type(codes) is type(names) is list and type(order) is int, "levels")
     for level in levels:
         _check_index(level)
     _need(all(_is_array(each) and each.dtype.kind == "i" for each in codes), "levels")
@@ -178,7 +181,7 @@ _CHECKS: dict[str, Callable[..., None]] = {
     "missing": lambda name: _need(name in ("NaT", "NA"), "value"),
     "timestamp": _check_moment,
     "timedelta": lambda count, unit: _need(type(count) is int and unit in _UNITS, "time"),
-    "categorical": _check_column,
+    "categorical": _check_array,
     "frame": _check_frame,
     "series": _check_series,
     "of_subclass": _check_subclass,

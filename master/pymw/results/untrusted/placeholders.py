@@ -63,13 +63,15 @@ class Unfinished(Placeholder):
     """A numpy dtype or array that a BUILD opcode may still complete.
 
     value: what it is so far; what uses it takes this value. code: the dtype's, such as "f8"; "" for an array.
+    is_used: whether something has taken it, and so would not see what BUILD makes of it.
     """
 
-    __slots__ = ("code", "value")
+    __slots__ = ("code", "is_used", "value")
 
     def __init__(self, value: Any, code: str = "") -> None:
         self.value = value
         self.code = code
+        self.is_used = False
 
     def asked(self) -> str:
         return "numpy.dtype"
@@ -81,6 +83,7 @@ PLACEHOLDERS = frozenset({Name, Arguments, Unfinished})
 def to_value(item: Any) -> Any:
     """Return the value of a stack entry. Raises UntrustedResult for a name."""
     if isinstance(item, Unfinished):
+        item.is_used = True
         return item.value
     if isinstance(item, Placeholder):
         raise refusal(item.asked(), "as a value")
@@ -89,19 +92,27 @@ def to_value(item: Any) -> Any:
 
 def to_tuple(items: Iterable[Any]) -> tuple[Any, ...]:
     """Make a tuple of stack entries; it is an Arguments if there are names among them."""
-    found = tuple(item.value if isinstance(item, Unfinished) else item for item in items)
+    found = tuple(to_value(item) if isinstance(item, Unfinished) else item for item in items)
     return found if PLACEHOLDERS.isdisjoint(map(type, found)) else Arguments(found)
 
 
 class Refusal(UntrustedResult):
-    """The error for a name that cannot be read. how: more about what the pickle asks for."""
+    """The error for a name that cannot be read.
 
-    how = ""
+    how: more about what the pickle asks for. checked: whether it is about the parts, not the name itself.
+    """
+
+    how, checked = "", False
 
 
-def refusal(asked: str, how: str = "") -> Refusal:
+def refusal(asked: str, how: str = "", checked: bool = False) -> Refusal:
     """Make the error for a name that cannot be read."""
     what = f"{asked[:200]} {how}".rstrip()
     error = Refusal(f"the result asks for {what}, which is not built from what strangers send", asked)
-    error.how = how
+    error.how, error.checked = how, checked
     return error
+
+
+def one_line(error: BaseException) -> str:
+    """Return an exception's class and the beginning of its text."""
+    return f"{type(error).__name__}: {' '.join(str(error).split())[:200]}".rstrip(": ")

@@ -2,10 +2,9 @@
 
 Most of a large result is rows of numbers and texts. A regular expression finds a run of such rows in the
 pickle, and pickle's own reader builds them. The expression lets through only numbers, short texts and bytes,
-small tuples, lists and dictionaries of these whose keys are texts, and instances with attributes of these:
-no sizes, and no names except those of classes of which the interpreter has built an instance. From the memo
-they can have only short texts. So reading a run costs no more than its length, and runs nothing. If a run
-cannot be read for any reason, the interpreter reads it opcode by opcode, and finds out why.
+and small tuples, lists and dictionaries of these whose keys are texts: no sizes, no names and no calls. From
+the memo they can have only short texts. So reading a run costs no more than its length, and runs nothing. If
+a run cannot be read for any reason, the interpreter reads it opcode by opcode, and finds out why.
 """
 
 from __future__ import annotations
@@ -16,12 +15,11 @@ import re
 import struct
 import sys
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import cache
 from typing import Any
 
 from pymw.results.untrusted.hashing import ARRAY_TYPE
-from pymw.results.untrusted.known_classes import KnownClasses
 from pymw.results.untrusted.limits import Budget
 
 _HAS_ATOMIC_GROUPS = sys.version_info >= (3, 11)  # in regular expressions
@@ -38,9 +36,9 @@ _REFERABLE = 256  # entries of the memo that the opcode h can refer to
 _NUMBERS = {b"K": (2, "<B"), b"M": (3, "<H"), b"J": (5, "<i"), b"G": (9, ">d")}  # bytes, code of struct
 _FEWEST_NUMBERS, _MOST_NUMBERS = 16, 1024  # of one kind that are read at once
 _BEFORE_ROWS = b"(uesatbR\x81\x85\x86\x87\x95"  # open a container, complete a value, or begin a frame
-_BEGIN_ROWS = b"(]}KMJG\x8a\x8cXChN\x88\x89)c"
+_BEGIN_ROWS = b"(]}KMJG\x8a\x8cXChN\x88\x89)"
 _CONTAINERS = b"]}\x85\x86\x87t"  # the opcodes that make one
-_CONTAINER, _INSTANCE = 160, 700  # bytes of memory that one takes
+_CONTAINER = 160  # bytes of memory that one takes
 
 
 def _text(longest: int) -> bytes:
@@ -56,53 +54,21 @@ def _text(longest: int) -> bytes:
 
 def _value(part: bytes) -> bytes:
     """Match a part, or a tuple of one to three of them: its opcode comes after them."""
-    return (
-        part
-        + b"(?:"
-        + part
-        + rb"(?:\x86"
-        + _MEMO
-        + b"|"
-        + part
-        + rb"\x87"
-        + _MEMO
-        + rb")|\x85"
-        + _MEMO
-        + b")?"
-    )
-
-
-def _instance(part: bytes) -> bytes:
-    """Match an instance with attributes: by name, for slots in a tuple."""
-    named = rb"N?\}" + _MEMO + rb"\((?:" + _TEXT + part + rb"){1,100}u(?:\x86" + _MEMO + b")?"
-    return _CLASS + rb"\)\x81" + _MEMO + named + b"b"
+    return rb"%b(?:%b(?:\x86%b|%b\x87%b)|\x85%b)?" % (part, part, _MEMO, part, _MEMO, _MEMO)
 
 
 def _row(part: bytes) -> bytes:
     """Match a value, or a dictionary or list of values."""
     value = _value(part)
     entry = _TEXT + value
-    dictionary = rb"\}" + _MEMO + rb"(?:\((?:" + entry + b"){1,1000}u|" + entry + b"s|" + _NO_CONTENTS + b")"
-    numbers = rb"\((?:" + _NUMBER + b"){1,1000}e"  # much faster than values
-    items = (
-        rb"\]"
-        + _MEMO
-        + b"(?:"
-        + numbers
-        + rb"|\((?:"
-        + value
-        + b"){1,1000}e|"
-        + value
-        + b"a|"
-        + _NO_CONTENTS
-        + b")"
-    )
-    return b"(?:" + value + b"|" + dictionary + b"|" + items + b")"
+    dictionary = rb"\}%b(?:\((?:%b){1,1000}u|%bs|%b)" % (_MEMO, entry, entry, _NO_CONTENTS)
+    numbers = rb"\((?:%b){1,1000}e" % _NUMBER  # much faster than values
+    items = rb"\]%b(?:%b|\((?:%b){1,1000}e|%ba|%b)" % (_MEMO, numbers, value, value, _NO_CONTENTS)
+    return b"(?:%b|%b|%b)" % (value, dictionary, items)
 
 
 _MEMO = rb"\x94?"
 _NO_CONTENTS = rb"(?!\()"  # after a list or dictionary
-_CLASS = rb"c[^\n]{1,99}\n[^\n]{1,99}\n"
 _TEXT = _text(31)
 _NUMBER = rb"G.{8}|K.|J.{4}|M..|[N\x88\x89)]|\x8a(?:\x05.{5}|\x06.{6}|\x07.{7}|\x08.{8})"
 _REFERENCE = re.compile(b"h.", re.DOTALL)
@@ -127,15 +93,6 @@ def _rows_of_rows() -> re.Pattern[bytes]:
     return re.compile(_row(row) + b"{1,1000}", re.DOTALL)
 
 
-@cache
-def _instances() -> re.Pattern[bytes]:
-    """Match instances and what calls return, each perhaps after the key that it has in a dictionary."""
-    made = _CLASS + rb"(?!\)\x81)(?:" + _LONG_TUPLE + b"|" + _value(_ATOM) + rb")[\x81R]" + _MEMO
-    part = b"(?:" + _row(_ATOM) + b"|" + made + b")"
-    inner = b"(?:" + part + b"|" + _instance(part) + b")"
-    return re.compile(b"(?:" + _ATOM + b"?(?:" + _instance(inner) + b"|" + made + b")){1,1000}", re.DOTALL)
-
-
 def _is_short_text(value: Any) -> bool:
     return type(value) is str and len(value) <= _LONGEST_TEXT and value != ARRAY_TYPE
 
@@ -150,13 +107,13 @@ class _NotText:
 class _Reader(pickle.Unpickler):
     """pickle's own reader. given: objects that it gets for the persistent ids 0, 1, 2, ..."""
 
-    def __init__(self, data: bytes, given: Sequence[Any], find: Callable[[str, str], Any]) -> None:
-        super().__init__(io.BytesIO(data))
+    def __init__(self, data: bytes, given: Sequence[Any]) -> None:
+        # Without a frame it would ask the stream for each opcode.
+        super().__init__(io.BytesIO(b"\x95" + len(data).to_bytes(8, "little") + data))
         self._given = given
-        self._find = find
 
     def find_class(self, module: str, name: str) -> Any:
-        return self._find(module, name)
+        raise pickle.UnpicklingError("a name in a run of plain values")
 
     def persistent_load(self, number: Any) -> Any:
         return self._given[number]
@@ -165,18 +122,15 @@ class _Reader(pickle.Unpickler):
 class PlainRuns:
     """Reads the plain runs of one pickle onto the stack. next_try: the position from which to call read."""
 
-    def __init__(
-        self, data: bytes, budget: Budget, stack: list[Any], memo: list[Any], classes: KnownClasses
-    ) -> None:
+    def __init__(self, data: bytes, budget: Budget, stack: list[Any], memo: list[Any]) -> None:
         self.next_try = 0 if len(data) >= _SMALL_PICKLE else len(data) + 1
         self._data = data
         self._budget = budget
         self._stack = stack
         self._memo = memo
-        self._classes = classes
         self._expressions = [_atoms, _rows]
-        if len(data) >= _LARGE_PICKLE:
-            self._expressions += [_instances, _rows_of_rows] if _HAS_ATOMIC_GROUPS else [_instances]
+        if len(data) >= _LARGE_PICKLE and _HAS_ATOMIC_GROUPS:
+            self._expressions.append(_rows_of_rows)
         self._window, self._failures = _WINDOW[0], 0
 
     def read(self, position: int, after: int) -> int:
@@ -222,25 +176,13 @@ class PlainRuns:
         if ARRAY_TYPE.encode() in run:
             return False
         self._budget.take_plain(_CONTAINER, len(run) - len(run.translate(None, _CONTAINERS)))
-        self._budget.take_plain(_INSTANCE, run.count(b"\x81"))
         if self._memo or b"\x94" in run:
             return self._build_with_memo(run)
         try:
-            self._stack += self._values(self._reader(b"(" + run + b"l."), run)
+            self._stack += _Reader(b"(" + run + b"l.", ()).load()
         except Exception:
             return False
         return True
-
-    def _values(self, reader: _Reader, run: bytes) -> list[Any]:
-        """Return the values of a run. Raises whatever speaks against them."""
-        values: list[Any] = reader.load()
-        if b"\x81" in run:
-            self._classes.check(values)
-        return values
-
-    def _reader(self, data: bytes, given: Sequence[Any] = ()) -> _Reader:
-        # Without a frame it would ask the stream for each opcode.
-        return _Reader(b"\x95" + len(data).to_bytes(8, "little") + data, given, self._classes.finder(data))
 
     def _build_with_memo(self, run: bytes) -> bool:
         not_text = _NotText()
@@ -250,9 +192,9 @@ class PlainRuns:
         # Fill what the run can refer to, so that what it adds itself comes after that.
         head = b"M" + (len(given) - 1).to_bytes(2, "little") + b"Q" + b"\x94" * _REFERABLE + b"0"
         head += b"".join(b"K%cQq%c0" % (n, n) for n in texts)
-        reader = self._reader(head + b"(" + run + b"l.", given)
+        reader = _Reader(head + b"(" + run + b"l.", given)
         try:
-            values = self._values(reader, run)
+            values = reader.load()
         except Exception:
             return False
         added = list(reader.memo.copy().values())[_REFERABLE:]

@@ -121,6 +121,8 @@ def owner_of(module: str) -> Owner | None:
     """Return who has written a module that has been imported."""
     if module == "__main__":
         return Owner.USER
+    if not issubclass(type(sys.modules[module]), ModuleType):  # a library has put something else there
+        return None
     spec = _names_of(sys.modules[module]).get("__spec__")
     return _owner_by_file(module, spec.origin) if type(spec) is ModuleSpec else None
 

@@ -36,7 +36,10 @@ class Tolerant(Interpreter):
         given = [self._to_value(each, "") for each in args] if isinstance(args, tuple) else []
         if isinstance(error, UntrustedResult) and not asked:
             raise error
-        if asked:
+        if getattr(error, "checked", False):
+            if not self.missing:  # else it is probably because of a stand-in among its parts
+                self.missing[f"{asked} in this form"] = None
+        elif asked:
             # Naming a class admits its instances, also as keys. It changes nothing about how they are made.
             how = getattr(error, "how", "")
             self.missing[asked if how in ("", "as a key") else f"{asked} {how}"] = None
@@ -71,8 +74,11 @@ class Tolerant(Interpreter):
     def _furnish(self, made: Any, state: Any) -> None:
         if type(made) is StandIn:
             made.complete(state)
-        else:
+            return
+        try:
             super()._furnish(made, state)
+        except UntrustedResult as error:
+            self._refused(error, None, ())
 
     def _complete(self, made: Any, state: Any) -> None:
         if type(made) is StandIn:

@@ -42,22 +42,6 @@ _KINDS: dict[Key, type] = {
         *(datetime.timedelta, Decimal, Fraction, OrderedDict, Counter),
     )
 }
-_NUMBERS = {
-    *(
-        "bool",
-        "bool_",
-        "intc",
-        "uintc",
-        "longlong",
-        "ulonglong",
-        "longdouble",
-        "clongdouble",
-        "str_",
-        "bytes_",
-    ),
-    *("int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "void", "datetime64"),
-    *("timedelta64", "float16", "float32", "float64", "complex64", "complex128"),
-}
 _SEPARATORS = re.compile(r"[/\\]")
 _PART, _DEQUE, _ENTRY = 150, 800, 100  # bytes of memory: of a path's part, a deque, a place in a dictionary
 
@@ -100,7 +84,7 @@ def _range(*bounds: int) -> range:
 def _slice(*bounds: Any) -> slice:
     for bound in bounds:
         if type(bound) not in _BOUNDS and type(bound).__module__ not in _BOUNDS_OF:
-            raise TypeError(f"a slice of {type(bound).__name__}")
+            raise refusal("builtins.slice", f"of {type(bound).__name__}", checked=True)
     return slice(*bounds)
 
 
@@ -215,19 +199,11 @@ class _Counted:
         return whole.joinpath(*parts[1:]) if len(parts) > 1 else whole
 
 
-def _namespace() -> types.SimpleNamespace:
-    return types.SimpleNamespace()
-
-
 def _tuple(items: Any) -> tuple[Any, ...]:
     """Build what `date.isocalendar` returns, which its pickle makes a plain tuple."""
     if type(items) is not tuple:
         raise TypeError("invalid tuple")
     return items
-
-
-def _ordered_dict() -> OrderedDict[Any, Any]:
-    return OrderedDict()
 
 
 def _defaultdict(factory: Any = None) -> defaultdict[Any, Any]:
@@ -245,8 +221,8 @@ def kind_of_data(key: Key) -> type | None:
     module, name = key
     if module == "numpy":
         numpy = sys.modules.get("numpy")
-        found = getattr(numpy, name, None) if name in _NUMBERS else None
-        return found if isinstance(found, type) else None
+        found = numpy and vars(numpy).get(name)
+        return found if numpy and type(found) is type and issubclass(found, numpy.generic) else None
     return _KINDS.get(key)
 
 
@@ -276,14 +252,14 @@ _BUILDERS: dict[Key, Build] = {
     ("builtins", "xrange"): _range,
     ("builtins", "tuple"): _tuple,
     ("builtins", "slice"): _slice,
-    ("collections", "OrderedDict"): _ordered_dict,
+    ("collections", "OrderedDict"): lambda: OrderedDict(),  # noqa: PLW0108  without arguments
     ("collections", "defaultdict"): _defaultdict,
     ("datetime", "date"): _date,
     ("datetime", "datetime"): _datetime,
     ("datetime", "time"): _time,
     ("datetime", "timedelta"): _timedelta,
     ("datetime", "timezone"): _timezone,
-    ("types", "SimpleNamespace"): _namespace,
+    ("types", "SimpleNamespace"): lambda: types.SimpleNamespace(),  # noqa: PLW0108
     ("zoneinfo", "ZoneInfo"): _zone_by_name,
     ("zoneinfo", "ZoneInfo._unpickle"): _zone_by_name,
 }
@@ -309,4 +285,7 @@ def complete_uuid(made: uuid.UUID, state: Any) -> None:
     number = state.get("int") if type(state) is dict else None
     if type(number) is not int or not 0 <= number < 1 << 128:
         raise UntrustedResult("the result is damaged: a UUID of something other than a number")
+    if not state.keys() <= {"int", "is_safe"}:
+        raise refusal("uuid.UUID", "with more than its number")
     object.__setattr__(made, "int", number)
+    object.__setattr__(made, "is_safe", uuid.SafeUUID(state.get("is_safe")))

@@ -1,7 +1,5 @@
 """Biopython: an inexact position in a sequence is a number and its limits."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

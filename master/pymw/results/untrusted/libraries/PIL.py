@@ -1,9 +1,5 @@
 """Pillow: an image is its raw pixels. No decoder of a file format gets them."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 from PIL import Image

@@ -1,22 +1,8 @@
 """What is known of libraries whose objects are more than their attributes.
 
 Most classes need no description: their instances are data, and are built without a line of the library being
-run. A description says it of others. It is a module that is found by the library's name, here or among the
-entry points of the group "pymw.values", and may have
-
-CALLS: by the name of what the library's pickles call, the function that returns its value instead.
-NEW: by the name of a class, the function that makes an instance of it or of a class below it, from the class
-    and the arguments of `__new__`.
-STATES: by the name of a class, the function that completes such an instance, from the instance and what the
-    pickle has for `__setstate__`.
-VALUES: by name, classes, functions and methods that may be in a value as themselves: all that they do is
-    convert data.
-DATA: names of classes whose instances are data although they have methods, such as `__getattr__`, that run
-    unasked: these do no harm. Of numpy's arrays only such classes, and those that their library bases on
-    them, are built.
-UNIQUE: names of classes whose `__hash__` is about the instance itself, not about what it contains.
-COSTS: by a name in CALLS or STATES, the bytes that the value takes if these may be many: a number, or a
-    function of the call's arguments or of the state.
+run. A description is a module that is found by the library's name, here or among the entry points of the
+group "pymw.values". docs/security.md lists its tables; accounting.py runs their functions.
 
 The functions get whatever a stranger sends. They must check it, and may only arrange data: no evaluation of
 text, no files, no imports, and no more time and memory than their arguments take.
@@ -38,7 +24,7 @@ GROUP = "pymw.values"
 _OWN = frozenset(module.name for module in iter_modules(__path__))
 
 # What workers themselves write of a library.
-_FORMS = {"pymw_worker.frames": "polars", "pymw_worker.molecules": "rdkit"}
+_FORMS = {"pymw_worker.frames": "polars", "pymw_worker.molecules": "rdkit", "pymw_worker.zones": "dateutil"}
 
 _TOOLS = ("conftest", "distutils", "f2py", "testing", "tests")  # parts of libraries that no value is of
 _RENAMED = ("numpy.core",)  # of which nothing is left but warnings
@@ -49,6 +35,16 @@ Function = Callable[..., Any]
 bases_of: Callable[[type], tuple[type, ...]] = type.__dict__["__mro__"].__get__
 _module_of: Callable[[type], Any] = type.__dict__["__module__"].__get__
 _qualname_of: Callable[[type], str] = type.__dict__["__qualname__"].__get__
+
+
+def rebuilds(*parts: str | int) -> Callable[[Function], Function]:
+    """Mark the parts, by name or position, that a description's function makes anew or converts."""
+
+    def mark(function: Function) -> Function:
+        vars(function)["rebuilt"] = parts
+        return function
+
+    return mark
 
 
 @lru_cache(maxsize=1)
@@ -131,20 +127,20 @@ def cost(name: str, *args: Any) -> int:
 
 def is_unique(base: type) -> bool:
     """Return whether a class's hashes differ for each instance."""
-    return _name(base) in _of(_top_of(base), "UNIQUE")
+    return name_of(base) in _of(_top_of(base), "UNIQUE")
 
 
 @lru_cache(maxsize=4096)
 def _by_class(cls: type, table: str) -> Function | None:
     for base in bases_of(cls):
-        if found := _of(_top_of(base), table).get(_name(base)):
+        if found := _of(_top_of(base), table).get(name_of(base)):
             return found  # type: ignore[no-any-return]
     return None
 
 
 def is_data(base: type) -> bool:
     """Return whether a class's own methods do no harm."""
-    return any(_name(base) in _of(_top_of(base), table) for table in ("DATA", "NEW", "STATES"))
+    return any(name_of(base) in _of(_top_of(base), table) for table in ("DATA", "NEW", "STATES"))
 
 
 def is_kind_of_data(cls: type) -> bool:
@@ -157,5 +153,6 @@ def _top_of(cls: type) -> str:
     return module.partition(".")[0] if type(module) is str else ""  # it may have none
 
 
-def _name(cls: type) -> str:
+def name_of(cls: type) -> str:
+    """Return the full name of a class."""
     return f"{_module_of(cls)}.{_qualname_of(cls)}"

@@ -1,9 +1,5 @@
 """astropy: quantities are arrays with a unit; units are the program's own, and stay as they are."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import re
 import sys
 from typing import Any
@@ -12,6 +8,9 @@ from astropy import coordinates, cosmology, units
 from astropy.coordinates import representation
 from astropy.table import BST, SCEngine, SortedArray, Table
 from astropy.units.core import IrreducibleUnit, UnitBase, get_current_unit_registry
+
+from pymw.results.untrusted.classes import set_attributes
+from pymw.results.untrusted.libraries import rebuilds
 
 
 def _unit(cls: Any, names: Any, _registered: Any) -> Any:
@@ -37,8 +36,11 @@ def _details(made: Any, state: Any) -> None:
         made._attrs = state
 
 
-def _ignore(_made: Any, _state: Any) -> None:
-    """Leave a unit as the program has it."""
+@rebuilds("__doc__", "_hash", "_type_id")
+def _fill_unit(made: Any, state: Any) -> None:
+    """Complete a new unit; leave one of the program's as it is."""
+    if get_current_unit_registry().registry.get(made.name) is not made:
+        set_attributes(made, state)
 
 
 def _column(made: Any, state: Any) -> None:
@@ -100,7 +102,7 @@ CALLS = {"astropy.units.core._recreate_irreducible_unit": _unit}
 NEW = {"astropy.time.core.TimeBase": _moment}
 STATES = {
     "astropy.utils.data_info.DataInfo": _details,
-    "astropy.units.core.IrreducibleUnit": _ignore,
+    "astropy.units.core.IrreducibleUnit": _fill_unit,
     "astropy.table.column.BaseColumn": _column,
     "astropy.table.table.Table": _table,
 }

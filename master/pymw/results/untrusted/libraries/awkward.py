@@ -1,9 +1,5 @@
 """Awkward Array: a form and its buffers, which are checked in full: compiled code trusts the offsets."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import awkward

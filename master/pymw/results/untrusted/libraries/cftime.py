@@ -1,9 +1,5 @@
 """cftime: dates in the calendars of climate models are numbers, and the name of a calendar."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import cftime

@@ -1,14 +1,11 @@
 """dateutil: time zones by their offset, or by a name that this computer knows."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import datetime
 from typing import Any
 
 from dateutil import tz
 
+from pymw.results.untrusted.libraries import rebuilds
 from pymw.results.untrusted.standard_types import zones
 
 
@@ -18,7 +15,7 @@ def _offset(name: Any, offset: Any) -> Any:
     return tz.tzoffset.instance(name, offset)  # type: ignore[attr-defined, unused-ignore]
 
 
-def _zone(_cls: Any, name: Any, *_rules: Any) -> Any:
+def _zone(name: Any) -> Any:
     if type(name) is not str or name not in zones():  # gettz would open any other as a file
         raise ValueError("an unknown time zone")
     return tz.gettz(name)
@@ -27,5 +24,6 @@ def _zone(_cls: Any, name: Any, *_rules: Any) -> Any:
 CALLS = {
     "dateutil.tz.tz.tzutc": lambda: tz.UTC,
     "dateutil.tz.tz.tzoffset": _offset,
-    "dateutil.tz._tzfile._unpickle": _zone,
+    "pymw_worker.zones.by_name": _zone,
+    "dateutil.tz._tzfile._unpickle": rebuilds(2, 3)(lambda _cls, name, _file, _rules: _zone(name)),
 }

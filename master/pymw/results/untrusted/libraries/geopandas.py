@@ -1,9 +1,5 @@
 """geopandas: columns of geometries as well-known binary."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import numpy

@@ -1,9 +1,5 @@
 """igraph: a graph is a number of vertices, pairs of them, and attributes."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import igraph

@@ -3,10 +3,6 @@
 asteval, which does that, can do much more than arithmetic. So only arithmetic is let in.
 """
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import ast
 from types import FunctionType
 from typing import Any

@@ -1,20 +1,18 @@
 """networkx: graphs are dictionaries in attributes; views are made anew from their graph."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import networkx
 from networkx.classes import reportviews
 
 from pymw.results.untrusted.classes import named, set_attributes
+from pymw.results.untrusted.libraries import rebuilds
 from pymw.results.untrusted.placeholders import refusal
 
 _CACHE = "__networkx_cache__"  # for its backends; a copy begins without
 
 
+@rebuilds(_CACHE)
 def _graph(made: Any, state: Any) -> None:
     attributes = named(type(made), state)
     set_attributes(made, {name: value for name, value in attributes.items() if name != _CACHE})

@@ -1,13 +1,13 @@
 """numpy: polynomials, and random generators, which trust their state: a wrong position reads other memory."""
 
-from __future__ import annotations
-
+import copy
 from typing import Any
 
 import numpy
 from numpy.random import BitGenerator, Generator, RandomState, SeedSequence
 
 from pymw.results.untrusted.classes import named
+from pymw.results.untrusted.libraries import rebuilds
 
 _BITS = 128  # of a whole number in a generator's state
 _MOST = {"pos": 624, "buffer_pos": 4, "has_uint32": 1, "has_gauss": 1, "uinteger": (1 << 32) - 1}
@@ -18,25 +18,21 @@ def _poly1d(made: Any, state: Any) -> None:
     """Set what its properties read: an array of numbers, and the variable's name."""
     attributes = named(type(made), state)
     coefficients, variable = attributes["coeffs"], attributes["_variable"]
-    if (
-        type(coefficients) is not numpy.ndarray
-        or coefficients.ndim != 1
-        or coefficients.dtype.kind not in "biufcO"
-    ):
+    if type(coefficients) is not numpy.ndarray or coefficients.ndim != 1 or coefficients.dtype.kind in "SUV":
         raise TypeError("a polynomial that does not consist of numbers")
     if type(variable) is not str:
         raise TypeError("a variable without a name")
     made.__dict__.update(coeffs=coefficients, _variable=variable)
 
 
+@rebuilds(0)
 def _bit_generator(cls: Any = None) -> Any:
-    if (
-        not isinstance(cls, type)
-        or not issubclass(cls, BitGenerator)
-        or cls.__module__[:13] != "numpy.random."
-    ):
+    """Make a generator of bits. numpy 1 sends its name, and no seeds: then it has new ones, as in pickle."""
+    if type(cls) is str:
+        cls = vars(numpy.random).get(cls)
+    if type(cls) is not type or not issubclass(cls, BitGenerator) or cls.__module__[:13] != "numpy.random.":
         raise TypeError("invalid generator of bits")
-    return cls(0)
+    return cls()
 
 
 def _fill_bit_generator(made: Any, state: Any) -> None:
@@ -65,16 +61,21 @@ def _check_like(model: Any, given: Any, name: str = "") -> None:
         raise ValueError("the state of another generator")
 
 
-def _generator(bits: Any) -> Any:
-    if not isinstance(bits, BitGenerator):
-        raise TypeError("invalid generator of bits")
-    return Generator(bits)
+def _around_bits(kind: Any) -> Any:
+    """Return what makes a Generator or a RandomState. numpy 1 sends a name, and what finds it."""
+
+    @rebuilds(0, 1)
+    def build(bits: Any, _find: Any = None) -> Any:
+        return kind(bits if isinstance(bits, BitGenerator) else _bit_generator(bits))
+
+    return build
 
 
-def _random_state(bits: Any) -> Any:
-    if not isinstance(bits, BitGenerator):
-        raise TypeError("invalid generator of bits")
-    return RandomState(bits)
+@rebuilds("bit_generator", "state", "has_uint32", "uinteger", "buffer", "buffer_pos")
+def _fill_generator(made: Any, state: Any) -> None:
+    """Pass a state of numpy 1 on to the generator of bits."""
+    _check_like(made.bit_generator.state, state)
+    made.bit_generator.state = state
 
 
 def _fill_random_state(made: Any, state: Any) -> None:
@@ -82,6 +83,7 @@ def _fill_random_state(made: Any, state: Any) -> None:
     made.set_state(state)
 
 
+@rebuilds(1)
 def _seeds(cls: Any, _checksum: Any, state: Any) -> Any:
     if cls is not SeedSequence or state is not None:
         raise TypeError("invalid seeds")
@@ -94,11 +96,10 @@ def _fill_seeds(made: Any, state: Any) -> None:
     numbers = list(entropy) if type(entropy) in (list, tuple) else [entropy] * (entropy is not None)
     if type(key) is not tuple or not {int}.issuperset(map(type, [*numbers, *key, spawned, size])):
         raise TypeError("seeds of something other than numbers")
-    if max(
-        len(numbers), len(key), *map(int.bit_length, [*numbers, *key])
-    ) > _LONGEST_SEED or size not in range(4, 65):
+    longest = max(len(numbers), len(key), *map(int.bit_length, [*numbers, *key]))
+    if longest > _LONGEST_SEED or size not in range(4, 65):
         raise ValueError("too many seeds")
-    made.__init__(entropy, spawn_key=key, pool_size=size, n_children_spawned=spawned)
+    made.__init__(copy.copy(given), spawn_key=key, pool_size=size, n_children_spawned=spawned)
 
 
 DATA = {"numpy.polynomial._polybase.ABCPolyBase"}
@@ -108,8 +109,8 @@ VALUES = {
 }
 CALLS = {
     "numpy.random._pickle.__bit_generator_ctor": _bit_generator,
-    "numpy.random._pickle.__generator_ctor": _generator,
-    "numpy.random._pickle.__randomstate_ctor": _random_state,
+    "numpy.random._pickle.__generator_ctor": _around_bits(Generator),
+    "numpy.random._pickle.__randomstate_ctor": _around_bits(RandomState),
     "numpy.random.bit_generator.__pyx_unpickle_SeedSequence": _seeds,
     "numpy.ma.core.MaskedConstant": lambda: numpy.ma.masked,
 }
@@ -120,6 +121,7 @@ NEW = {
 }
 STATES = {
     "numpy.poly1d": _poly1d,
+    "numpy.random._generator.Generator": _fill_generator,
     "numpy.random.bit_generator.BitGenerator": _fill_bit_generator,
     "numpy.random.bit_generator.SeedSequence": _fill_seeds,
     "numpy.random.mtrand.RandomState": _fill_random_state,

@@ -1,7 +1,5 @@
 """obspy: records of earthquakes, whose headers are dictionaries with names as attributes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pymw.results.untrusted.classes import set_attributes

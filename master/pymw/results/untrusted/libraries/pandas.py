@@ -1,9 +1,5 @@
 """pandas: its times and intervals, and what it computes when it is asked (windows, groups)."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import datetime
 import re
 from typing import Any

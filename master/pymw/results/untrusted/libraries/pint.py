@@ -1,9 +1,5 @@
 """pint: a number and the names of its units, which must be in the program's own registry."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from fractions import Fraction

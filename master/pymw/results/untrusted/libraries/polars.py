@@ -1,9 +1,5 @@
 """polars: columns as workers write them (pymw_worker.frames), and types."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import Any
 

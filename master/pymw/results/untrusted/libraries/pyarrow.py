@@ -1,9 +1,5 @@
 """pyarrow: types, and arrays of buffers, which are checked in full: Arrow itself trusts places in them."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import datetime
 from collections.abc import Callable
 from decimal import Decimal
@@ -14,42 +10,12 @@ import pyarrow
 from pymw.results.untrusted.nesting import ATOMS
 
 _MOST_LEVELS = 32  # of arrays in each other
-_PARTS = (
-    pyarrow.DataType,
-    pyarrow.Field,
-    pyarrow.Schema,
-    pyarrow.Array,
-    pyarrow.ChunkedArray,
-    pyarrow.Buffer,
-)
+_ARRAYS = (pyarrow.Array, pyarrow.ChunkedArray, pyarrow.Buffer)
+_PARTS = (pyarrow.DataType, pyarrow.Field, pyarrow.Schema, *_ARRAYS)
 _TIMES = (datetime.date, datetime.datetime, datetime.time, datetime.timedelta, Decimal)
-_TYPES = [
-    "type_for_alias",
-    "timestamp",
-    "time32",
-    "time64",
-    "duration",
-    "decimal32",
-    "decimal64",
-    "decimal128",
-    "decimal256",
-    "binary",
-    "list_",
-    "large_list",
-    "struct",
-    "map_",
-    "dictionary",
-    "field",
-    "schema",
-    "list_view",
-    "large_list_view",
-    "union",
-    "uuid",
-    "bool8",
-    "json_",
-    "opaque",
-    "fixed_shape_tensor",
-]
+_TYPES = """type_for_alias timestamp time32 time64 duration decimal32 decimal64 decimal128 decimal256 binary
+    list_ large_list struct map_ dictionary field schema list_view large_list_view union uuid bool8 json_
+    opaque fixed_shape_tensor""".split()  # noqa: SIM905
 
 
 def _check(value: Any, level: int = 0) -> None:
@@ -107,3 +73,4 @@ CALLS = {
     "pyarrow.lib._reconstruct_record_batch": _batch,
     "pyarrow.lib._reconstruct_table": _table,
 }
+COSTS = {"pyarrow.lib.chunked_array": lambda chunks, *_: sum(each.nbytes for each in chunks)}

@@ -1,7 +1,5 @@
 """pydantic: a model is its fields. As with dataclasses, no validator runs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pymw.results.untrusted.classes import named, set_attributes

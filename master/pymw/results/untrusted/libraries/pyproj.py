@@ -1,11 +1,10 @@
 """pyproj: a coordinate system is the text that describes it."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 
-_TEXT = re.compile(r"[A-Z]{2,10}:\d{1,7}|[A-Z]{4,20}\[[^\0]{1,20000}\]", re.ASCII)  # no paths of files
+# An authority's code, or well-known text. The texts of PROJ itself may name files.
+_TEXT = re.compile(r"(?i)[A-Z]{2,10}:\w{1,9}(\+\d{1,7})?|[A-Z_]{4,20}\[[^\0]{1,20000}\]", re.ASCII)
 
 
 def _system(made: Any, state: Any) -> None:

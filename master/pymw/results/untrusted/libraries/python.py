@@ -1,7 +1,5 @@
 """Python's own library: what its classes keep elsewhere than in attributes."""
 
-from __future__ import annotations
-
 import array
 import io
 import ipaddress
@@ -14,7 +12,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from pymw.results.untrusted.classes import name_of, set_attributes
+from pymw.results.untrusted.classes import set_attributes
+from pymw.results.untrusted.libraries import name_of, rebuilds
 from pymw.results.untrusted.placeholders import refusal
 
 _LONGEST_ADDRESS = 100  # characters
@@ -55,6 +54,7 @@ def _new_file(cls: Any) -> Any:
     return cls()
 
 
+@rebuilds(2, 3)  # no attributes may be None or {}
 def _file(made: io.BytesIO | io.StringIO, state: Any) -> None:
     """Fill a file in memory. Writing at a position beyond its end would allocate all of the gap."""
     contents, *_, position, attributes = state
@@ -65,15 +65,12 @@ def _file(made: io.BytesIO | io.StringIO, state: Any) -> None:
     made.__setstate__(state)  # type: ignore[union-attr]
 
 
-def _array(kind: Any, code: Any, _format: Any, data: Any) -> array.array[Any]:
-    if (
-        kind is not array.array
-        or type(code) is not str
-        or code not in "bBhHiIlLqQfd"
-        or type(data) is not bytes
-    ):
-        raise TypeError("invalid array")
-    return array.array(code, data)
+@rebuilds(1, 2, 3)
+def _array(kind: Any, code: Any, form: Any, data: Any) -> Any:
+    """Build an array of numbers. form: their size and byte order on the sender's computer."""
+    if kind is not array.array or code not in tuple("bBhHiIlLqQfd") or form not in range(18):
+        raise TypeError("not an array of numbers")
+    return vars(array)["_array_reconstructor"](kind, code, form, data)
 
 
 def _random(made: random.Random, state: Any) -> None:

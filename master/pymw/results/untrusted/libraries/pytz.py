@@ -1,9 +1,5 @@
 """pytz: time zones as this computer has them; its own reader would add a stranger's offsets to them."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import pytz

@@ -1,9 +1,5 @@
 """quantities: arrays with powers of units, which must be in the program's own registry."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 import numpy

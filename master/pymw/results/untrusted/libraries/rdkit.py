@@ -1,9 +1,5 @@
 """rdkit: molecules as workers write them (pymw_worker.molecules). Its own reader crashes on altered bytes."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from typing import Any
 
 from pymw_worker import molecules

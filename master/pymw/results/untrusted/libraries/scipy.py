@@ -1,9 +1,5 @@
 """scipy: compiled code trusts the places that sparse arrays, trees and splines name, so these are checked."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import sys
 from typing import Any
 
@@ -11,8 +7,10 @@ import numpy
 from scipy import interpolate, spatial, special, stats
 
 from pymw.results.untrusted.classes import named, set_attributes
+from pymw.results.untrusted.libraries import rebuilds
 
 _ARRAYS = ("data", "indices", "indptr", "offsets", "rows")  # of sparse arrays
+_SETTINGS = (int, float, numpy.number, numpy.random.RandomState, numpy.random.Generator, type(None))
 
 
 def _sparse(made: Any, state: Any) -> None:
@@ -32,21 +30,38 @@ def _sparse(made: Any, state: Any) -> None:
         made._check()
 
 
+@rebuilds("__doc__", "_parse_arg_template", "vecentropy")
 def _distribution(made: Any, state: Any) -> None:
-    """Find a distribution of scipy.stats by its name. Its own __setstate__ runs text of the state."""
+    """Find a distribution of scipy.stats by its name, and take only numbers and generators from the state.
+
+    scipy runs the text of its template and of its shapes, which therefore stay this computer's.
+    """
     name = state["name"]
-    found = getattr(stats, name, None) if type(name) is str and name.isidentifier() else None
+    found: Any = vars(stats).get(name) if type(name) is str else None
     if type(found) is not type(made):
         raise ValueError("a distribution that scipy.stats does not have")
-    made.__dict__.update(vars(found))
+    own = vars(found)
+    parameters = dict(own["_ctor_param"])
+    for key, value in state["_ctor_param"].items():
+        if key in parameters and (
+            isinstance(value, _SETTINGS) or (type(value) is str and value == own.get(key))
+        ):
+            parameters[key] = value
+    settings = {key: value for key, value in state.items() if key in own and isinstance(value, _SETTINGS)}
+    vars(made).update(own | settings, _ctor_param=parameters, numargs=own["numargs"])
+    made._attach_methods()
 
 
+@rebuilds(0, 7)
 def _tree(made: Any, state: Any) -> None:
-    """Grow a tree anew from its points."""
-    points = next(
-        each for each in state if type(each) is numpy.ndarray and each.dtype == "f8" and each.ndim == 2
-    )
-    spatial.cKDTree.__init__(made, points)
+    """Grow a tree anew from its points. Its state does not say how it was split, but their order shows it."""
+    points, leaf_size, order, box = state[1], state[4], state[7], state[8]
+    if type(points) is not numpy.ndarray or type(box) not in (numpy.ndarray, type(None)):
+        raise TypeError("a tree that does not consist of arrays")
+    for is_compact, is_balanced in ((True, True), (False, False), (True, False), (False, True)):
+        spatial.cKDTree.__init__(made, points, leaf_size, is_compact, True, is_balanced, box)
+        if type(order) is not numpy.ndarray or numpy.array_equal(made.indices, order):
+            return
 
 
 def _hull(made: Any, state: Any) -> None:
@@ -95,16 +110,10 @@ def _fitted(made: Any, state: Any) -> None:
 
 DATA = {"scipy._lib._util._RichResult", "scipy.optimize._optimize.OptimizeResult"}
 _FITTED = "scipy.interpolate._fitpack2"
-_STEPS = (
-    "_call_linear_np",
-    "_call_linear",
-    "_call_nearest",
-    "_call_previousnext",
-    "_call_spline",
-    "_call_nan_spline",
-)
+_STEPS = [name for name in vars(interpolate.interp1d) if name.startswith("_call_")]
 _SPECIAL = ("scipy.special._special_ufuncs", "scipy.special._ufuncs")
 _ARRAY_MODULES = ("scipy._lib.array_api_compat.numpy", "numpy")
+_ALIASES = "scipy._lib.array_api_compat.numpy._aliases"
 VALUES = {
     **{name: sys.modules[name] for name in _ARRAY_MODULES if name in sys.modules},
     **{
@@ -113,12 +122,12 @@ VALUES = {
         for name, found in vars(special).items()
         if isinstance(found, numpy.ufunc)
     },
-    "scipy._lib.array_api_compat.numpy._aliases.asarray": numpy.asarray,
+    f"{_ALIASES}.asarray": sys.modules.get(_ALIASES, numpy).asarray,
     f"{_FITTED}.UnivariateSpline": interpolate.UnivariateSpline,
     f"{_FITTED}.LSQUnivariateSpline": interpolate.LSQUnivariateSpline,
     f"{_FITTED}.InterpolatedUnivariateSpline": interpolate.InterpolatedUnivariateSpline,
     **{
-        f"scipy.interpolate._interpolate.interp1d.{name}": getattr(interpolate.interp1d, name, None)
+        f"scipy.interpolate._interpolate.interp1d.{name}": getattr(interpolate.interp1d, name)
         for name in _STEPS
     },
 }

@@ -1,15 +1,9 @@
 """shapely: geometries travel as well-known binary (WKB)."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import struct
 from typing import Any
 
 import shapely
-
-from pymw.errors import UntrustedResult
 
 _MOST_LEVELS = 32  # of collections in each other: the reader recurses
 _POINT, _LINE, _POLYGON = 1, 2, 3
@@ -20,12 +14,12 @@ def _from_wkb(data: Any) -> Any:
     if type(data) is not bytes:
         raise TypeError("a geometry that does not consist of bytes")
     if _end_of(data, 0, 0) != len(data):
-        raise UntrustedResult("the result is damaged: a geometry does not end where its bytes do")
+        raise ValueError("a geometry that does not end where its bytes do")
     return shapely.from_wkb(data)
 
 
 def _end_of(data: bytes, start: int, level: int) -> int:
-    """Return where a geometry ends. Raises struct.error, UntrustedResult, IndexError."""
+    """Return where a geometry ends. Raises struct.error, ValueError, IndexError."""
     order = "><"[data[start]]
     (kind,) = struct.unpack_from(order + "I", data, start + 1)
     place = start + 5 + 4 * bool(kind & 0x20000000)  # the number of its coordinate system
@@ -40,7 +34,7 @@ def _end_of(data: bytes, start: int, level: int) -> int:
     if kind == _LINE:
         return place + 8 * dimensions * int(count)
     if kind not in (_POLYGON, *_COLLECTIONS) or level > _MOST_LEVELS:
-        raise UntrustedResult("the result has a geometry of an unknown kind, or too many in each other")
+        raise ValueError("a geometry of an unknown kind, or too many in each other")
     for _ in range(count):
         if kind == _POLYGON:
             (points,) = struct.unpack_from(order + "I", data, place)
@@ -52,7 +46,8 @@ def _end_of(data: bytes, start: int, level: int) -> int:
 
 def _ring(data: Any) -> Any:
     line = _from_wkb(data)
-    return shapely.linearrings(shapely.get_coordinates(line, include_z=line.has_z))
+    ring = shapely.linearrings(shapely.get_coordinates(line, include_z=line.has_z))
+    return shapely.set_srid(ring, shapely.get_srid(line))
 
 
 CALLS = {

@@ -1,9 +1,5 @@
 """scikit-learn: fitted models are attributes; compiled code trusts the places that trees name."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from types import FunctionType
 from typing import Any
 
@@ -15,6 +11,7 @@ from sklearn.neighbors import BallTree, KDTree
 from sklearn.tree._tree import Tree
 
 from pymw.results.untrusted.classes import set_attributes
+from pymw.results.untrusted.libraries import rebuilds
 
 _MOST_FEATURES = 1 << 24
 _LOSSES = [name for name in vars(_loss) if name.startswith("Cy")]
@@ -52,6 +49,7 @@ def _loss_function(cls: Any, *numbers: Any) -> Any:
     return cls(*numbers)
 
 
+@rebuilds(1, 2)
 def _loss_again(cls: Any, _checksum: Any, state: Any) -> Any:
     """Build a loss function without numbers."""
     if state not in (None, ()) or cls not in vars(_loss).values():
@@ -71,12 +69,17 @@ def _neighbours(cls: Any) -> Any:
     return cls(numpy.zeros((1, 1)))
 
 
+@rebuilds(1, 2, 3)
 def _fill_neighbours(made: Any, state: Any) -> None:
-    """Grow a tree anew from its points."""
-    metric = next(each for each in state if isinstance(each, DistanceMetric))
-    if type(state[0]) is not numpy.ndarray or type(state[4]) is not int:
+    """Grow a tree anew from its points and their weights. It keeps its counts of searches."""
+    points, leaf_size, counts, metric, weights = state[0], state[4], state[7:11], state[11], state[12]
+    if not {numpy.ndarray, type(None)}.issuperset((type(points), type(weights))):
         raise TypeError("invalid tree")
-    made.__init__(state[0], leaf_size=state[4], metric=metric)
+    if not {int}.issuperset(map(type, (leaf_size, *counts))) or not isinstance(metric, DistanceMetric):
+        raise TypeError("invalid tree")
+    made.__init__(points, leaf_size=leaf_size, metric=metric, sample_weight=weights)
+    own = made.__getstate__()
+    made.__setstate__((*own[:7], *counts, *own[11:]))
 
 
 def _isotonic(made: Any, state: Any) -> None:
@@ -92,9 +95,8 @@ def _ignore(_made: Any, _state: Any) -> None:
     """Leave a metric as it is: it has no numbers."""
 
 
-_WITHOUT_NUMBERS = [
-    f"{name}Distance{bits}" for name in ("Euclidean", "Manhattan", "Chebyshev") for bits in (64, 32)
-]
+_METRICS = ("Euclidean", "Manhattan", "Chebyshev", "Haversine")
+_WITHOUT_NUMBERS = [f"{name}Distance{bits}" for name in _METRICS for bits in (64, 32)]
 _CHOSEN = (feature_selection, metrics, metrics.pairwise)  # whose functions estimators take as parameters
 VALUES = {
     f"{found.__module__}.{found.__qualname__}": found

@@ -1,7 +1,5 @@
 """sparse: compiled code trusts the coordinates, so they are checked."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy

@@ -4,11 +4,6 @@ A formula is text that statsmodels would evaluate, so it stays text: predict() t
 table. Kalman filters are compiled; statsmodels makes them again from the model's matrices.
 """
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
-import sys
 from types import SimpleNamespace
 from typing import Any
 
@@ -16,10 +11,12 @@ import numpy
 from statsmodels.iolib.table import Cell, Row
 from statsmodels.regression.linear_model import GLS, OLS, WLS
 from statsmodels.tsa.ardl.model import ARDLResults, ARDLResultsWrapper, UECMResults, UECMResultsWrapper
+from statsmodels.tsa.statespace import tools
 from statsmodels.tsa.statespace.kalman_smoother import SmootherResults
 from statsmodels.tsa.statespace.simulation_smoother import SimulationSmoothResults
 
 from pymw.results.untrusted.classes import named, set_attributes
+from pymw.results.untrusted.libraries import rebuilds
 
 _SPACE = "statsmodels.tsa.statespace"
 _COMPILED = {
@@ -37,8 +34,10 @@ _MADE_AGAIN = {
     *("_representations", "_statespaces", "_kalman_filters", "_kalman_smoothers", "_simulators"),
     "_initializations",
 }
+_CHOICES = [name for name in vars(tools) if name.startswith("prefix_")]  # compiled classes by precision
 
 
+@rebuilds("restore_model_spec")
 def _data(made: Any, state: Any) -> None:
     attributes = named(type(made), state)
     attributes.pop("restore_model_spec", None)
@@ -51,14 +50,14 @@ def _negative_binomial(made: Any, state: Any) -> None:
     made._initialize()
 
 
+@rebuilds(*_MADE_AGAIN, *_CHOICES)
 def _matrices(made: Any, state: Any) -> None:
     """Complete a model or its initialization without compiled parts: these check shapes, but not offsets."""
-    tools = sys.modules[f"{_SPACE}.tools"]
     attributes = named(type(made), state)
     for name in attributes:
         if name in _MADE_AGAIN:
             attributes[name] = {}
-        elif name.startswith("prefix_"):
+        elif name in _CHOICES:
             attributes[name] = getattr(tools, name).copy()
     if "blocks" in attributes:
         attributes["blocks"] = blocks = dict(attributes["blocks"])  # the pickle may change the other
@@ -67,6 +66,7 @@ def _matrices(made: Any, state: Any) -> None:
     set_attributes(made, attributes)
 
 
+@rebuilds(0)
 def _bunch(made: Any, _state: Any) -> None:
     """Make the names of a dictionary its attributes, too."""
     set_attributes(made, dict(made))

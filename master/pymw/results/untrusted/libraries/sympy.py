@@ -3,17 +3,15 @@
 Numbers and symbols are made only of numbers and names; everything else is put together as it was.
 """
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import math
 import re
+from types import MemberDescriptorType
 from typing import Any
 
 import sympy
 from sympy.combinatorics import Permutation
 from sympy.core.basic import Atom
+from sympy.core.function import Application
 from sympy.core.logic import fuzzy_and
 from sympy.core.operations import AssocOp, LatticeOp
 from sympy.core.singleton import Singleton
@@ -24,19 +22,16 @@ from sympy.polys.matrices import DomainMatrix
 from sympy.polys.matrices.ddm import DDM
 from sympy.polys.matrices.sdm import SDM
 
+from pymw.results.untrusted.accounting import check_set, set_by
 from pymw.results.untrusted.classes import set_attributes
+from pymw.results.untrusted.libraries import rebuilds
 from pymw.results.untrusted.placeholders import refusal
+from pymw.results.untrusted.program_classes import static
 
 _HEXADECIMAL = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
 _MOST = 1 << 24  # exponent and precision of a number, which is shown with that many digits
 _MOST_BITS, _MOST_DIMENSIONS = 20_000, 64
 _HIGHEST_DEGREE = 10_000  # of a polynomial, which is a list with an entry for each power
-# Pickles have only the parts. Made of these, instances could not even be printed or compared.
-_COMPUTED = frozenset(
-    """AlgebraicNumber BaseScalarField BaseVectorField CrossCovarianceMatrix Differential Dimension Element
-    ExpectationMatrix For G_Function GroebnerBasis Hyper_Function ImmutableSparseNDimArray MatrixSolve
-    RegularPolygon RootSum StateSpace Subs TensMul Tensor VarianceMatrix""".split()  # noqa: SIM905
-)
 
 
 def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
@@ -61,16 +56,13 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
         or not all(isinstance(part, sympy.Basic) for part in parts)
     ):
         raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something other than expressions")
-    if any(base.__name__ in _COMPUTED for base in cls.__mro__):
-        raise refusal(f"{cls.__module__}.{cls.__qualname__}", "with what only its constructor computes")
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)
-    if issubclass(cls, sympy.CRootOf):
-        return _root(cls, *parts)
-    if issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp):
-        return cls._from_args(parts)
+    if issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp | sympy.MatrixExpr):
+        return cls._from_args(parts, all(part.is_commutative for part in parts))
     made = sympy.Basic.__new__(cls, *parts)
     _complete(made, parts)
+    check_set(made, "__new__")
     return made
 
 
@@ -92,7 +84,7 @@ def _rational(numerator: Any, denominator: Any) -> Any:
 def _complete(made: Any, parts: tuple[Any, ...]) -> None:
     """Set what constructors add to the parts."""
     cls = type(made)
-    if isinstance(made, LatticeOp | sympy.Union | sympy.Intersection | sympy.Equivalent | sympy.Xor):
+    if "_argset" in set_by(cls, "__new__"):
         made._argset = frozenset(parts)
     elif isinstance(made, sympy.FiniteSet):
         made._args_set = set(parts)
@@ -106,9 +98,12 @@ def _complete(made: Any, parts: tuple[Any, ...]) -> None:
             raise TypeError("invalid array")
         if len(shape) > _MOST_DIMENSIONS or len(cells) != math.prod(map(int, shape)):
             raise ValueError("an array of another shape")
-        made._shape, made._array, made._rank, made._loop_size = shape, list(cells), len(shape), len(cells)
-    elif any("is_commutative" in vars(base).get("__slots__", ()) for base in cls.__mro__):
-        made.is_commutative = fuzzy_and(part.is_commutative for part in parts)
+        made._shape, made._array, made._loop_size = shape, list(cells), math.prod(shape)
+        setattr(made, "_ndim" if "_ndim" in set_by(cls, "__new__") else "_rank", len(shape))
+    elif type(static(cls, "is_commutative")) is MemberDescriptorType:
+        made.is_commutative = fuzzy_and(part.is_commutative for part in parts if isinstance(part, sympy.Expr))
+    if isinstance(made, Application) and not isinstance(made, sympy.Piecewise):
+        made.nargs = cls.nargs
 
 
 def _is_limits(part: Any) -> bool:
@@ -184,13 +179,16 @@ def _polynomial(cls: Any, expression: Any, *variables: Any) -> Any:
     return cls.from_expr(expression, *variables)
 
 
+@rebuilds(0)  # sympy keeps one polynomial for all names of its variable
 def _root(cls: Any, expression: Any, index: Any) -> Any:
     """Build a root of a polynomial, as `solve` returns them, without factoring the polynomial again."""
+    if not isinstance(expression, sympy.Expr) or not isinstance(index, sympy.Expr):
+        raise TypeError("invalid root")
     powers = (each for term in sympy.Add.make_args(expression) for each in sympy.Mul.make_args(term))
     (variable,) = {each.as_base_exp()[0] for each in powers if not each.is_Integer}
     if not variable.is_Symbol or not index.is_Integer:
         raise TypeError("invalid root")
-    polynomial = _polynomial(sympy.PurePoly, expression, variable)
+    polynomial = _polynomial(sympy.Poly, expression, variable)
     if not 0 <= index < polynomial.degree():
         raise ValueError("invalid root")
     return cls._new(polynomial, int(index))
@@ -199,6 +197,7 @@ def _root(cls: Any, expression: Any, index: Any) -> Any:
 CALLS = {"sympy.core.function._rebuild_undef": _undefined, "sympy.external.pythonmpq.PythonMPQ": _rational}
 NEW = {
     "sympy.core.basic.Basic": _expression,
+    "sympy.polys.rootoftools.ComplexRootOf": _root,
     "sympy.polys.matrices.domainmatrix.DomainMatrix": _domain_matrix,
     "sympy.polys.polyclasses.DMP_Python": lambda cls, *_: object.__new__(cls),  # its slots follow
 }

@@ -1,9 +1,5 @@
 """trimesh: meshes are arrays in attributes; a cache asks its data whether they have changed."""
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 from trimesh import PointCloud, Scene, Trimesh
 from trimesh.caching import DataStore
 from trimesh.path import Path2D, Path3D

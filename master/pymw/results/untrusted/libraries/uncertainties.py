@@ -1,7 +1,5 @@
 """uncertainties: numbers with the variables that they depend on."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Any
 

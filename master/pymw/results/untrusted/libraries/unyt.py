@@ -3,10 +3,6 @@
 unyt evaluates that text as Python, so only products of powers of names are let in.
 """
 
-# mypy: disable-error-code="import-untyped,import-not-found"
-
-from __future__ import annotations
-
 import re
 from typing import Any
 

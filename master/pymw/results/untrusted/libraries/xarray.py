@@ -1,7 +1,5 @@
 """xarray: arrays and datasets are attributes; `__getattr__` only looks for names among them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy

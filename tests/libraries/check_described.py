@@ -1,24 +1,73 @@
-"""Values of described libraries, as far as these are installed; and forged ones from strangers."""
+"""Values of described libraries, and forged ones from strangers. test_described.py runs this file."""
 
+import array
 import contextlib
 import datetime
-import importlib
 import pickle
 import pkgutil
-import re
+import random
+import uuid
+from importlib import import_module
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 from pymw import UntrustedResult
+from pymw.interfaces.volunteer_check import StateComparison
 from pymw.results import read_untrusted
 from pymw.results.untrusted import libraries
 from pymw_worker import values
 
-pytestmark = pytest.mark.slow
+from tests.bench.soak import rounds
+
+pytestmark = pytest.mark.filterwarnings("ignore")
 
 X = np.arange(8.0)
+POINTS = np.random.default_rng(0).random((60, 2))
+
+
+def of_python():
+    yield from (array.array("l", [1, 2]), random.Random(1), uuid.UUID(int=1, is_safe=uuid.SafeUUID.safe))
+
+
+def of_numpy():
+    table = X.reshape(2, 4)
+    yield from (table.T, table.astype(object).T, np.ma.array(table.T, mask=table.T > 3), np.poly1d([1, 2]))
+    yield from (np.ma.array(np.matrix(table)), np.zeros(2, np.dtype("f8", metadata={"unit": "m"})))
+    yield np.zeros(2, [("time", np.dtype("M8[s]", metadata={"zone": 1})), ("n", "i4")])
+    if hasattr(np.dtypes, "StringDType"):
+        yield table.astype(np.dtypes.StringDType()).T
+    yield np.random.SeedSequence(np.array([1, 2]))
+    for generator in (np.random.default_rng(1), np.random.Generator(np.random.Philox(1))):
+        assert read_untrusted(values.dumps(generator)).random() == generator.random()
+        yield generator
+    yield np.random.RandomState(1)
+
+
+def of_pandas():
+    import pandas
+
+    offsets = pandas.offsets
+    working = offsets.CustomBusinessDay(holidays=["2020-12-25"])
+    days = pandas.date_range("2020-12-23", periods=2, freq=working)
+    assert read_untrusted(values.dumps(days)).shift(1)[-1].day == 28
+    for frequency in (working, offsets.BusinessHour(start="07:00"), pandas.DateOffset(years=1), "2D"):
+        days = pandas.date_range("2020-12-23", periods=2, freq=frequency)
+        yield from (days, days.array)
+    yield pandas.DataFrame({"a": [1, 2], "b": ["x", None]}).set_flags(allows_duplicate_labels=False)
+    yield from (pandas.Series(["a"], dtype=f"string[{storage}]") for storage in ("python", "pyarrow"))
+    yield pandas.MultiIndex.from_arrays([[1, 2]], sortorder=0)
+
+
+def of_scipy():
+    from scipy import interpolate, sparse, spatial, stats
+
+    periodic = spatial.cKDTree(POINTS, boxsize=1)
+    assert read_untrusted(values.dumps(periodic)).query_pairs(0.2) == periodic.query_pairs(0.2)
+    yield from (periodic, spatial.KDTree(POINTS, leafsize=3, balanced_tree=False), spatial.Delaunay(POINTS))
+    seeded = stats.gamma(2)
+    seeded.random_state, seeded.dist.xtol = 5, 1e-3
+    assert read_untrusted(values.dumps(seeded)).rvs() == seeded.rvs()
+    yield from (seeded, sparse.csr_array(np.eye(2)), interpolate.CubicSpline(X, X))
 
 
 def of_astropy():
@@ -33,9 +82,11 @@ def of_astropy():
     yield table.QTable({"a": [1, 2] * units.m, "b": ["x", "y"]})
     indexed = table.Table({"a": [2, 1]})
     indexed.add_index("a")
+    with pytest.raises(UntrustedResult, match="among its own parts"):
+        read_untrusted(values.dumps(indexed))
     universe = cosmology.FlatLambdaCDM(70, 0.3)
     assert read_untrusted(values.dumps(universe)).age(1) == universe.age(1)
-    yield from (indexed, universe, cosmology.Planck18)
+    yield from (table.Table({"a": [2, 1]}), universe, cosmology.Planck18)
     yield from (time.Time("2020-01-01T00:00:00"), coordinates.SkyCoord(1 * units.deg, 2 * units.deg))
 
 
@@ -64,8 +115,7 @@ def of_pint():
     import pint
 
     yield from (pint.Quantity(3.5, "m"), pint.Quantity(X, "km / h"), pint.Quantity(1, "m").dimensionality)
-    if importlib.util.find_spec("uncertainties"):
-        yield pint.Quantity(3.5, "m").plus_minus(0.1)
+    yield pint.Quantity(3.5, "m").plus_minus(0.1)
 
 
 def of_polars():
@@ -99,8 +149,12 @@ def of_rdkit():
 
 
 def of_sklearn():
-    from sklearn import feature_selection, isotonic, linear_model
+    from sklearn import ensemble, feature_selection, isotonic, linear_model, neighbors
 
+    density = neighbors.KernelDensity().fit(POINTS, sample_weight=np.arange(60.0))
+    assert read_untrusted(values.dumps(density)).score(POINTS) == density.score(POINTS)
+    yield from (density, neighbors.BallTree(POINTS, metric="haversine"))
+    yield ensemble.GradientBoostingRegressor(n_estimators=2, random_state=1).fit(X[:, None], X)
     yield from (
         isotonic.IsotonicRegression().fit(X, X),
         linear_model.LogisticRegression().fit(X[:, None], X > 3),
@@ -159,8 +213,7 @@ def of_dateutil():
     from dateutil import tz
 
     yield from (datetime.datetime(2020, 1, 2, tzinfo=zone) for zone in (tz.UTC, tz.tzoffset("X", 7200)))
-    if importlib.util.find_spec("dateutil.tz._tzfile"):
-        yield datetime.datetime(2020, 7, 2, tzinfo=tz.gettz("Europe/Paris"))
+    yield datetime.datetime(2020, 7, 2, tzinfo=tz.gettz("Europe/Paris"))
 
 
 def of_geopandas():
@@ -186,7 +239,7 @@ def of_lifelines():
 def of_mpmath():
     import mpmath
 
-    yield from (mpmath.mpf(1) / 3, mpmath.mpc(1, 2))
+    yield from (mpmath.mpf(1) / 3, mpmath.mpc(1, 2), mpmath.inf, mpmath.matrix([1, 2]))
 
 
 def of_networkx():
@@ -225,7 +278,7 @@ def of_pymatgen():
 def of_pyproj():
     import pyproj
 
-    yield pyproj.CRS(4326)
+    yield from (pyproj.CRS(4326), pyproj.CRS("epsg:4326"), pyproj.CRS(pyproj.CRS(3857).to_wkt()))
 
 
 def of_pytz():
@@ -247,6 +300,7 @@ def of_shapely():
     import shapely
 
     yield from (shapely.Point(1, 2), shapely.box(0, 0, 1, 1), shapely.MultiPoint([(0, 0), (1, 1)]))
+    yield shapely.set_srid(shapely.box(0, 0, 1, 1).exterior, 4326)
 
 
 def of_skimage():
@@ -289,50 +343,29 @@ def of_xarray():
     import xarray
 
     yield xarray.Dataset({"t": ("x", X)}, {"x": X})
-    if importlib.util.find_spec("cftime"):
-        days = xarray.date_range("2000", periods=8, calendar="noleap", use_cftime=True)
-        array = xarray.DataArray(X, {"time": days})
-        assert read_untrusted(values.dumps(array)).sel(time="2000-01-02").item() == 1
-        yield from (array, array.to_series())
+    days = xarray.date_range("2000", periods=8, calendar="noleap", use_cftime=True)
+    series = xarray.DataArray(X, {"time": days})
+    assert read_untrusted(values.dumps(series)).sel(time="2000-01-02").item() == 1
+    yield from (series, series.to_series())
 
 
-DESCRIBED = [module.name for module in pkgutil.iter_modules(libraries.__path__)]
-# test_libraries.py and test_tables.py have the others, which are always installed.
-LIBRARIES = {
-    name: globals()[f"of_{name.lower()}"]
-    for name in DESCRIBED
-    if name not in ("numpy", "pandas", "python", "scipy")
-}
-
-
-def looks(value):
-    return re.sub(r" at 0x\w+|(Date|Time): .*", "", str(value))
-
-
-@pytest.mark.parametrize("library", LIBRARIES)
-@pytest.mark.filterwarnings("ignore")
-def test_results_come_back_and_changed_bytes_are_a_value_or_a_refusal(library):
-    if importlib.util.find_spec(library) is None:
-        pytest.skip("not installed")
+@pytest.mark.parametrize("library", [module.name for module in pkgutil.iter_modules(libraries.__path__)])
+def test_values_are_whole_and_changed_bytes_are_a_value_or_a_refusal(library):
     samples = []
-    for value in LIBRARIES[library]():
-        data = values.dumps(value)
-        found = read_untrusted(data)
-        assert type(found) is type(pickle.loads(pickle.dumps(value)))
-        assert looks(found) == looks(value)
-        samples.append(data)
+    for value in globals()[f"of_{library.lower()}"]():
+        samples.append(values.dumps(value))
+        found, real = read_untrusted(samples[-1]), pickle.loads(pickle.dumps(value))
+        where = StateComparison().where(found, real)
+        assert where is None or StateComparison().where(found, value) is None, (type(value), where)
 
-    @settings(max_examples=50, deadline=None)
-    @given(st.sampled_from(samples), st.lists(st.tuples(st.integers(2, 1 << 20), st.binary(max_size=3))))
-    def changed(data, changes):
-        made = bytearray(data)
-        for place, new in changes:
-            start = place % len(made)
-            made[start : start + len(new)] = new
+    chance = random.Random(library)
+    for _ in range(rounds(20, 300)):
+        changed = bytearray(chance.choice(samples))
+        for _ in range(chance.randint(1, 3)):
+            start, new = chance.randrange(2, len(changed)), chance.randbytes(chance.randint(1, 3))
+            changed[start : start + len(new)] = new
         with contextlib.suppress(UntrustedResult):
-            read_untrusted(bytes(made))
-
-    changed()
+            read_untrusted(bytes(changed))
 
 
 @pytest.mark.parametrize(
@@ -340,7 +373,7 @@ def test_results_come_back_and_changed_bytes_are_a_value_or_a_refusal(library):
 )
 def test_only_arithmetic_computes_a_parameter(text):
     """lmfit evaluates it when the parameter's value is read."""
-    lmfit = pytest.importorskip("lmfit")
+    lmfit = import_module("lmfit")
     with pytest.raises(UntrustedResult, match="more than arithmetic"):
         read_untrusted(values.dumps(lmfit.Parameter("x", 1.0, expr=text)))
     assert read_untrusted(values.dumps(lmfit.Parameter("x", 1.0, expr="sqrt(a**2) / 2"))).value == 1
@@ -351,7 +384,7 @@ def test_only_arithmetic_computes_a_parameter(text):
 )
 def test_only_a_product_of_names_is_a_unit(text, monkeypatch):
     """unyt evaluates the text of a unit."""
-    unyt = pytest.importorskip("unyt")
+    unyt = import_module("unyt")
     monkeypatch.setattr(unyt.Unit, "__str__", lambda _: text)
     with pytest.raises(UntrustedResult, match="more than a product"):
         read_untrusted(values.dumps(unyt.unyt_quantity(1, "m")))
@@ -368,43 +401,52 @@ class Forged:
 
 
 def test_a_few_bytes_cannot_ask_for_a_huge_graph():
-    igraph = pytest.importorskip("igraph")
+    igraph = import_module("igraph")
     for count, edges in ((1 << 40, []), (2, [(0, 1 << 40)])):
         with pytest.raises(UntrustedResult, match=r"more memory|do not exist"):
             read_untrusted(pickle.dumps(Forged(igraph.Graph, (count, edges, False, {}, {}, {}))))
 
 
 def test_a_few_bytes_cannot_ask_for_a_huge_image(monkeypatch):
-    image = pytest.importorskip("PIL.Image").new("L", (1, 1))
+    image = import_module("PIL.Image").new("L", (1, 1))
     monkeypatch.setattr(type(image), "__getstate__", lambda _: [{}, "L", (1 << 16, 1 << 16), None, b"x"])
     with pytest.raises(UntrustedResult, match="more memory"):
         read_untrusted(values.dumps(image))
 
 
 def test_a_few_bytes_cannot_ask_for_a_huge_awkward_array():
-    build, (form, _, *rest) = pytest.importorskip("awkward").Array([{}]).__reduce_ex__(3)
+    build, (form, _, *rest) = import_module("awkward").Array([{}]).__reduce_ex__(3)
     with pytest.raises(UntrustedResult, match="take no memory"):
         read_untrusted(values.dumps(Forged(build, (form, 1 << 50, *rest))))
 
 
 def test_a_number_with_a_wrong_count_of_bits_is_refused():
-    data = values.dumps(pytest.importorskip("sympy").Float(0.5))
+    data = values.dumps(import_module("sympy").Float(0.5))
     assert data.count(b"K\x01t") == 1
     with pytest.raises(UntrustedResult, match="invalid number"):
         read_untrusted(data.replace(b"K\x01t", b"K\xfft"))
 
 
 def test_an_expression_that_would_be_unusable_is_refused():
-    sympy = pytest.importorskip("sympy")
+    sympy = import_module("sympy")
     x = sympy.Symbol("x")
     root = sympy.CRootOf(x**5 - x + 1, 0)
     assert read_untrusted(values.dumps(root)).n(10) == root.n(10)
-    with pytest.raises(UntrustedResult, match="Subs with what only its constructor computes"):
-        read_untrusted(values.dumps(sympy.Subs(x, x, 0)))
+    ket = import_module("sympy.physics.quantum").Ket("a")
+    for value in (sympy.Subs(x, x, 0), ket):
+        with pytest.raises(UntrustedResult, match="which only its __new__ computes"):
+            read_untrusted(values.dumps(value))
 
 
 def test_offsets_beyond_a_buffer_are_refused():
-    build, parts = pytest.importorskip("awkward").Array([[1, 2], [3]]).__reduce_ex__(3)
+    build, parts = import_module("awkward").Array([[1, 2], [3]]).__reduce_ex__(3)
     parts[2]["node0-offsets"] = np.array([0, 1 << 30, 3])
     with pytest.raises(UntrustedResult, match=r"start\[i\] > stop|stop\[i\] > len"):
         read_untrusted(values.dumps(Forged(build, parts)))
+
+
+def test_classes_of_attrs_are_records_too(monkeypatch):
+    for slots in (True, False):
+        cls = import_module("attrs").make_class("Fit", ["slope"], slots=slots, frozen=True)
+        monkeypatch.setitem(globals(), "Fit", cls)
+        assert read_untrusted(values.dumps([cls(1), cls([2])])) == [cls(1), cls([2])]

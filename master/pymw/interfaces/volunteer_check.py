@@ -1,0 +1,133 @@
+"""Tells a program that is tried on this computer what volunteers' values would lack."""
+
+# mypy: disable-error-code="no-untyped-call"
+
+from __future__ import annotations
+
+import logging
+import re
+import sys
+import time
+from collections.abc import Iterable
+from typing import Any
+
+from pymw_worker import states
+
+from pymw import results
+from pymw.errors import UntrustedResult
+
+log = logging.getLogger("pymw")
+
+# What comparisons leave out, by the beginning of a class's full name: attributes, and places in a state. Most
+# are caches, which a library fills when it is first asked.
+EXCEPTIONS: dict[str, set[str | int]] = {
+    "astropy.": {"_hash", "_type_id", "_decomposed_cache", "cache", "_physical_type_id"},
+    "lmfit.": {"_asteval", "_expr_eval"},  # its interpreter, which knows when it has started
+    "networkx.": {"__networkx_cache__"},
+    "pandas.": {"_cache", "_readonly"},
+    "scipy.spatial._ckdtree.cKDTree": {0},  # its nodes, with addresses in memory
+    "sklearn.": {"_sklearn_version"},
+    "statsmodels.base.data.": {"model_spec", "restore_model_spec"},  # a formula is not evaluated
+    "statsmodels.tsa.statespace.": {  # compiled filters
+        *("_representations", "_statespaces", "_kalman_filters", "_kalman_smoothers", "_simulators"),
+        "_initializations",
+    },
+    "sympy.": {"_mhash", "_assumptions"},
+}
+_FREE_SECONDS, _SHARE = 5.0, 0.05  # processor time for checks: at first, and of the time that passes
+
+
+class StateComparison(states.Comparison):
+    """Compares values by their attributes and by what their pickles have. It leaves out only
+
+    * EXCEPTIONS, properties that keep their value in an attribute of their name, and what cannot be pickled;
+    * how pandas groups the columns of a table in memory, and what is behind its missing values;
+    * by which method rdkit has found the rings of a molecule.
+    """
+
+    def view(self, value: Any) -> Any:
+        if type(value).__name__ == "UndefinedFunction":  # sympy makes a new class for each copy of f in f(x)
+            return value.__name__, value._kwargs
+        return super().view(value)
+
+    def instance(self, value: Any) -> Any:
+        cls, pandas = type(value), sys.modules.get("pandas")
+        if pandas is not None and (parts := _of_pandas(value, pandas)) is not None:
+            return cls, parts
+        names = [f"{base.__module__}.{base.__qualname__}" for base in cls.__mro__]
+        if names[0] == "rdkit.Chem.rdchem.Mol":
+            sys.modules["rdkit.Chem"].GetSymmSSSR(value := cls(value))
+        try:
+            itself, parts = super().instance(value)
+        except TypeError:  # such as a lock among the attributes
+            return cls, {}
+        left_out = {
+            n for start, ns in EXCEPTIONS.items() for name in names if name.startswith(start) for n in ns
+        }
+
+        def kept(named: Iterable[tuple[Any, Any]]) -> dict[Any, Any]:
+            return {key: part for key, part in named if key not in left_out and not _is_lazy(cls, key)}
+
+        if type(state := parts.get("state")) in (dict, tuple):
+            state = kept(state.items() if type(state) is dict else enumerate(state)) or None
+        return itself, parts and {**parts, "state": state, "": kept(states.attributes(value).items())}
+
+    def where(self, first: Any, second: Any) -> str | None:
+        """Return the path to a part that differs, such as "value.tree_.state.12"; None if there is none."""
+        names = self.difference(first, second)
+        return None if names is None else ".".join(str(name) for name in ["value", *names] if name != "")
+
+
+def _is_lazy(cls: type, name: Any) -> bool:
+    kind = type(getattr(cls, name, None)).__name__ if type(name) is str else ""
+    return kind in ("cached_property", "lazyproperty", "CachedProperty")
+
+
+def _of_pandas(value: Any, pandas: Any) -> dict[str, Any] | None:
+    if isinstance(value, pandas.DataFrame | pandas.Series):
+        columns = [value] if value.ndim == 1 else [column for _, column in value.items()]
+        arrays = [column.array for column in columns]
+        return {**value.__getstate__(), "_mgr": None, "axes": value.axes, "columns": arrays}
+    if isinstance(value, pandas.api.extensions.ExtensionArray) and type(value).__module__[:7] == "pandas.":
+        frequency = getattr(value, "freq", None) if value.dtype.kind in "mM" else None
+        values = value.codes if isinstance(value, pandas.Categorical) else value.tolist()
+        return {"dtype": value.dtype, "freq": frequency, "values": values}
+    return None
+
+
+class VolunteerCheck:
+    """Reads values as those of volunteers are read, and warns once of each refusal and difference.
+
+    Raises TypeError for what cannot be allowed.
+    """
+
+    def __init__(self, allow: Iterable[type | str]) -> None:
+        self._read = results.untrusted_reader(allow)
+        self._warned = set[str]()
+        self._began, self._seconds = time.monotonic(), 0.0
+
+    def check(self, data: bytes, value: Any) -> None:
+        """Check a pickle against its real value, unless checks have taken more than their share of time."""
+        if self._seconds > _FREE_SECONDS + _SHARE * (time.monotonic() - self._began):
+            return
+        began = time.thread_time()
+        warning = self._warning(data, value)
+        self._seconds += time.thread_time() - began
+        if warning and (kind := re.sub(r"\d+", "", warning)) not in self._warned:
+            self._warned.add(kind)
+            log.warning("On volunteers' computers %s", warning)
+
+    def _warning(self, data: bytes, value: Any) -> str:
+        try:
+            theirs = self._read(data)
+        except UntrustedResult as error:
+            return f"this task would fail: {error}"
+        if isinstance(value, BaseException):  # docs/security.md says what these lose
+            return ""
+        try:
+            where = StateComparison().where(theirs, value)
+        except Exception as error:
+            where = f"a part that cannot be compared ({error!r})"
+        return (
+            f"this task's {type(value).__name__} would differ from the real one in {where}" if where else ""
+        )

@@ -1,0 +1,168 @@
+"""Runs the functions of descriptions, and checks that they account for every part of what they get.
+
+A description knows the parts that its author knew, and each release of a library may add one. So the object
+that it has built is asked what it consists of, and each part that was sent must be there. A part that the
+description ignores passes only if the new object has the same value anyway.
+"""
+
+from __future__ import annotations
+
+import dis
+import inspect
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import lru_cache
+from itertools import pairwise
+from typing import Any
+
+from pymw_worker import states
+
+from pymw.errors import UntrustedResult
+from pymw.results.untrusted import libraries
+from pymw.results.untrusted.libraries import Function, name_of
+from pymw.results.untrusted.limits import Budget, size_of
+from pymw.results.untrusted.nesting import slots_of
+from pymw.results.untrusted.placeholders import Name, Placeholder, one_line, refusal
+from pymw.results.untrusted.program_classes import definer, static
+
+_COPIED = 16  # bytes of memory that are made in the time in which one is copied
+_ABSENT = type("Absent", (), {})
+
+
+class _Comparison(states.Comparison):
+    exact = False  # the sender may have another processor, or another release of the library
+
+    def __init__(self, budget: Budget) -> None:
+        super().__init__()  # type: ignore[no-untyped-call]
+        self._budget = budget
+
+    def view(self, value: Any) -> Any:
+        self._budget.spend(size_of(value) // 8)
+        if type(value) is Name or issubclass(type(value), type):
+            return (value.name if type(value) is Name else name_of(value)), {}
+        return super().view(value)  # type: ignore[no-untyped-call]
+
+
+@contextmanager
+def checking(name: str) -> Iterator[None]:
+    """Turn what a check raises into a refusal: an honest value that PyMW cannot check is not damaged."""
+    try:
+        yield
+    except (UntrustedResult, MemoryError):
+        raise
+    except Exception as error:
+        raise refusal(name, f"in a form that PyMW cannot check ({one_line(error)})", checked=True) from None
+
+
+def call(build: Function, name: str, args: tuple[Any, ...], budget: Budget) -> Any:
+    """Return what a description builds for a call of this name. Raises UntrustedResult."""
+    with checking(name):
+        _pay(name, args, budget)
+        made = build(*args)
+        if args and not name.startswith("pymw_worker.") and not isinstance(made, Placeholder):
+            maker, own = _arguments(made)
+            if name.endswith(f".{maker}"):  # else it is the form of another release
+                _compare(build, name, dict(enumerate(args)), [own], budget)
+    return made
+
+
+def new(build: Function, cls: type, args: tuple[Any, ...], options: Mapping[str, Any], budget: Budget) -> Any:
+    """Return the instance that a description makes in place of `__new__`. Raises UntrustedResult."""
+    with checking(name_of(cls)):
+        made = build(cls, *args, **options)
+        maker, own = _arguments(made) if args or options else ("", {})
+        if maker:
+            _compare(build, name_of(cls), {**dict(enumerate(args)), **options}, [own], budget)
+    return made
+
+
+def _arguments(made: Any) -> tuple[str, dict[Any, Any]]:
+    """Return what an object's own pickle calls, and with what; nothing if it needs its state to tell."""
+    try:
+        maker, args, *_ = made.__reduce_ex__(states.PROTOCOL)
+    except (AttributeError, TypeError):  # the second if it is a class
+        return "", {}
+    if maker.__name__ == "__newobj_ex__":
+        return maker.__name__, dict(enumerate(args[1])) | args[2]
+    return maker.__name__, dict(enumerate(args[1:] if maker.__name__ == "__newobj__" else args))
+
+
+def complete(
+    fill: Function, made: Any, state: Any, budget: Budget, split: Function = lambda own: own
+) -> None:
+    """Let a description complete an instance. split: takes its part from a state. Raises UntrustedResult."""
+
+    def own() -> Iterator[Any]:
+        attributes = states.attributes(made)  # mostly enough, and found without running anything
+        yield attributes | {"__dict__": {n: v for n, v in attributes.items() if n not in slots_of(cls)}}
+        defaults = {name: static(cls, name) for name in sent if definer(cls, name) and name not in attributes}
+        yield {name: value for name, value in defaults.items() if type(value) in states.ATOMS}
+        yield _parts(split([*made.__reduce_ex__(states.PROTOCOL), None][2]), str in map(type, sent))
+
+    cls = type(made)
+    with checking(name_of(cls)):
+        _pay(name_of(cls), (state,), budget)
+        is_pair = type(state) is tuple and len(state) == 2 and {dict, type(None)}.issuperset(map(type, state))
+        sent = _parts(state, is_pair)  # first: the description may take it apart
+        fill(made, state)
+        _compare(fill, name_of(cls), sent, own(), budget)
+
+
+def _parts(state: Any, by_name: bool) -> dict[Any, Any]:
+    """Return the parts of a state. by_name: whether they are those of the dictionaries in a tuple."""
+    if type(state) not in (tuple, list):
+        return dict(state) if type(state) is dict else {} if state is None else {0: state}
+    if by_name:
+        return {name: part for each in state if type(each) is dict for name, part in each.items()}
+    return dict(enumerate(state))
+
+
+def _compare(function: Function, name: str, sent: dict[Any, Any], own: Iterable[Any], budget: Budget) -> None:
+    """Raise UntrustedResult for a part that was sent, and is in none of the object's own tables of parts."""
+    missing = [key for key in sent if key not in getattr(function, "rebuilt", ())]
+    tables = iter(own)
+    difference: Function = _Comparison(budget).difference
+    while missing:
+        if (table := next(tables, None)) is None:
+            raise refusal(name, f"with the part {missing[0]!r:.60} that PyMW would lose", checked=True)
+        missing = [key for key in missing if difference(sent[key], table.get(key, _ABSENT)) is not None]
+
+
+def _pay(name: str, args: tuple[Any, ...], budget: Budget) -> None:
+    """Count what a description will build, before it does."""
+    if cost := libraries.cost(name, *args):
+        budget.take(cost)
+        budget.spend(cost // _COPIED)
+
+
+def check_set(made: Any, method: str) -> None:
+    """Raise UntrustedResult if an instance lacks an attribute that a method sets, which is not called."""
+    if (wanted := set_by(type(made), method)) and (missing := wanted - states.attributes(made).keys()):
+        raise refusal(
+            name_of(type(made)), f"with {min(missing)}, which only its {method} computes", checked=True
+        )
+
+
+def _set_by(cls: type, method: str) -> frozenset[str]:
+    """Return the attributes that the code of a method sets in a local variable, such as self."""
+    found, waiting, met = set[str](), [static(cls, method)], set[Any]()
+    while waiting:
+        function = waiting.pop()
+        code = getattr(inspect.unwrap(getattr(function, "__func__", function)), "__code__", None)
+        if code is None or code in met:
+            continue
+        met.add(code)
+        for load, use in pairwise(dis.get_instructions(code)):
+            local = load.argval[-1] if type(load.argval) is tuple and load.argval else load.argval
+            is_own = "LOAD_FAST" in load.opname and (method == "__new__" or local == code.co_varnames[0])
+            if is_own and use.opname == "STORE_ATTR":
+                found.add(use.argval)
+            elif is_own and use.opname in ("LOAD_METHOD", "LOAD_ATTR") and local == code.co_varnames[0]:
+                waiting.append(static(cls, use.argval))  # a helper
+        if method in code.co_names:  # it calls that of a base
+            own = [vars(base)[method] for base in cls.__mro__ if method in vars(base)]
+            waiting += [after for before, after in pairwise(own) if before is function]
+    return frozenset(name for name in found if name in slots_of(cls) or definer(cls, name) is None)
+
+
+set_by: Callable[[type, str], frozenset[str]] = lru_cache(maxsize=4096)(_set_by)

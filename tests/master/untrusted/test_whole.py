@@ -1,0 +1,161 @@
+"""A value from a volunteer has every part that was sent, or it is refused by the name of the part."""
+
+import array
+import dataclasses
+import pickle
+import sys
+import threading
+import types
+
+import numpy as np
+import pandas as pd
+import pytest
+from pymw import UntrustedResult
+from pymw.interfaces.volunteer_check import StateComparison, VolunteerCheck
+from pymw.results import read_trusted, read_untrusted
+from pymw.results.untrusted import libraries
+from pymw_worker import instances, tables, values
+
+
+class Call:
+    """Is pickled as the call, and the state, that it is given."""
+
+    def __init__(self, *reduced):
+        self.reduced = reduced
+
+    def __reduce__(self):
+        return self.reduced
+
+
+class Gauge:
+    """Is described by `described`, which knows only its level."""
+
+    def __init__(self, level=0, unit="m"):
+        self.level, self.unit = level, unit
+
+    def __reduce__(self):
+        return Gauge, (self.level, self.unit)
+
+
+class Dial(Gauge):
+    def __reduce__(self):
+        return Dial, (), (self.level, self.unit)
+
+
+@pytest.fixture
+def described(monkeypatch):
+    """Describe both classes as an author would who has never heard of units."""
+    description = types.SimpleNamespace(
+        CALLS={f"{__name__}.Gauge": lambda level, *_: Gauge(level), f"{__name__}.Dial": Dial},
+        STATES={f"{__name__}.Dial": lambda made, state: setattr(made, "level", state[0])},
+    )
+    usual = libraries._description
+    monkeypatch.setattr(
+        libraries, "_description", lambda name: description if name == "tests" else usual(name)
+    )
+    libraries._by_class.cache_clear()
+    yield
+    libraries._by_class.cache_clear()
+
+
+@pytest.mark.parametrize("cls", [Gauge, Dial])
+def test_a_part_that_a_description_ignores_passes_only_as_a_new_object_has_it(cls, described):
+    assert read_untrusted(pickle.dumps(cls(3))).level == 3
+    with pytest.raises(UntrustedResult, match=rf"{cls.__name__} with the part 1 that PyMW would lose"):
+        read_untrusted(pickle.dumps(cls(3, "feet")))
+
+
+def test_a_refusal_names_the_part_and_ends_with_the_way_out():
+    polynomial = np.poly1d([1, 2])
+    polynomial.domain = (0, 1)
+    with pytest.raises(UntrustedResult, match=r"part 'domain'.*trusted=True.*run code on this one$"):
+        read_untrusted(values.dumps(polynomial))
+
+
+def test_a_part_that_a_later_pandas_adds_is_refused_or_unpickled(monkeypatch):
+    usual = pd.Series.__getstate__
+    monkeypatch.setattr(pd.Series, "__getstate__", lambda s: usual(s) | {"_unit": vars(s).get("_unit")})
+    lengths = pd.Series([1, 2])
+    assert read_untrusted(values.dumps(lengths)).equals(lengths)
+    lengths._unit = "m"
+    with pytest.raises(UntrustedResult, match="Series with the part '_unit'"):
+        read_untrusted(values.dumps(lengths))
+    assert read_trusted(values.dumps(lengths)).equals(lengths)
+
+
+def test_holidays_that_an_older_worker_has_left_out_are_not_guessed():
+    days = pd.date_range("2020-12-23", periods=2)
+    found = read_untrusted(values.dumps(Call(tables.index, (days.to_numpy(), None, "C"))))
+    assert found.equals(days) and found.freq is None
+
+
+def test_numbers_keep_the_size_that_they_had_on_windows():
+    data = b"".join(number.to_bytes(4, "little") for number in (1, 2, 3, 4))
+    sent = pickle.dumps(Call(array._array_reconstructor, (array.array, "l", 8, data)))
+    assert read_untrusted(sent).tolist() == [1, 2, 3, 4]
+
+
+@dataclasses.dataclass
+class Cached:
+    x: list
+
+    def __setstate__(self, state):
+        self.__dict__.update(state)
+        self.x.append("restored")
+        self._begin()
+
+    def _begin(self):
+        self.cache = {}
+
+
+@dataclasses.dataclass
+class Locked:
+    x: list
+
+    def __setstate__(self, state):
+        vars(self).update(state, lock=threading.Lock())
+
+
+def test_an_instance_has_what_its_setstate_restores_or_is_refused():
+    value = Cached([1])
+    assert vars(read_untrusted(values.dumps(value))) == {"x": [1, "restored"], "cache": {}}
+    assert vars(value) == {"x": [1]}
+    with pytest.raises(UntrustedResult, match=r"Locked\.__setstate__"):
+        read_untrusted(values.dumps(Locked([])))
+    as_older_workers_write = values.dumps(value, restore=False)
+    assert instances.furnish.__name__.encode() in as_older_workers_write
+    with pytest.raises(UntrustedResult, match="cache, which only its __setstate__ computes"):
+        read_untrusted(as_older_workers_write)
+
+
+def test_a_refusal_is_not_damage_though_a_library_has_replaced_its_module(monkeypatch):
+    """pymoo does that."""
+    monkeypatch.setitem(sys.modules, "replaced", object())
+    kept = type("Thing", (), {"__module__": "replaced"})
+    with pytest.raises(UntrustedResult, match=r"allow=\[Gauge\]|does not help") as refused:
+        read_untrusted(values.dumps(Gauge()))
+    assert "damaged" not in str(refused.value) and kept
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "where"),
+    [
+        (np.eye(2), np.eye(2).T, "value.order"),
+        ({"a": [1, 0.0]}, {"a": [1, -0.0]}, "value.a.1"),
+        (np.dtype("f8"), np.dtype("f8", metadata={"a": 1}), "value.state.8"),
+        (pd.Series([1]), pd.Series([1]).set_flags(allows_duplicate_labels=False), "value._flags.allows_"),
+    ],
+)
+def test_the_measure_sees_what_equality_does_not(first, second, where):
+    assert np.all(first == second)
+    assert StateComparison().where(first, second).startswith(where)
+    assert StateComparison().where(second, pickle.loads(pickle.dumps(second))) is None
+
+
+def test_generic_warns_once_of_each_difference_and_refusal(caplog):
+    check = VolunteerCheck(())
+    for value in [[1]] * 50 + [Locked([])] * 2:
+        check.check(values.dumps(value), value)
+    check.check(values.dumps({"a": 1}), {"a": 2})
+    refusal, difference = caplog.messages
+    assert "would fail" in refusal and difference.endswith("dict would differ from the real one in value.a")

@@ -1,0 +1,130 @@
+"""Compares the states of two values, part by part.
+
+`==` says too little: it ignores most attributes, an array's order and a dtype's metadata, and many classes
+do not have it. No `__eq__` is called here, so one of the values may come from a stranger.
+"""
+
+import sys
+import types
+
+from pymw_worker import arrays, text
+
+PROTOCOL = 3  # as in values.py
+ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
+_NAMED = (type, types.FunctionType, types.ModuleType)
+_WIDEST = {"i": "i8", "u": "u8"}
+
+
+def slots(value):
+    """Return the values of the slots that have one, by name."""
+    found = {}
+    for cls in type(value).__mro__:
+        for name, place in "__slots__" in cls.__dict__ and cls.__dict__.items() or ():
+            if type(place).__name__ == "member_descriptor":
+                try:
+                    found[name] = place.__get__(value)
+                except AttributeError:
+                    pass
+    return found
+
+
+def attributes(value):
+    """Return an instance's attributes, those in slots as well, by name."""
+    found = dict(type(value).__dictoffset__ and object.__getattribute__(value, "__dict__") or ())
+    found.update(slots(value))
+    return found
+
+
+class Comparison(object):
+    """Finds where two values differ. Subclasses say in `view` what does not count.
+
+    exact: False if types of numbers and sequences do not count, nor how an array is stored.
+    """
+
+    exact = True
+
+    def __init__(self):
+        self._met = {}  # pairs by their ids, which no other object gets while they are here
+
+    def difference(self, first, second):
+        """Return the names that lead to a part that differs, as a list; None if there is no such part."""
+        waiting = [(first, second, None)]
+        while waiting:
+            a, b, path = waiting.pop()
+            if a is b or (id(a), id(b)) in self._met:
+                continue
+            (a_itself, a_parts), (b_itself, b_parts) = self.view(a), self.view(b)
+            unmatched = sorted(set(a_parts) ^ set(b_parts), key=str)
+            if a_itself != b_itself or unmatched:
+                self._met.clear()  # some of them have not been compared to their end
+                return _names(path) + (a_itself == b_itself and unmatched[:1] or [])
+            if a_parts:
+                self._met[id(a), id(b)] = a, b
+                waiting.extend([(a_parts[name], b_parts[name], (path, name)) for name in a_parts])
+        return None
+
+    def view(self, value):
+        """Return what a value is without its parts, as data that `==` can compare, and its parts by name."""
+        kind, numpy = type(value), sys.modules.get("numpy")
+        if kind in ATOMS:
+            if self.exact:
+                return (kind, kind in (float, complex) and repr(value) or value), {}
+            return value != value and "not a number" or (value,), {}
+        if kind in (list, tuple):
+            return self.exact and kind or list, dict(enumerate(value))
+        if kind is dict:
+            if [key for key in value if type(key) not in (text.TEXT, int)]:
+                return kind, {"keys": list(value), "values": list(value.values())}
+            return kind, value
+        if kind in (set, frozenset):
+            return kind, dict(enumerate(sorted(value, key=self.exact and repr or hash)))
+        if issubclass(kind, _NAMED):  # a __setstate__ may make the same lambda again
+            return id(kind is types.FunctionType and getattr(value, "__code__", None) or value), {}
+        if numpy is not None and issubclass(kind, numpy.generic):
+            if not self.exact and type(value.item()) in ATOMS and value.dtype.kind in "biufc":
+                return self.view(value.item())
+            return kind, {"value": numpy.asarray(value)}
+        if numpy is not None and issubclass(kind, numpy.ndarray):
+            return self._array(value, numpy.ndarray.view(value, numpy.ndarray))
+        return self.instance(value)
+
+    def instance(self, value):
+        """Return the view of any other object: what its pickle has."""
+        reduced = value.__reduce_ex__(PROTOCOL)
+        if not isinstance(reduced, tuple):  # the name by which it is found
+            return reduced, {}
+        parts = dict(zip(("maker", "arguments", "state", "items", "entries"), reduced))
+        for name in ("items", "entries"):
+            parts[name] = list(parts.get(name) or ())
+        if type(reduced[0]) is types.BuiltinFunctionType:  # a method of a class is another object each time
+            parts["maker"] = reduced[0].__name__
+        return type(value), parts
+
+    def _array(self, value, plain):
+        dtype, parts = plain.dtype, {}
+        if self.exact:
+            parts = {"dtype": _native(dtype), "order": bool(plain.flags.fnc)}
+            parts.update(attributes(value))
+        if dtype.names is not None:
+            parts["fields"] = dict([(name, plain[name]) for name in dtype.names])
+        elif dtype.hasobject:
+            parts["elements"] = plain.ravel().tolist()
+        else:
+            wanted = _native(dtype) if self.exact else _WIDEST.get(dtype.kind, _native(dtype))
+            parts["elements"] = arrays.bytes_of(plain.astype(wanted))
+        return (type(value), plain.shape, dtype.kind), parts
+
+
+def _native(dtype):
+    """Return the dtype in this computer's byte order, which is how pickle returns arrays."""
+    if dtype.isnative:
+        return dtype
+    return dtype.newbyteorder("=")
+
+
+def _names(path):
+    names = []
+    while path is not None:
+        path, name = path
+        names.append(name)
+    return names[::-1]

@@ -63,6 +63,7 @@ class Master(concurrent.futures.Executor):
         max_workers: int | None = None,
         run: str | PathLike[str] | None = None,
         allow: Iterable[type | str] = (),
+        trusted: bool = False,
         progress: bool = False,
         files_to: str | PathLike[str] | None = None,
         **options: Unpack[TaskOptions],
@@ -80,6 +81,8 @@ class Master(concurrent.futures.Executor):
                 the run has finished do not run again (docs/runs.md).
             allow: Classes that values from strangers (boinc) may be instances of, and names of libraries:
                 allow=[Model, "lifelines"].
+            trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
+                run code on this one, so use it only if they are all yours.
             progress: Show on stderr how many tasks have ended.
             files_to: The folder for tasks' output files (the option outputs). None: `files` in the run's
                 folder, or `pymw_files` in the current one.
@@ -100,6 +103,7 @@ class Master(concurrent.futures.Executor):
             interface, *arguments, project=project, max_workers=max_workers, cores=cores
         )
         self._interface.allow += tuple(allow)
+        self._interface.trusted = checks.flag("trusted", trusted)
         self._task_class = self.task_class or self._interface.task_class
         self._functions = UserFunctions()
         self._maps: set[Map] = set()  # those that have more to submit

@@ -63,6 +63,8 @@ class Interface(OriginalMethods, ABC):
     """Whether workers may have another version of Python, so that the original's tasks are sent as source."""
     allow: tuple[type | str, ...] = ()
     """Classes and libraries that untrusted values may use; the master adds to it before `open`."""
+    trusted: bool = False
+    """Whether values from a project's computers are unpickled; the master sets it before `open`."""
     takes_anything: bool = False
     """Whether workers on this computer may return values that volunteers may not, as in the original."""
     hash_seed: str | None = None

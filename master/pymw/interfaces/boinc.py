@@ -174,11 +174,17 @@ class BOINCInterface(Interface):
         if self.label:
             self._batch = labelled(self.label, self._batch)
             self._batches = {self._batch}
-        self._read = results.untrusted_reader(self.allow)
+        if self.trusted:
+            try:
+                boinc_backends.require_closed(self.origin["project_home"], self._backend)
+            except BaseException:
+                self.close()
+                raise
+        self._read = results.read_trusted if self.trusted else results.untrusted_reader(self.allow)
         self._thread.start()
 
     def read(self, data: bytes) -> Any:
-        """Read an untrusted value: plain data, arrays, and instances of the classes in Master(allow=...)."""
+        """Read a volunteer's value without unpickling it, unless the master trusts the project."""
         return self._read(data)
 
     def room(self) -> int:

@@ -54,6 +54,28 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
     return EmbeddedBackend(folder)
 
 
+def require_closed(home: str, backend: Backend) -> None:
+    """Raise InterfaceError if anybody can join an embedded project. home: its folder or URL."""
+    if not backend.learns:  # a stock server has more ways to admit people than PyMW can see
+        return
+    if home.startswith(("http://", "https://")):
+        from pymw.boinc.remote.http import HttpClient
+
+        with HttpClient(home) as http:
+            is_open = b"<account_creation_disabled" not in http.ask("GET", "get_project_config.php").body
+    else:
+        from pymw.boinc.embedded.project import Project
+
+        with Project.open(Path(home)) as project:
+            is_open = project.settings.create_accounts
+    if is_open:
+        raise InterfaceError(
+            f"trusted=True would let strangers run code on this computer: anybody can create an account on "
+            f"{home}. Set create_accounts = false in its pymw_project.toml, restart its server, and remove "
+            "the accounts that you do not know (`pymw project accounts` lists them)"
+        )
+
+
 def _add_versions(home: Path, app_dir: Path) -> None:
     from pymw.boinc.embedded.project import Project
 

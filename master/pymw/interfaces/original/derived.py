@@ -46,7 +46,7 @@ class DerivedInterface(OriginalInterface):
     def open(self, listener: Listener) -> None:
         super().open(listener)
         self._executions = Executions(listener.room_again)
-        self.given.allow = self.allow
+        self.given.allow, self.given.trusted = self.allow, self.trusted
         self.given.open(self._executions)
 
     def read(self, data: bytes) -> Any:

@@ -1,0 +1,28 @@
+"""A master may unpickle the values of a project that strangers cannot join."""
+
+import functools
+
+import pymw
+import pytest
+from pymw.boinc.remote.account_key import VARIABLE
+
+from tests.remote.conftest import opened, quick
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_closed_project_returns_any_value_to_a_master_that_trusts_it(tmp_path, packages, monkeypatch):
+    with quick(), opened(tmp_path, packages, 1, create_accounts=False) as site:
+        monkeypatch.setenv(VARIABLE, site.key)
+        for project in (site.url, site.project.folder):
+            with pymw.Master("boinc", project=project, trusted=True) as master:
+                assert master.submit(functools.partial, max, 3).result(120)(2) == 3
+        with pymw.Master("boinc", project=site.url) as master:
+            assert type(master.submit(functools.partial, max, 3).exception(120)) is pymw.UntrustedResult
+
+
+def test_a_project_that_anybody_can_join_is_not_trusted(idle, monkeypatch):
+    monkeypatch.setenv(VARIABLE, idle.key)
+    for project in (idle.url, idle.project.folder):
+        with pytest.raises(pymw.InterfaceError, match="create_accounts = false"):
+            pymw.Master("boinc", project=project, trusted=True)

@@ -7,7 +7,6 @@ for each task.
 
 from __future__ import annotations
 
-import logging
 import sys
 import threading
 from contextlib import suppress
@@ -23,11 +22,11 @@ from pymw_packager.user_path import user_path
 from pymw_worker import names
 from pymw_worker.arguments import Live
 
-from pymw import results
-from pymw.errors import InterfaceError, ModuleMissing, UntrustedResult
+from pymw.errors import InterfaceError, ModuleMissing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.resident_worker import ResidentWorker
+from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs import runtime_limits
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
@@ -37,8 +36,6 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _STOPPING = 10.0  # seconds; the worker first asks the task to end
-_CHECKED, _CHECKED_SIZE = 20, 1 << 20  # values, and bytes of one, that are read as a volunteer's as well
-log = logging.getLogger("pymw")
 
 
 def wasi_program(given: Path | None, folder: Path, packages: tuple[str, ...] = ()) -> Path:
@@ -112,29 +109,23 @@ class GenericInterface(Interface):
         self._residents: dict[int, ResidentWorker] = {}
         self._tasks: dict[int, Task] = {}  # by worker; a worker that is busy without one was told to stop
         self._folder = TemporaryFolder()
-        self._to_check = _CHECKED
 
     def open(self, listener: Listener) -> None:
         """Begin to serve. Raises TypeError for a class that cannot be allowed."""
         if self.allow:
-            self._read_untrusted  # noqa: B018  numpy is not imported before it is needed
+            self._check  # noqa: B018  numpy is not imported before it is needed
         super().open(listener)
 
     def read(self, data: bytes) -> Any:
-        """Read a value, and warn once if volunteers could not return it: a program is tried here first."""
-        if self._to_check and len(data) <= _CHECKED_SIZE and not self.takes_anything:
-            self._to_check -= 1
-            try:
-                self._read_untrusted(data)
-            except UntrustedResult as error:
-                if error.asked:
-                    self._to_check = 0
-                    log.warning("On volunteers' computers this task would fail: %s", error)
-        return super().read(data)
+        """Read a value, and warn if a volunteer's would be refused or differ: programs are tried here."""
+        value = super().read(data)
+        if not (self.takes_anything or self.trusted):
+            self._check.check(data, value)
+        return value
 
     @cached_property
-    def _read_untrusted(self) -> results.Reader:
-        return results.untrusted_reader(self.allow)
+    def _check(self) -> VolunteerCheck:
+        return VolunteerCheck(self.allow)
 
     def room(self) -> int:
         """Return how many workers have nothing to do."""

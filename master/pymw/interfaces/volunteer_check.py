@@ -24,7 +24,7 @@ EXCEPTIONS: dict[str, set[str | int]] = {
     "astropy.": {"_hash", "_type_id", "_decomposed_cache", "cache", "_physical_type_id"},
     "lmfit.": {"_asteval", "_expr_eval"},  # its interpreter, which knows when it has started
     "networkx.": {"__networkx_cache__"},
-    "pandas.": {"_cache", "_readonly"},
+    "pandas.": {"_cache", "_readonly", "_freq"},  # the last is compared in the pickle
     "scipy.spatial._ckdtree.cKDTree": {0},  # its nodes, with addresses in memory
     "sklearn.": {"_sklearn_version"},
     "statsmodels.base.data.": {"model_spec", "restore_model_spec"},  # a formula is not evaluated
@@ -34,6 +34,7 @@ EXCEPTIONS: dict[str, set[str | int]] = {
     },
     "sympy.": {"_mhash", "_assumptions"},
 }
+_MOST_READ, _MOST_COMPARED = 16 << 20, 1 << 20  # bytes of a pickle: other results wait during a check
 _FREE_SECONDS, _SHARE = 5.0, 0.05  # processor time for checks: at first, and of the time that passes
 
 
@@ -108,7 +109,8 @@ class VolunteerCheck:
 
     def check(self, data: bytes, value: Any) -> None:
         """Check a pickle against its real value, unless checks have taken more than their share of time."""
-        if self._seconds > _FREE_SECONDS + _SHARE * (time.monotonic() - self._began):
+        allowed = _FREE_SECONDS + _SHARE * (time.monotonic() - self._began)
+        if self._seconds > allowed or len(data) > _MOST_READ:
             return
         began = time.thread_time()
         warning = self._warning(data, value)
@@ -122,7 +124,8 @@ class VolunteerCheck:
             theirs = self._read(data)
         except UntrustedResult as error:
             return f"this task would fail: {error}"
-        if isinstance(value, BaseException):  # docs/security.md says what these lose
+        # docs/security.md says what exceptions lose.
+        if isinstance(value, BaseException) or len(data) > _MOST_COMPARED:
             return ""
         try:
             where = StateComparison().where(theirs, value)

@@ -36,6 +36,7 @@ def of_numpy():
     yield np.zeros(2, [("time", np.dtype("M8[s]", metadata={"zone": 1})), ("n", "i4")])
     if hasattr(np.dtypes, "StringDType"):
         yield table.astype(np.dtypes.StringDType()).T
+    yield from (np.ma.array([1, 2], dtype="i1"), np.ma.array([1, 2], "f4", mask=[0, 1], fill_value=3))
     yield np.random.SeedSequence(np.array([1, 2]))
     for generator in (np.random.default_rng(1), np.random.Generator(np.random.Philox(1))):
         assert read_untrusted(values.dumps(generator)).random() == generator.random()

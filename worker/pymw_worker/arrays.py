@@ -49,7 +49,11 @@ def _masked(array):
     mask = numpy.ma.getmask(array)
     if mask is numpy.ma.nomask:
         mask = None
-    return masked, (numpy.ma.getdata(array), mask, array.fill_value)
+    fill_value = array.fill_value
+    if array.dtype.kind in "iufcSU" and numpy.asarray(fill_value).dtype != array.dtype:
+        if fill_value == numpy.ma.default_fill_value(array):  # if it is given, 999999 is cut to the dtype
+            fill_value = None
+    return masked, (numpy.ma.getdata(array), mask, fill_value)
 
 
 def _dtype(dtype):

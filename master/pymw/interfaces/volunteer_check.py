@@ -49,6 +49,8 @@ class StateComparison(states.Comparison):
     def view(self, value: Any) -> Any:
         if type(value).__name__ == "UndefinedFunction":  # sympy makes a new class for each copy of f in f(x)
             return value.__name__, value._kwargs
+        if type(value).__name__ == "MaskedArray" and (ma := sys.modules.get("numpy.ma")):  # both are lazy
+            return type(value), {"data": value.data, "mask": ma.getmaskarray(value), "fill": value.fill_value}
         return super().view(value)
 
     def instance(self, value: Any) -> Any:

@@ -175,7 +175,7 @@ def test_of_a_long_text_its_end_is_shown() -> None:
 
 def test_settings_with_words_of_any_language_are_kept(tmp_path: Path) -> None:
     texts: dict[str, Any] = {
-        "description": 'Für "alle"\n\n\U0001f9ec',
+        "description": 'Für "alle"\n\n\U0001f9ec\xa0\U0001f469\u200d\U0001f52c',
         "contact": "https://lab.example.org/",
         "home_page": "",
     }

@@ -194,9 +194,12 @@ class Settings:
             raise WrongSetting("files_url", f"the setting files_url must end with {self.path}, as url does")
 
     def _check_texts(self) -> None:
-        if len(self.description) > 5000 or not self.description.replace("\n", "").isprintable():
+        if len(self.description) > 5000:
+            raise WrongSetting("description", "the setting description must have at most 5000 characters")
+        # Not isprintable(), which also refuses no-break spaces and the joiners in emoji and in Persian.
+        if control := re.search(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff]", self.description):
             raise WrongSetting(
-                "description", "the setting description must be a text of at most 5000 characters"
+                "description", f"the setting description has the control character {control[0]!a}: remove it"
             )
         if self.home_page and not is_web_page(self.home_page):
             raise WrongSetting(

@@ -24,6 +24,7 @@ _NUMBERS = {
 _EITHER = re.compile(r"[+-]?\d+([.,]\d+)?([eE][+-]?\d+)?")
 # Thousands as French and Swiss spreadsheets write them: with some kind of space, or an apostrophe.
 _GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([\s'\u2019])\d{3}(\1\d{3})*([.,]\d+)?")
+_ASCII = {0x2212: "-"} | {0xFEE0 + ord(sign): sign for sign in "+-.0123456789"}  # minus, full-width forms
 GUESSED = "{} is not UTF-8, and was read as Windows-1252: set --encoding if that is wrong"
 
 
@@ -180,11 +181,11 @@ def _column(path: Path, name: str, key: str, header: _Line, lines: Sequence[_Lin
 
 
 def _ungrouped(cells: Sequence[str]) -> list[str]:
-    """Return the cells with plain minus signs, and without spaces and apostrophes between thousands."""
+    """Return the cells with ASCII digits and signs, and without spaces and apostrophes between thousands."""
     # "100 200" may be two numbers, unless the column has decimals.
     has_decimals = any("," in cell or "." in cell for cell in cells)
     plain = []
-    for cell in (cell.replace("\u2212", "-") for cell in cells):
+    for cell in (cell.translate(_ASCII) for cell in cells):
         match = _GROUPED.fullmatch(cell)
         plain.append(cell.replace(match[1], "") if match and (match[1] != " " or has_decimals) else cell)
     return plain

@@ -15,6 +15,8 @@ from pathlib import Path
 import pytest
 from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.programs import code_bundle, several_calls
+from pymw.programs.task_folder import TaskFolders
+from pymw.tasks.options import Options
 from pymw_packager.client_process import free_port
 from pymw_worker import arguments, bundle, log, names, outcome
 
@@ -91,6 +93,34 @@ def test_its_app_version_runs_jobs_of_several_calls(stored: Path) -> None:
     data = outcome.read(str(slot / names.RESULT)).value_bytes
     values, failures = pickle.loads(data)
     assert (values, failures[2][:2]) == ([1, 2, None], ("ValueError", "-1"))
+
+
+@pytest.mark.parametrize("portable", [True, False])
+def test_its_app_version_finds_files_by_the_paths_of_the_program(
+    stored: Path, portable: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (worker,) = (stored / "lab" / "apps").rglob("pymw_worker_*.zip")
+    slot, file = stored / "slot", stored / "program" / "a" / "x.txt"
+    slot.mkdir()
+    file.parent.mkdir(parents=True)
+    file.write_text("x")
+    monkeypatch.chdir(stored / "program")
+    code = (code_bundle.from_source if portable else code_bundle.pickled)(read, files=["a/x.txt"])
+    code = TaskFolders().placed(code, Options().changed(files=["a/x.txt"]))
+    file.unlink()
+    (slot / names.BUNDLE).write_bytes(code.data)
+    (slot / names.ARGUMENTS).write_bytes(code.arguments("job", ("x.txt", "a/x.txt", str(file))))
+    subprocess.run(
+        [sys.executable, "-c", names.START % "__main__", worker], cwd=slot, check=True, timeout=120
+    )
+    found = outcome.read(str(slot / names.RESULT))
+    assert (found.message, pickle.loads(found.value_bytes)) == ("", "xxx")
+
+
+def read(*paths):  # type: ignore[no-untyped-def]
+    import pathlib
+
+    return "".join([pathlib.Path(path).read_text() for path in paths])
 
 
 def reporting(steps):  # type: ignore[no-untyped-def]

@@ -18,7 +18,8 @@ NOTHING = digests.sha256_of("".encode("ascii"))  # the digest of no files
 
 _CHUNK = 1 << 16
 _CACHE = "__pycache__"
-_SHOWN = 3  # files to mention in a warning
+_SHOWN = 3  # files to mention in the log
+_MAX_KINDS = 10
 
 
 # The task itself has removed the permission, or one of its processes is still removing or writing the file.
@@ -58,7 +59,13 @@ def missed(folder, bundle_path, data=()):
         left = [name for name in left_in(folder) if not (name in inputs or name in data)]
     except (EnvironmentError, FormatError):  # the task may have taken away permissions
         return []
-    return sorted([name for name in left if "/." not in "/" + name])[:_SHOWN]
+    # First one file of each folder and type, from which the master writes the option that returns all.
+    firsts, others, kinds = [], [], set()
+    for name in sorted([name for name in left if "/." not in "/" + name]):
+        kind = "/" in name and name.split("/")[0] or os.path.splitext(name)[1] or name
+        (firsts, others)[kind in kinds].append(name)
+        kinds.add(kind)
+    return (firsts + others[: max(0, _SHOWN - len(firsts))])[:_MAX_KINDS]
 
 
 def chosen(files, patterns, inputs):

@@ -75,6 +75,7 @@ def add_to(commands: Any) -> None:
         "--files", metavar="FILE", action="append", default=[], help="input files of the tasks"
     )
     parser.add_argument("--files-to", metavar="DIR", help="folder for output files; default: pymw_files")
+    parser.add_argument("--in-place", action="store_true", help="put output files into the current folder")
     parser.add_argument("--retries", metavar="N", type=int, default=0, help="retry failed tasks N times")
     parser.add_argument("--timeout", metavar="SECONDS", type=float, help="stop tasks that run longer")
     parser.add_argument(
@@ -235,6 +236,7 @@ def _master(options: argparse.Namespace, interface: Interface) -> Master:
             run=options.run,
             progress=sys.stderr.isatty() and not sys.stdout.isatty(),
             outputs=options.outputs,
+            in_place=options.in_place,
             files=options.files,
             retries=options.retries,
             timeout=options.timeout,

@@ -40,6 +40,7 @@ from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.errors import InterfaceError, UntrustedResult
 from pymw.future import Owner, Reports
 from pymw.interfaces.base import Interface, Task
+from pymw.programs.task_folder import TaskFolders
 from pymw.system import interrupts, program_end
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -126,6 +127,7 @@ class Dispatcher(Settler):
         super().__init__()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
+        self._folders = TaskFolders()
         self._match = match
         self._queue = TaskQueue()
         self._limits = Limits()
@@ -329,6 +331,8 @@ class Dispatcher(Settler):
             if task.options.outputs:
                 end = self._files.keep(task, end)  # noqa: PLW2901
             value, error = results.value_of(end, read)
+            if end.stderr or end.status == ending.EXCEPTION:
+                self._files.explain(task, end, error, self._interface.in_place or self._interface.in_process)
             if error is None or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
             elif end.files:
@@ -376,7 +380,11 @@ class Dispatcher(Settler):
         return ""
 
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        """Called with each new task when it is made. Raises FunctionError."""
+        """Complete a task that the master has just made. Raises FunctionError."""
+        options, work = task.options, task.work
+        # Tasks of the worker, which has the runtimes, always run in another folder.
+        if task.bundle is not None and (options.files or options.outputs or self._interface.has_runtimes):
+            task.bundle = self._folders.placed(task.bundle, options, work if work.shares_jobs else None)
 
     def announce(self, tasks: list[Task]) -> list[Task]:
         """Called with tasks before the interface gets them; returns those that the interface must start."""

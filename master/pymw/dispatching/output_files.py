@@ -2,11 +2,13 @@
 
 Each attempt at a task writes to a separate folder on the same disk. When it has succeeded, one rename gives
 this folder its final name: so no folder mixes files of two attempts, or has only half of a task's files.
+With the option in_place, each file is renamed to its path in the program's folder instead.
 """
 
 from __future__ import annotations
 
 import contextlib
+import filecmp
 import itertools
 import logging
 import os
@@ -14,13 +16,19 @@ import re
 import shutil
 import threading
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, ref
+
+from pymw_worker import outcome, outputs
 
 from pymw import terminal
+from pymw.dispatching import file_hints
 from pymw.errors import InterfaceError
 from pymw.future import Future
+from pymw.programs.command import Command
+from pymw.programs.task_folder import is_hidden
 from pymw.system import files
 from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import ending
@@ -54,11 +62,16 @@ class OutputFiles:
         self._place_names = itertools.count(1)
         self._temporary: TemporaryFolder | None = None
         self._has_made_folder = False
-        self._warned: set[str] = set()
+        self._warned: set[tuple[str, str]] = set()  # function, and the option that it lacks
+        self._homes: WeakKeyDictionary[Task, Path] = WeakKeyDictionary()  # of tasks with in_place
+        self._writers: dict[Path, ref[Task]] = {}  # of the files that are in place
+        self._writing = threading.Lock()
 
     def count(self, task: Task) -> None:
-        """Give a task its number, in order of submission."""
-        if self._number is None:
+        """Give a task its number, in order of submission; or with in_place the program's current folder."""
+        if task.options.in_place:
+            self._homes[task] = Path.cwd()
+        elif self._number is None:
             with self._lock:
                 self._counter = self._counter or itertools.count(1 + _last_number(self.folder))
                 self._counted[task] = next(self._counter)
@@ -101,6 +114,8 @@ class OutputFiles:
             if self._number is not None:  # survives a power failure, so the files that it names must too
                 for name in names:
                     _sync(place / "files" / name)
+            if task.options.in_place:
+                return self._put_in_place(task, end, place / "files", names)
             folder = self._rename(place / "files", task) if names else self.folder
             end.files = {name: folder / name for name in names}
         except OSError as error:
@@ -111,13 +126,56 @@ class OutputFiles:
                 shutil.rmtree(place, ignore_errors=True)
         return end
 
+    def _put_in_place(self, task: Task, end: Ending, source: Path, names: list[str]) -> Ending:
+        """Move files to the program's folder, unless one of them must not be written. Raises OSError."""
+        if end.status == ending.EXCEPTION and task.attempts <= task.options.retries:
+            return end  # another attempt follows
+        home, patterns = self._homes[task], task.options.outputs
+        # A stranger may send any name.
+        names = [
+            name
+            for name in outputs.chosen(dict.fromkeys(names), patterns, {})
+            if not is_hidden(name, patterns)
+        ]
+        with self._writing:
+            for name in names:
+                if problem := self._obstacle(task, source / name, home, name):
+                    message = f"the output file {terminal.in_a_line(name)} cannot be put in place: {problem}"
+                    return replace(
+                        end, status=ending.UNRETURNABLE, data=None, type=outcome.BAD_FILES, message=message
+                    )
+            for name in names:
+                (home / name).parent.mkdir(parents=True, exist_ok=True)
+                outputs.move(str(source / name), str(home / name))
+            end.files = {name: home / name for name in names}
+            self.remember(task, end)
+        return end
+
+    def _obstacle(self, task: Task, source: Path, home: Path, name: str) -> str:
+        """Return why a file must not be written; "" if it may. Raises OSError."""
+        target = home / name
+        for path in (target, *target.parents[: name.count("/")]):
+            # resolve() also sees the junctions of Windows.
+            if path.is_symlink() or path.resolve() != path.parent.resolve() / path.name:
+                return f"{path} is a link; leave out in_place, and take the file from future.files"
+            if path.exists() and not (path.is_file() if path == target else path.is_dir()):
+                return f"{path} is in the way"
+        writer = self._writers.get(target)
+        if writer is not None and writer() is not task and target.exists() and not _is_same(source, target):
+            return "another task has written it with other contents; give each task its own names"
+        return ""
+
+    def remember(self, task: Task, end: Ending) -> None:
+        """Note the files that a task has put in place, perhaps in an earlier program of the run."""
+        self._writers.update(dict.fromkeys((end.files or {}).values(), ref(task)))
+
     def drop(self, task: Task, end: Ending | None = None) -> None:
         """Remove the files of an attempt that does not count. end: the result of `keep`, if it was called."""
         with self._lock:
             place = self._places.pop(task, None)
         if place is not None:
             shutil.rmtree(place, ignore_errors=True)
-        if end is not None and end.files:
+        if end is not None and end.files and not task.options.in_place:
             name, path = next(iter(end.files.items()))
             shutil.rmtree(path.parents[name.count("/")], ignore_errors=True)
 
@@ -135,19 +193,40 @@ class OutputFiles:
         """Warn once for each function whose tasks write files that the program has not asked for."""
         if end.status not in (ending.VALUE, ending.EXCEPTION):  # no option would bring them back
             return
-        function = task.work.name
+        if self._is_first(task, "outputs"):
+            names = end.facts["left"].split("\n")[:100]
+            log.warning(
+                "%s wrote %s to its current folder. Such files are lost with interfaces that give each task "
+                "a separate folder (generic, boinc): to get them, set %s",
+                task.work.name,
+                terminal.in_a_line(names[0]),
+                file_hints.outputs_line(names, task.options, _is_from_shell(task)),
+            )
+
+    def explain(self, task: Task, end: Ending, error: BaseException | None, may_be_here: bool) -> None:
+        """Say which option a task lacks that has missed files: in its exception, or in one warning.
+
+        Args:
+            task: A task that has ended.
+            end: How it has ended.
+            error: Its exception.
+            may_be_here: Whether tasks without files run in the program's folder.
+        """
+        options = task.options
+        if task.done() or (may_be_here and not (options.files or options.outputs)):
+            return
+        missed = file_hints.take_missed(end)
+        raised = error if end.status == ending.EXCEPTION else None
+        if raised is not None or (missed and (task.work.name, "files") not in self._warned):
+            hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task))
+            if hint and self._is_first(task, "files"):
+                log.warning("%s has looked for files in vain. %s", task.work.name, hint)
+
+    def _is_first(self, task: Task, option: str) -> bool:
         with self._lock:
-            if function in self._warned:
-                return
-            self._warned.add(function)
-        name = terminal.in_a_line(end.facts["left"].split("\n")[0])
-        log.warning(
-            "%s wrote %s to its current folder. Such files are lost with interfaces that give each task a "
-            "separate folder (generic, boinc): set the option outputs=%r to get them in future.files",
-            function,
-            name,
-            [name],
-        )
+            is_first = (task.work.name, option) not in self._warned
+            self._warned.add((task.work.name, option))
+        return is_first
 
     def remove(self, function: str, number: int) -> None:
         """Remove the folder of a task that a killed program left in its run. Raises OSError."""
@@ -173,6 +252,15 @@ class OutputFiles:
 
 def _name(function: str) -> str:
     return re.sub(r"\W+", "_", function).strip("_")[:50] or "task"
+
+
+def _is_same(first: Path, second: Path) -> bool:
+    filecmp.clear_cache()  # it trusts sizes and times
+    return filecmp.cmp(first, second, shallow=False)
+
+
+def _is_from_shell(task: Task) -> bool:
+    return isinstance(task.work.function, Command) and task.work.function.is_from_shell
 
 
 def _sync(path: Path) -> None:

@@ -13,7 +13,9 @@ from typing import Any
 from pymw_worker.calls import load
 
 from pymw import results
+from pymw.dispatching import file_hints
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
+from pymw.future import Future
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments
 from pymw.programs.several_calls import SeveralCalls
@@ -203,6 +205,8 @@ class Piece:
             for number in sorted(failures):
                 end = job.ending_of(Ending(ending.EXCEPTION), failures[number], traces.get(number, ""))
                 error = results.value_of(end, self._tasks.read)[1]
+                if isinstance(future, Future) and future.options.files:
+                    file_hints.explain(error, end.traceback, future.options)
                 if not self._tasks.returns_errors:
                     return values[:number], error
                 values[number] = error

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import hashlib
 import keyword
 import os
 import pkgutil
@@ -26,6 +25,7 @@ from pymw.errors import FunctionError, LoadError
 from pymw.programs import data_files, fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.data_files import DataFiles
+from pymw.tasks.file_names import name_inside
 
 _MODULE = "pymw_command"  # the name of the worker's module in a bundle
 _PYTHON = "3.6-"
@@ -84,6 +84,11 @@ class Command:
         except ModuleMissing as error:
             raise LoadError(str(error)) from None
         return result
+
+    @property
+    def is_from_shell(self) -> bool:
+        """Whether `pymw map` runs it."""
+        return bool(self._is_text == worker.EXACT)
 
     def names(self) -> list[str]:
         """Return the names of the arguments in the command line, in order."""
@@ -215,14 +220,14 @@ class Command:
             if is_program and not worker.FIELD.search(named):
                 raise FunctionError(f"cannot find the program {word}")
             return word
-        inside = _name_inside(path)
+        inside = name_inside(path)
         files.setdefault(inside, str(path))
         return option + equals + ("./" if is_program else "") + inside
 
 
 def _add_files(typed: str, path: Path, files: dict[str, bytes | str | Path]) -> str:
     """Add a file, or those of a folder; return its name in the task. Raises OSError, FunctionError."""
-    inside, size = _name_inside(path), 0
+    inside, size = name_inside(path), 0
     small = {}
     for name, file in data_files.all_files({inside: path}):
         if (nbytes := file.stat().st_size) >= data_files.LARGE:
@@ -263,15 +268,6 @@ def _split(line: str) -> list[str]:
         return list(words)
     except ValueError as error:
         raise ValueError(f"the command {line!r} cannot be split into words: {error}") from None
-
-
-def _name_inside(path: Path) -> str:
-    """Return a file's name in the folder of a task: the relative path, if it is below the current folder."""
-    parts = Path(os.path.normpath(path)).parts
-    if not path.is_absolute() and parts[:1] != ("..",):
-        return "/".join(parts)
-    folder = hashlib.sha256(os.fsencode(path.absolute().parent)).hexdigest()[:8]
-    return f"{folder}/{path.name}"
 
 
 def command(

@@ -7,9 +7,7 @@ import pickle
 import re
 import threading
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from functools import cached_property
-from pathlib import Path, PurePath
 from typing import Any
 
 from pymw_worker import outcome, raised, text
@@ -183,19 +181,7 @@ def _raised(end: Ending, read: Reader) -> BaseException:
         error = getattr(refused, "raised", None) if error is None else error
     if not issubclass(type(error), BaseException):  # it is damaged, or a program of old has written it
         error = errors.TaskError(f"{end.type}: {end.message}" if end.type else end.message)
-    _explain_missing_file(error)
     return with_traceback(error, end.traceback)
-
-
-def _explain_missing_file(error: BaseException) -> None:
-    """Say what to do where the task has looked for a file that the program has in its current folder."""
-    name = getattr(error, "filename", None) if type(error) is FileNotFoundError else None
-    if type(name) is str and not PurePath(name).anchor and hasattr(error, "add_note"):
-        with suppress(OSError, ValueError):
-            if Path(name).exists():
-                error.add_note(
-                    "The program has this file, but the task runs in another folder: send it with files="
-                )
 
 
 def with_traceback(error: BaseException, trace: str) -> BaseException:

@@ -11,16 +11,18 @@ import os
 from pathlib import Path
 from typing import Any
 
-from pymw_worker import text
+from pymw_worker import outputs, text
 
 from pymw.dispatching.dispatcher import Settled
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store, sqlite_text
 from pymw.tasks.ending import Ending
+from pymw.tasks.options import Options
 
 _NAMES, _FOLDER = "output-files", "output-folder"
 
+_NO_OPTIONS = Options()
 _EXAMPLE = 2000  # characters of a message in an example
 
 
@@ -36,11 +38,12 @@ def note_files(end: Ending, run: Path) -> None:
         end.facts = {**end.facts, _NAMES: "\n".join(end.files), _FOLDER: os.fspath(folder)}
 
 
-def find_files(end: Ending, run: Path) -> bool:
-    """Set the output files that `note_files` has saved; return whether all of them exist."""
-    if _NAMES not in end.facts:
-        return True
-    folder = run.absolute() / end.facts[_FOLDER]
+def find_files(end: Ending, run: Path, options: Options = _NO_OPTIONS) -> bool:
+    """Set the output files that `note_files` has saved; return whether all that the task needs exist."""
+    if _NAMES not in end.facts:  # the program may have learned only since then to ask for them
+        left = dict.fromkeys(filter(None, end.facts.get("left", "").split("\n")))
+        return not outputs.chosen(left, options.outputs, {})
+    folder = Path.cwd() if options.in_place else run.absolute() / end.facts[_FOLDER]
     end.files = {name: folder / name for name in end.facts[_NAMES].split("\n")}
     return all(path.exists() for path in end.files.values())
 

@@ -89,6 +89,7 @@ class RunDispatcher(Dispatcher):
 
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         """Give a new task its key. Raises FunctionError if it cannot have one, or is too large to save."""
+        super().identify(task, args, kwargs)
         bundle, call = task.bundle, task.call
         # A task that runs in this process is saved all the same. And its key must not depend on whether other
         # tasks have the same arguments.
@@ -177,9 +178,11 @@ class RunDispatcher(Dispatcher):
         end = self._store.ending(stored.number) or Ending(ending.LOST, message="it is missing")
         if stored.state == store.FAILED and end.status != ending.UNREAD:
             return False
-        if not record.find_files(end, self._store.folder):
+        if not record.find_files(end, self._store.folder, task.options):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
             return False
+        if task.options.in_place:
+            self._files.remember(task, end)
         end.status = ending.VALUE
         value, error = results.value_of(end, self._read)
         is_refused = isinstance(error, UntrustedResult) and error.asked

@@ -17,7 +17,7 @@ from pymw_packager.user_path import user_path
 from pymw_worker import bundle
 from pymw_worker.errors import FormatError
 
-from pymw.tasks import agreement, checks
+from pymw.tasks import agreement, checks, file_names
 from pymw.tasks.agreement import Agreement
 
 ModuleLike = str | PathLike[str] | ModuleType
@@ -59,7 +59,7 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str], ...]:
             inside, path = fspath(item).replace("\\", "/").rstrip("/").split("/")[-1], item
         _several(name, (inside, path), "paths, or a mapping of names to paths", str, PathLike)
         pairs.append((fspath(inside), _path(path)))
-    return tuple(pairs)
+    return file_names.without_collisions(pairs)
 
 
 def _outputs(name: str, value: Any) -> tuple[str, ...]:
@@ -142,6 +142,7 @@ class Options:
             paths.
         outputs: Names of the files that come back from the task's folder (Future.files), such as "*.csv",
             "plots/" or "**/*.log".
+        in_place: Put these files into the program's current folder, at the paths that the task wrote.
         fresh: Run the task in a new process.
         live_output: Show the end of what the task prints while it runs (future.stdout, future.stderr).
         network: On volunteers' computers, let the task use the network; elsewhere it always may.
@@ -173,6 +174,7 @@ class Options:
     dep_funcs: tuple[Callable[..., Any], ...] = _option((), _functions)
     files: tuple[tuple[str, str], ...] = _option((), _files)
     outputs: tuple[str, ...] = _option((), _outputs)
+    in_place: bool = _option(False, checks.flag)
     fresh: bool = _option(False, checks.flag)
     live_output: bool = _option(False, checks.flag)
     network: bool = _option(False, checks.flag)
@@ -245,6 +247,7 @@ class TaskOptions(TypedDict, total=False):
     dep_funcs: Callable[..., Any] | Iterable[Callable[..., Any]]
     files: str | PathLike[str] | Files
     outputs: str | PathLike[str] | Iterable[str | PathLike[str]]
+    in_place: bool
     fresh: bool
     live_output: bool
     network: bool

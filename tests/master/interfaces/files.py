@@ -129,7 +129,7 @@ class Files:
         finally:
             Path(name).unlink(missing_ok=True)  # where tasks run in the program's folder
         said = [record.getMessage() for record in caplog.records if name in record.getMessage()]
-        assert len(said) == 1 and "leave_unsaid" in said[0] and f"outputs=['{name}']" in said[0]
+        assert len(said) == 1 and "leave_unsaid" in said[0] and "outputs=['*.txt'], in_place=True" in said[0]
 
     @pytest.mark.needs("takes_files", "own_processes", "survives_death")
     def test_nothing_is_said_of_the_files_of_a_dead_task(self, master, caplog):
@@ -142,7 +142,9 @@ class Files:
     @pytest.mark.needs("takes_files", "own_processes")
     def test_a_file_that_only_the_program_has_is_explained(self, master):
         error = master.options(outputs="*").submit(read_relative, "README.md").exception(SOON)
-        assert isinstance(error, FileNotFoundError) and "send it with files=" in error.__notes__[0]
+        assert (
+            isinstance(error, FileNotFoundError) and "send it with files=['README.md']" in error.__notes__[0]
+        )
 
     @pytest.mark.needs("takes_files", "own_processes")
     def test_input_files_are_as_they_were_and_folders_come_whole(self, master, tmp_path):

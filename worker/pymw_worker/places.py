@@ -1,0 +1,322 @@
+"""Lets a task find files by the paths that its program uses, and notes those that it does not find.
+
+A code bundle has each file once, under its short name (`x.txt` for `a/x.txt`). While the function runs, the
+file has the program's relative path, too. A path outside of the task's folder cannot be created on a
+volunteer's computer, so Python's functions for files are given the place in the folder instead. Arguments and
+variables are left alone: a task that returns a path must return the program's, and the same on each computer.
+
+The master sends this file with the function, so that app versions of any age can run it.
+"""
+
+import errno
+import os
+import posixpath
+import sys
+
+from pymw_worker import names, text
+
+MISSED = "pymw: not in the task's folder: "  # begins a line of stderr, which the master takes out
+_MAX_MISSED = 20
+_MAX_NOTED = 1000
+
+_NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
+_LISTING = ("listdir", "scandir")
+_LOOKING = _LISTING + ("stat", "chdir")
+_OF_OS = _LOOKING + tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
+# Where these functions are looked up: some modules and classes keep their own references.
+_HOLDERS = (
+    ("builtins", "", ("open",)),
+    ("__builtin__", "", ("open",)),
+    ("io", "", ("open",)),
+    ("bz2", "", ("_builtin_open",)),
+    ("tarfile", "", ("bltn_open",)),
+    ("os", "", _OF_OS),
+    ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
+    ("glob", "_StringGlobber", ("scandir", "lstat")),  # since Python 3.13
+)
+
+_active = []  # the Places of the running task
+
+
+class Places(object):
+    """The program's files in the folder of a task. All paths have / between their parts.
+
+    Args:
+        links: Pairs of a name in the bundle and the program's relative path for it.
+        roots: The name in the folder of each file or folder that was sent, by the program's other paths.
+        homes: The program's current folder, with and without links in its path.
+        folders: Folders to create.
+        known: Folders that stand for the program's folders of the same name.
+        outputs: Patterns of files that go back to the program's folder.
+    """
+
+    def __init__(self, links, roots, homes, folders, known, outputs):
+        self._links, self._roots, self._homes = links, roots, homes
+        self._folders, self._known, self._outputs = folders, set(known), outputs
+        # Other processes are on the program's computer, where its absolute paths work.
+        self._is_worker = names.SLOT_VARIABLE in os.environ
+        self._folder = ""
+        self._depth = 0
+        self._made, self._replaced, self._missed, self._listed = [], [], set(), set()
+
+    def load(self):
+        """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
+        self._enter(())
+        return self.wrap
+
+    def wrap(self, function, module=None):
+        """Return what calls a function with the files in place. module: in which it takes its name."""
+        if self._is_worker:  # it has this one task, and keeps them for the arguments and for new processes
+            self._depth = 0
+        else:
+            self._leave()
+
+        def call(*args, **kwargs):
+            process = os.getpid()
+            self._enter(self._folders)
+            try:
+                return function(*args, **kwargs)
+            finally:
+                if os.getpid() == process:
+                    self._leave()
+
+        call.__name__ = call.__qualname__ = str(getattr(function, "__name__", "call"))
+        call.__module__ = module
+        # The wasi runtime suspends a task only between plain functions.
+        return (module or sys.platform == "wasi") and call or _Standing(call, function)
+
+    def _enter(self, folders):
+        self._depth += 1
+        if self._depth > 1:  # a function that was sent as source calls itself by its name
+            return
+        if not self._folder:
+            folder = os.getcwd()
+            if not self._is_worker and (not self._known or _slashed(folder) in self._homes):
+                return  # this is the program's own folder
+            self._folder = folder
+            for name, path in self._links:
+                self._link(os.path.join(folder, name), os.path.join(folder, path))
+            self._replace_functions()
+            _active[:] = [self]
+        for name in folders:
+            self._make_folder(os.path.join(self._folder, name))
+
+    def _leave(self):
+        self._depth -= 1
+        if self._depth or not self._folder:
+            return
+        del _active[:]
+        for holder, name, before, ours in self._replaced:
+            if getattr(holder, name) == ours:
+                setattr(holder, name, before)
+        _quietly(self._report)
+        for path, state in self._made[::-1]:  # or they would count as output files
+            if state is None:
+                _quietly(os.rmdir, path)
+            elif _quietly(_state, path) == state:
+                _quietly(os.remove, path)
+        self._folder = ""
+        self._made, self._replaced, self._missed, self._listed = [], [], set(), set()
+
+    def _make_folder(self, path):
+        if not os.path.lexists(path):
+            self._make_folder(os.path.dirname(path))
+            _quietly(os.mkdir, path)  # Windows cannot have every name
+            self._made.append((path, None))
+
+    def _link(self, source, target):
+        """Give a file, or those of a folder, a second path."""
+        if os.path.isdir(source):
+            for name in os.listdir(source):
+                self._link(os.path.join(source, name), os.path.join(target, name))
+        elif os.path.exists(source):
+            if not os.path.lexists(target):
+                self._make_folder(os.path.dirname(target))
+                _quietly(_second_name, source, target)
+            elif not self._is_worker:  # there, it is from before the task's last checkpoint
+                return
+            self._made.append((target, _state(source)))
+
+    def _replace_functions(self):
+        for module, inside, functions in _HOLDERS:
+            holder = sys.modules.get(module)
+            holder = inside and getattr(holder, inside, None) or not inside and holder
+            for name in functions:
+                before = getattr(holder, name, None)
+                if before is not None and not isinstance(before, _Redirected):
+                    self._replace(holder, name, _Redirected(before, module, name))
+        if self._roots and sys.platform != "wasi":
+            import subprocess
+
+            self._replace(subprocess.Popen, "__init__", _starting(subprocess.Popen.__init__))
+
+    def _replace(self, holder, name, ours):
+        self._replaced.append((holder, name, getattr(holder, name), ours))
+        setattr(holder, name, ours)
+
+    def find(self, given):
+        """Return the path to use in the place of one that the task has given."""
+        path = _text(given)
+        if not path or not self._known or self._below(path, [_slashed(self._folder)]):
+            return given
+        if not (path.startswith("../") or (self._is_worker and _is_absolute(path))):
+            return given
+        root, rest = path, ""
+        while root not in self._roots and "/" in root:
+            root, last = root.rsplit("/", 1)
+            rest = "/" + last + rest
+        if root in self._roots and (_is_absolute(path) or os.getcwd() == self._folder):
+            place = os.path.join(self._folder, self._roots[root] + rest)
+            if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
+                return os.path.join(os.path.dirname(place), os.readlink(place))
+            if os.path.exists(place):
+                return place
+        name = self._below(path, self._homes)
+        if name and (name in self._known or self._is_output(name)):
+            return os.path.normpath(os.path.join(self._folder, name))
+        return given
+
+    def _is_output(self, name):
+        if not self._outputs or not os.path.isdir(os.path.dirname(os.path.join(self._folder, name))):
+            return False
+        from pymw_worker import outputs
+
+        return bool(outputs.chosen({name: None}, self._outputs, {}))
+
+    def _below(self, path, folders):
+        """Return a path's name in one of these folders, or None."""
+        for folder in folders:
+            if (path + "/").startswith(folder.rstrip("/") + "/"):
+                return path[len(folder) :].lstrip("/") or "."
+        return None
+
+    def note(self, given, is_listed):
+        """Note a path that the task has not found, or has listed."""
+        path = _text(given)
+        if path and _is_absolute(path):
+            inside = self._below(path, [_slashed(self._folder)])
+            # Libraries list the task's folder by this path, because it is in sys.path.
+            path = inside != "." and (inside or self._below(path, self._homes))
+        noted = (self._missed, self._listed)[is_listed]
+        if path and len(noted) < _MAX_NOTED and not path.endswith((".py", ".pyc")):
+            noted.add(path)
+
+    def _report(self):
+        """Tell the master what the task has looked for in vain; only the master knows what exists there."""
+        paths = [path for path in self._missed if not os.path.exists(os.path.join(self._folder, path))]
+        paths += [path for path in self._listed if _is_empty(os.path.join(self._folder, path))]
+        for path in sorted(paths)[:_MAX_MISSED]:
+            # Without a worker the program may show this line at once.
+            if "\n" not in path and (self._is_worker or os.path.exists(os.path.join(self._homes[0], path))):
+                sys.stderr.write(MISSED + path + "\n")
+
+
+class _Standing(object):
+    """Stands for a function whose globals older workers put into __main__, for multiprocessing."""
+
+    def __init__(self, call, function):
+        self._call, self.__name__ = call, call.__name__
+        self.__globals__ = getattr(function, "__globals__", {})
+
+    def __call__(*args, **kwargs):  # the function may have an argument `self`
+        return args[0]._call(*args[1:], **kwargs)
+
+
+class _Redirected(object):
+    """One of Python's functions for files. Like those, it does not become a method of a class."""
+
+    def __init__(self, function, module, name):
+        self._function, self._module, self._name = function, module, name
+
+    def __call__(self, *args, **kwargs):
+        if not _active or kwargs.get("dir_fd") is not None:
+            return self._function(*args, **kwargs)
+        places, is_listing = _active[0], self._name in _LISTING
+        count = self._name in ("rename", "replace") and 2 or 1
+        args = tuple([places.find(path) for path in args[:count]]) + args[count:]
+        path = (args or (is_listing and ".",))[0]
+        try:
+            result = self._function(*args, **kwargs)
+        except EnvironmentError:
+            if sys.exc_info()[1].errno in _NOT_FOUND and self._reads(args, kwargs):
+                places.note(path, False)
+            raise
+        if is_listing:
+            places.note(path, True)
+        return result
+
+    def _reads(self, args, kwargs):
+        if self._name in _LOOKING:
+            return True
+        return "open" in self._name and "r" in str((args[1:] or (kwargs.get("mode", "r"),))[0])
+
+    def __getattr__(self, name):
+        return getattr(self._function, name)
+
+    def __eq__(self, other):  # shutil looks for os.stat in os.supports_follow_symlinks
+        return other is self or other is self._function
+
+    def __hash__(self):
+        return hash(self._function)
+
+    def __reduce__(self):
+        return eval, ("__import__(%r).%s" % (self._module, self._name),)
+
+
+def _starting(initialize):
+    """Return a Popen.__init__ that gives programs the places of files, too."""
+
+    def start(self, args, *more, **options):
+        if _active and isinstance(args, (list, tuple)):
+            args = [_active[0].find(word) for word in args]
+        initialize(self, args, *more, **options)
+
+    return start
+
+
+def _text(path):
+    """Return a path in the form that Places compares; None for descriptors and bytes."""
+    if hasattr(path, "__fspath__"):
+        path = path.__fspath__()
+    return isinstance(path, (str, text.TEXT)) and path and posixpath.normpath(_slashed(path)) or None
+
+
+def _slashed(path):
+    return path.replace("\\", "/")
+
+
+def _is_absolute(path):
+    return path.startswith("/") or path[1:3] == ":/"
+
+
+def _state(path):
+    status = os.stat(path)
+    return status.st_size, int(status.st_mtime * 1000)
+
+
+def _is_empty(folder):
+    """Return whether a folder has no files, except modules."""
+    for _, _, files in os.walk(folder):
+        if [name for name in files if not name.endswith((".py", ".pyc"))]:
+            return False
+    return os.path.isdir(folder)
+
+
+def _second_name(source, target):
+    try:
+        if os.path.islink(source):  # a large file
+            os.symlink(os.readlink(source), target)
+        else:
+            os.link(source, target)
+    except (EnvironmentError, AttributeError):  # a file system or a sandbox without links
+        import shutil
+
+        shutil.copy2(source, target)
+
+
+def _quietly(function, *args):
+    """Return function(*args), or None if it fails: the task itself notices what it lacks."""
+    try:
+        return function(*args)
+    except (EnvironmentError, ValueError):
+        return None

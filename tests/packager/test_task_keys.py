@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from pymw_packager import app_version, cli, in_launcher, task_keys
@@ -55,7 +56,8 @@ def test_keys_that_are_all_revoked_are_a_fault(
     assert cli.main([*options, "--key", files[0], "--revoked", revoked]) == 2
     assert "--revoked takes back every --key" in capsys.readouterr().err
     recipe = Recipe(platform=load(PLATFORM), version="1.00", trust=(PUBLIC[0],), revoked=(revoked,))
-    app_version.build(recipe, tmp_path / "apps", Progress())  # as earlier releases did
+    with mock.patch.object(app_version, "_verify"):  # as earlier releases did
+        app_version.build(recipe, tmp_path / "apps", Progress())
     assert cli.main(["--check", str(tmp_path / "apps")]) == 1
     assert "all revoked" in capsys.readouterr().err
 

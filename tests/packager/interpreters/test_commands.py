@@ -11,7 +11,7 @@ from threading import Thread
 
 import pymw_platforms
 import pytest
-from pymw_packager.interpreters import Runtime, debian, installation, library, requirements, runtime
+from pymw_packager.interpreters import Runtime, installation, library, requirements, runtime
 from pymw_packager.interpreters.runtime import Prefix
 
 from tests.bench.wine import Wine
@@ -39,7 +39,7 @@ def install(wheel: Path, platform: str, prefix: Prefix) -> None:
 def test_on_linux(x86_64_runtime: Runtime, tmp_path: Path) -> None:
     tree = tmp_path / "a runtime"
     shutil.copytree(x86_64_runtime.folder, tree)
-    prefix = Prefix(tree, tree / debian.DIST_PACKAGES, tree / "python")
+    prefix = Prefix(tree, tree / f"lib/python{x86_64_runtime.minor}/site-packages", tree / "python")
     install(small_wheels.make(tmp_path, "tool", files=FILES), "x86_64-pc-linux-gnu", prefix)
     for name in ("old-tool", "older-tool"):
         (prefix.scripts / name).chmod(0o755)  # as it is in wheels that were built on Unix

@@ -75,6 +75,7 @@ def test_two_programs_get_their_own_versions_and_a_common_layer_is_downloaded_on
             client = lab.add_client(ncpus=2)
             assert [future.result(SOON) for future in futures] == [(own, "1.0", HERE), ("0.1", "1.0", OTHER)]
         assert futures[0].log["packages"] == f"iniconfig=={own} shared==1.0"
+        assert futures[1].log["python"].startswith(f"{OTHER}.")
         assert futures[0].log["sandbox"] == futures[1].log["sandbox"]
         assert client.log().count("Finished download of large_") == 3  # `shared`, two versions
 
@@ -86,7 +87,7 @@ def total(numbers):  # type: ignore[no-untyped-def]
 
 
 class TestRealPackages:
-    pytestmark = only_soaking("packing and compiling scipy takes half a minute")
+    pytestmark = only_soaking("packing and compiling each takes half a minute")
 
     def test_numpy_and_scipy_travel(self, boinc_client: None, packages: Packages, tmp_path: Path) -> None:
         import numpy
@@ -96,6 +97,18 @@ class TestRealPackages:
             lab.add_client()
             with pymw.Master("boinc", project=lab.project.folder) as master:
                 assert list(master.map(total, [numpy.array([3, 4])])) == [(5.0, metadata.version("scipy"))]
+
+    def test_a_program_of_conda_forge_finds_its_data(
+        self, boinc_client: None, packages: Packages, tmp_path: Path
+    ) -> None:
+        (tmp_path / "environment.yml").write_text("dependencies: [file, pip: [idna==3.10]]\n")
+        with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
+            lab.add_client()
+            with pymw.Master("boinc", lab.project.folder, environment=tmp_path / "environment.yml") as master:
+                version = master.submit(pymw.command("file --version")).result(SOON).stdout
+                assert f"magic file from {tmp_path}" in version
+                command = pymw.command("python -c 'import idna; print(idna.__version__)'")
+                assert master.submit(command).result(SOON).stdout == "3.10\n"
 
 
 def test_generic_runs_a_task_in_its_layers_without_the_program_s_other_packages(index: Index) -> None:

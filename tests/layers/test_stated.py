@@ -90,6 +90,14 @@ def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path,
     assert on("windows_x86_64", file) == {"fitter==2.0", "tint==1.0"}
 
 
+def test_a_conda_file_has_requests_for_conda_and_for_pip(index: Index, tmp_path: Path) -> None:
+    (tmp_path / "e.yaml").write_text(
+        "dependencies: [python=3.9, conda-forge::vina=1.2, pip, pip: [tint==1.0]]"
+    )
+    wanted = stated.read(tmp_path / "e.yaml", [])
+    assert (wanted.conda, wanted.versions) == (("vina=1.2",), {"tint": "1.0"})
+
+
 def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None:
     (tmp_path / "STUDY.PY").write_text(SCRIPT, encoding="utf-16", newline="\r\n")
     assert stated.read(tmp_path / "STUDY.PY", []).roots == {"fitter", "tint"}
@@ -115,6 +123,8 @@ def test_only_a_file_of_exact_versions_is_resolved_once(tmp_path: Path, text: st
         ("plain.py", "import os\n", "does not state packages"),
         ("uv.lock", "package = 3\n", "does not state packages"),
         ("pylock.toml", "[[", "invalid TOML"),
+        ("environment.yml", "channels: [bioconda]\ndependencies: [bwa]\n", "only conda-forge"),
+        ("environment.yml", "dependencies: 3\n", "not a conda environment"),
         ("absent.txt", None, "does not exist"),
     ],
 )

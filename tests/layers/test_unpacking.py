@@ -15,7 +15,7 @@ from pymw_packager.layers import archives
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_worker import bundle, outcome
 from pymw_worker.boinc.on_posix import Lock
-from pymw_worker.layers import folders
+from pymw_worker.layers import folders, relocation
 
 from tests.bench.fake_client import wait_for
 from tests.bench.packages import log_facts, value_in
@@ -177,6 +177,17 @@ def test_a_worker_that_waits_for_another_obeys_the_client_and_has_its_whole_time
     finally:
         lock.release()
     assert not job.path("pymw_result").exists()
+
+
+def test_conda_s_placeholder_becomes_the_folder_and_programs_keep_their_length(tmp_path: Path) -> None:
+    old = relocation.PLACEHOLDER.encode()
+    (tmp_path / relocation.LIST).write_text("script\nprogram")
+    (tmp_path / "script").write_bytes(b"#!%s/bin/sh\n" % old)
+    (tmp_path / "program").write_bytes(b"\0%s/a:%s/b\0rest" % (old, old))
+    relocation.apply(str(tmp_path), "/here")
+    assert (tmp_path / "script").read_bytes() == b"#!/here/bin/sh\n"
+    padding = bytes(2 * (len(old) - len("/here")))
+    assert (tmp_path / "program").read_bytes() == b"\0/here/a:/here/b%s\0rest" % padding
 
 
 def test_a_layer_goes_with_its_archive(computer: Computer, tmp_path: Path) -> None:

@@ -4,6 +4,7 @@
     targets.py                what the project's app versions already have
     planner.py, plan.py       decide for each platform, and tell the user
     making.py, archives.py    get the wheels as `pymw-package --package` does, and pack them
+    conda.py                  installs an environment of conda-forge instead
     store.py                  keeps layers in the user's cache
 
 `pymw_worker.layers` is the other end.

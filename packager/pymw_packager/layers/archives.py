@@ -77,7 +77,11 @@ def pack(tree: Path, platform: Platform) -> Layer:
     filters = [{"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": _DICTIONARY}]
     if not platform.name.startswith(("arm", "aarch", "windows_arm")):
         filters.insert(0, {"id": lzma.FILTER_X86})
-    files = sorted((file.relative_to(tree).as_posix(), file) for file in tree.rglob("*") if file.is_file())
+    files = sorted(
+        (file.relative_to(tree).as_posix(), file)
+        for file in tree.rglob("*")
+        if file.is_file() or file.is_symlink()
+    )
     with store.new_file() as path:
         with (
             lzma.open(path, "wb", check=lzma.CHECK_NONE, filters=filters) as stream,
@@ -85,13 +89,17 @@ def pack(tree: Path, platform: Platform) -> Layer:
         ):
             for name, file in files:
                 info = tarfile.TarInfo(name)
+                if file.is_symlink():  # conda's libraries have several names
+                    info.type, info.linkname = tarfile.SYMTYPE, file.readlink().as_posix()
+                    archive.addfile(info)
+                    continue
                 info.size = file.stat().st_size
                 with file.open("rb") as content:
                     # By the content: a Windows laptop has no execute bits.
                     info.mode = 0o755 if _is_program(content.read(4)) else 0o644
                     content.seek(0)
                     archive.addfile(info, content)
-        return store.keep(path, sum(file.stat().st_size for _, file in files))
+        return store.keep(path, sum(file.lstat().st_size for _, file in files))
 
 
 def _is_program(start: bytes) -> bool:

@@ -3,7 +3,7 @@
 import os
 import tempfile
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from importlib import metadata
 from pathlib import Path
 from typing import NamedTuple
@@ -55,6 +55,27 @@ def python(platform: Platform, minor: str, say: Callable[[str], None]) -> tuple[
     return made
 
 
+def conda(
+    specs: Sequence[str], platform: Platform, minor: str, say: Callable[[str], None]
+) -> tuple[Layer, dict[str, str], dict[str, str]]:
+    """Return the layer with a conda environment, and the versions in it: by conda's names, and by pip's.
+
+    Raises as `packages`.
+    """
+    key = cache.digest(["conda", __version__, platform.name, minor, *specs])
+    if (known := store.recall(key)) and Layer(*known[0]).use():
+        return Layer(*known[0]), known[1], known[2]
+    from pymw_packager.earlier_builds import versions_in_runtime  # noqa: PLC0415  slow to import
+    from pymw_packager.layers import archives, conda  # noqa: PLC0415
+
+    with tempfile.TemporaryDirectory(prefix="pymw-layer-") as work:
+        versions = conda.install(specs, platform, minor, Path(work, "conda"), say)
+        say(f"packing {len(versions)} packages of conda-forge for {platform.name}")
+        made = archives.pack(Path(work, "conda"), platform), versions, versions_in_runtime(Path(work))
+    store.remember(key, made)
+    return made
+
+
 def packages(
     wanted: Wanted, platform: Platform, version: str, built_in: Mapping[str, str], say: Callable[[str], None]
 ) -> Packages:
@@ -98,8 +119,9 @@ def _made(
     from pymw_packager.layers import archives  # noqa: PLC0415
 
     arguments = list(wanted.arguments)
-    if wanted.named is not None:  # a file has its own constraints, perhaps with hashes
-        pins = "".join(f"{name}=={number}\n" for name, number in wanted.versions.items())
+    if wanted.named is not None or wanted.conda:  # other files have their own, perhaps with hashes
+        versions = {**(built_in if wanted.conda else {}), **wanted.versions}
+        pins = "".join(f"{name}=={number}\n" for name, number in versions.items())
         (work / "versions.txt").write_text(pins, encoding="utf-8")
         arguments += ["-c", str(work / "versions.txt")]
     public = set[tuple[str, str]]()

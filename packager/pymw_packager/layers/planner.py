@@ -122,9 +122,13 @@ class Planner:
         )
         minor = target.minor if fits else minor
         python, version, built_in = None, target.python or minor, target.packages
-        if target.python and (not fits or target.is_lean):
+        in_python: dict[str, str] = {}
+        if wanted.conda:
+            python, in_python, built_in = making.conda(wanted.conda, platform, minor, self._say)
+            version = in_python["python"]
+        elif target.python and (not fits or target.is_lean):
             python, version = making.python(platform, minor, self._say)
-            built_in = {}
+            in_python, built_in = {"python": version}, {}
         made = making.Packages([], {}, {})
         if wanted.arguments:
             made = making.packages(wanted, platform, version, built_in, self._say)
@@ -135,7 +139,9 @@ class Planner:
                     f"{name} is not sent, because {why}, and volunteers can read what they get: {has}. "
                     f'To send it, set packages=["{name}"]'
                 )
-        return Environment(minor, python, made.layers, {**built_in, **made.versions}, is_made=True)
+        return Environment(
+            minor, python, made.layers, {**in_python, **built_in, **made.versions}, is_made=True
+        )
 
     def _go_without(self, wanted: Wanted, target: Target, why: str, is_failure: bool = False) -> None:
         """Warn that a platform runs tasks with what it has. is_failure: whether to do so in any case."""

@@ -1,6 +1,7 @@
 """Reads the files in which users state an environment, for `environment=` and `--requirement`."""
 
 import re
+import shlex
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -26,6 +27,9 @@ _PINNED = re.compile(
     r"(?P<name>\w[\w.-]*)(\[.*?\])? *== *(?P<version>[\w.+!]+) *(?P<marker>;.*?)?( +--hash\S+)*"
 )
 _PYMW = re.compile(r"pymw[-_.]boinc(?![\w.-])", re.IGNORECASE)
+_CONDA = (".yml", ".yaml")
+_CHANNELS = ("conda-forge", "defaults", "nodefaults")
+_NAME = re.compile(r"\w[\w.-]*")
 _MOST_PATHS = 50  # from a project to one package
 
 
@@ -39,8 +43,8 @@ def as_requirements(file: Path) -> Path:
     if not file.is_file():
         raise StorageError(f"the file {file} does not exist.")
     suffix = file.suffix.lower()
-    if suffix in (".yml", ".yaml"):
-        raise FormatError(f"{file} is for conda, but packages come as wheels: name a requirements file.")
+    if suffix in _CONDA:
+        raise FormatError(f"{file} is for conda, whose packages only travel with tasks: set environment=.")
     if (
         suffix not in (".py", ".toml")
         and file.name.lower() != "uv.lock"
@@ -57,23 +61,60 @@ def as_requirements(file: Path) -> Path:
             f"{file} does not state packages: name a requirements file, pylock.toml, uv.lock, pyproject.toml "
             "or a script with a `# /// script` block."
         ) from error
+    return _written(lines, file)
+
+
+def _written(lines: Iterable[str], original: Path) -> Path:
+    """Return a requirements file with these lines, whose name tells the user where they are from."""
     text = "".join(f"{line}\n" for line in lines)
     with store.new_file() as new:
         new.write_text(text, encoding="utf-8")
-        return new.replace(store.folder() / f"{cache.digest([text])}.txt")
+        return new.replace(store.folder() / f"{original.name}.{cache.digest([text])[:16]}.txt")
 
 
 def read(file: Path, requests: Sequence[str]) -> Wanted:
     """Return the packages that a file states, and more that the user has named. Raises as above."""
-    converted = as_requirements(file.absolute())
+    conda = list[str]()
+    if file.suffix.lower() in _CONDA:
+        conda, for_pip = _of_conda(file.absolute())
+        converted = _written(for_pip, file)
+    else:
+        converted = as_requirements(file.absolute())
     text = re.sub(r"(^|\s)#.*", "", read_text(converted)).replace("\\\n", " ")
     lines = [*filter(None, map(str.strip, text.splitlines())), *requests]
     pins = [match for line in lines if (match := _PINNED.fullmatch(line))]
     versions = {str(canonicalize_name(pin["name"])): pin["version"] for pin in pins if not pin["marker"]}
-    roots = {str(canonicalize_name(name[0])) for line in lines if (name := re.match(r"\w[\w.-]*", line))}
+    roots = {str(canonicalize_name(name[0])) for line in lines + conda if (name := _NAME.match(line))}
     key = "\n".join(lines) if len(pins) == len(lines) else None
     arguments = ("-r", str(converted), *requests) if lines else ()
-    return Wanted(arguments, versions, frozenset(roots), None, key=key)
+    return Wanted(arguments, versions, frozenset(roots), None, key=key, conda=tuple(conda))
+
+
+def _of_conda(file: Path) -> tuple[list[str], list[str]]:
+    """Return the requests of an environment.yml for conda and for pip; the task decides on the Python."""
+    from pymw_packager import tools  # noqa: PLC0415  slow to import
+
+    text, yaml = read_text(file), tools.load("pyyaml", "yaml")
+    try:
+        content = yaml.safe_load(text)
+        entries = content["dependencies"]
+        for_pip = [str(line) for entry in entries if isinstance(entry, dict) for line in entry["pip"]]
+        specs = [entry.removeprefix("conda-forge::") for entry in entries if not isinstance(entry, dict)]
+        channels = [
+            *(content.get("channels") or ()),
+            *(spec.split("::")[0] for spec in specs if "::" in spec),
+        ]
+    except (yaml.YAMLError, KeyError, TypeError, AttributeError) as error:
+        raise FormatError(f"{file} is not a conda environment with a list of dependencies.") from error
+    if others := [name for name in channels if str(name).rstrip("/").rpartition("/")[2] not in _CHANNELS]:
+        raise FormatError(f"{file} names the channel {others[0]}, but only conda-forge is supported.")
+    own = [spec for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)]
+    # Its other files are beside it.
+    for_pip = [
+        re.sub(r"^(-[rc]) +(.*)", lambda to: f"{to[1]} {shlex.quote(str(file.parent / to[2]))}", line)
+        for line in for_pip
+    ]
+    return own, [line for line in for_pip if not _PYMW.match(line)]
 
 
 def _lines(text: str, suffix: str, folder: Path) -> Iterable[str]:

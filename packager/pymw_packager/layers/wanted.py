@@ -33,6 +33,7 @@ class Wanted:
         named: those that travel even if they are private; None: all do.
         withheld: why a package that the task uses does not travel, by name.
         key: what the result of `arguments` depends on besides `versions`; None if it may change at any time.
+        conda: requests for conda-forge, whose environment then is the task's Python.
     """
 
     arguments: tuple[str, ...] = ()
@@ -41,6 +42,7 @@ class Wanted:
     named: frozenset[str] | None = frozenset()
     withheld: Mapping[str, str] = field(default_factory=dict)
     key: str | None = ""
+    conda: tuple[str, ...] = ()
 
 
 def is_open(package: Distribution) -> bool:

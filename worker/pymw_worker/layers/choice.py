@@ -55,10 +55,10 @@ class Layers(object):
 
     def command(self):
         """Return the words that start the task's Python; None if the worker's own does as it is."""
-        if self._has_client and not self._python:
-            return None
+        if self._python:
+            return [self._program()]
         # On the scientist's computer, without site-packages: what the layers lack must be missing there too.
-        return [self._program()] + (not self._has_client and ["-S"] or [])
+        return not self._has_client and [sys.executable, "-S"] or None
 
     def unpack(self, folder, variables):
         """Start the process that unpacks them, and return its Tree. Raises EnvironmentError."""

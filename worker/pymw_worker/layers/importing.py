@@ -17,7 +17,10 @@ def begin():
     sys.path[1:1] = packages
     for path in packages:
         site.addsitedir(path)  # for its .pth files
-    commands = [os.path.join(path, COMMANDS) for path in layers] + [os.path.dirname(sys.executable)]
+    home = os.path.dirname(sys.executable)  # of a conda environment, if that is the layer with the Python
+    commands = [os.path.join(path, COMMANDS) for path in layers + [home]] + [home]
+    if os.name == "nt":
+        commands.append(os.path.join(home, "Library", "bin"))
     os.environ["PATH"] = os.pathsep.join(commands + [os.environ.get("PATH") or os.defpath])
     os.environ["PYTHONPATH"] = os.pathsep.join(packages)
     os.environ[PYTHON_VARIABLE] = sys.executable

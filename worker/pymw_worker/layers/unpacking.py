@@ -17,7 +17,7 @@ from pymw_worker import digests, names, outcome, outputs, text
 from pymw_worker.boinc.slot import host
 from pymw_worker.clock import Deadline
 from pymw_worker.errors import Unloadable, Untrusted
-from pymw_worker.layers import folders
+from pymw_worker.layers import folders, relocation
 from pymw_worker.supervisor import workspace
 
 _PATIENCE = 600.0  # seconds for another process to unpack a layer; the client may have suspended it
@@ -81,8 +81,10 @@ def _make(folder, python):
     work, copy = _temporary(folder), _temporary(folder)
     _copy_verified(folder, copy)
     _extract(copy, work)
-    if os.path.dirname(python) != folder.path:  # a Python comes with its compiled library
-        _compile(work, python)
+    relocation.apply(work, folder.path)
+    if os.path.dirname(python) == folder.path:
+        python = os.path.join(work, os.path.basename(python))
+    _compile(work, python)
     description = folders.describe(work)
     if os.path.lexists(folder.path):
         os.rename(folder.path, _temporary(folder))
@@ -123,15 +125,19 @@ def _extract(path, target):
     import tarfile
 
     os.mkdir(target)
+    links = []
     stream = lzma.open(path)  # novm
     try:
         archive = tarfile.open(fileobj=stream, mode="r|")
         for member in archive:
             file = os.path.normpath(os.path.join(target, member.name))
-            if not member.isreg() or not file.startswith(os.path.join(target, "")):
+            if not (member.isreg() or member.issym()) or not file.startswith(os.path.join(target, "")):
                 raise Unloadable("a layer has the member %r, which is not a file in it" % member.name)
             if not os.path.isdir(os.path.dirname(file)):
                 os.makedirs(os.path.dirname(file))
+            if member.issym():
+                links.append((member.linkname, file))
+                continue
             flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | getattr(os, "O_BINARY", 0)
             written = os.fdopen(os.open(file, flags, member.mode & 493), "wb")  # at most 0755
             try:
@@ -140,11 +146,13 @@ def _extract(path, target):
                 written.close()
     finally:
         stream.close()
+    for link in links:  # last, so that no file is written through one
+        os.symlink(*link)
 
 
 def _compile(path, python):
     """Compile the modules now: tasks cannot write here, and each would take three times as long to import."""
-    status = subprocess.call([python, "-S", "-W", "ignore", "-c", _COMPILE % outcome.UNWRITABLE, path])
+    status = subprocess.call([python, "-B", "-S", "-W", "ignore", "-c", _COMPILE % outcome.UNWRITABLE, path])
     if status == outcome.UNWRITABLE or status < 0:
         raise EnvironmentError("its modules cannot be compiled now")
     if status:

@@ -83,6 +83,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
         facts["left"] = "\n".join(run.left)
     if run.packages:
         facts["packages"] = " ".join(run.packages)
+        facts["python"] = dict([pin.split("==") for pin in run.packages]).get("python", facts["python"])
     log.write(
         log_path,
         facts,

@@ -199,7 +199,9 @@ def _requirements(options: argparse.Namespace) -> tuple[str, ...]:
         file = user_path(name).absolute()
         if not file.is_file():
             raise StorageError(f"--requirement {name}: this file does not exist.")
-        arguments += ["-r", str(file)]
+        from pymw_packager.layers import stated  # noqa: PLC0415  slow to import
+
+        arguments += ["-r", str(stated.as_requirements(file))]
     return tuple(arguments)
 
 

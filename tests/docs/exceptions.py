@@ -48,11 +48,6 @@ NOT_RUN = [
     ),
     (
         "docs/tutorial.md",
-        "pymw-package --platform x86_64-pc-linux-gnu --platform windows_x86_64 --package",
-        "downloads scipy for two systems; tests/packager has smaller packages",
-    ),
-    (
-        "docs/tutorial.md",
         "pymw account add",
         "asks for the key of an account elsewhere; tests/remote has one",
     ),

@@ -28,7 +28,7 @@ from tests.layers.index import BALLAST, Index, as_only_index
 pytestmark = pytest.mark.slow
 
 LINUX, WINDOWS = "x86_64-pc-linux-gnu", "windows_x86_64"
-OTHER = HERE
+OTHER = "3.12" if HERE != "3.12" else "3.13"
 SOON = 300.0
 
 
@@ -71,13 +71,13 @@ def test_two_programs_get_their_own_versions_and_a_common_layer_is_downloaded_on
         ):
             futures = [first.submit(versions), second.submit(versions)]
             wait_for(lambda: lab.project.counts().results_unsent == 2, SOON, "the jobs", str)
-            assert caplog.messages == []
+            assert [line for line in caplog.messages if not line.startswith("tasks are waiting")] == []
             client = lab.add_client(ncpus=2)
             assert [future.result(SOON) for future in futures] == [(own, "1.0", HERE), ("0.1", "1.0", OTHER)]
         assert futures[0].log["packages"] == f"iniconfig=={own} shared==1.0"
         assert futures[1].log["python"].startswith(f"{OTHER}.")
         assert futures[0].log["sandbox"] == futures[1].log["sandbox"]
-        assert client.log().count("Finished download of large_") == 3  # `shared`, two versions
+        assert client.log().count("Finished download of large_") == 4  # a Python, `shared`, two versions
 
 
 def total(numbers):  # type: ignore[no-untyped-def]
@@ -142,6 +142,7 @@ def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_l
     for reply in (linux.ask(lose=True), linux.ask()):
         assert [task.workunit for task in reply.tasks()] == ["both"]
         assert files[LINUX] in reply.text and files[WINDOWS] not in reply.text
+    assert f"and {len(LINUX)} bytes of packages" in linux.http.get("/pymw/").text.replace("\xa0", " ")
 
 
 def test_a_server_from_before_layers_gets_no_jobs_with_them(project: Project, packages: Packages) -> None:  # noqa: F811

@@ -1,10 +1,12 @@
 """Files that state an environment."""
 
+import argparse
 from pathlib import Path
 
 import pymw_platforms
 import pytest
 from packaging.requirements import Requirement
+from pymw_packager import recipes
 from pymw_packager.errors import PackagerError
 from pymw_packager.interpreters import markers
 from pymw_packager.layers import stated
@@ -96,6 +98,19 @@ def test_a_conda_file_has_requests_for_conda_and_for_pip(index: Index, tmp_path:
     )
     wanted = stated.read(tmp_path / "e.yaml", [])
     assert (wanted.conda, wanted.versions) == (("vina=1.2",), {"tint": "1.0"})
+
+
+def test_pymw_package_reads_the_same_files(index: Index, tmp_path: Path) -> None:
+    (tmp_path / "uv.lock").write_text(UV)
+    parser = argparse.ArgumentParser()
+    recipes.add_python_options(parser)
+    recipes.add_runtime_options(parser)
+    options = parser.parse_args(
+        ["--requirement", str(tmp_path / "uv.lock")], argparse.Namespace(network=False)
+    )
+    platforms = [pymw_platforms.load("windows_x86_64")]
+    (recipe,) = recipes.read(options, platforms, version="1.00", runtime="", trust=(), revoked=())
+    assert recipe.requirements == stated.read(tmp_path / "uv.lock", []).arguments
 
 
 def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None:

@@ -5,8 +5,11 @@
 
 from __future__ import annotations
 
+import pickletools
+import re
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -23,6 +26,7 @@ from pymw.programs.own_modules import module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Owner
 from pymw.tasks.options import HERE, Options
 
+_MODULE = re.compile(r"[A-Za-z_][\w.]{0,99}")
 _LOOK_SECONDS = 60.0  # between two looks for new app versions and new kinds of computers
 
 
@@ -78,19 +82,18 @@ def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
 
 def installed_imports(code: CodeBundle) -> frozenset[str]:
     """Return the installed modules that a task may import: also in functions, and in the user's modules."""
-    imports = []
-    if code.form == bundle.SOURCE:
-        try:
-            imports = source_imports.of_text(bundle.read(code.data).function(), "")
-        except (SyntaxError, ValueError):  # it is for another version of Python
-            imports = []
+    box, names, imports = bundle.read(code.data), {*code.required, *code.speaks_of}, []
+    sources = [box.function()] if code.form == bundle.SOURCE else []
+    if not code.identity:  # `pymw retry` has only the bytes: any name in the pickle may be a module's
+        sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
+        words = pickletools.genops(box.function()) if code.form == bundle.PICKLE else ()
+        names |= {word for _, word, _ in words if isinstance(word, str) and _MODULE.fullmatch(word)}
+    for source in sources:
+        with suppress(SyntaxError, ValueError):  # it is for another version of Python
+            imports += source_imports.of_text(source, "")
     for name in filter(shipped_modules.can_travel, code.modules):
         if spec := module_origin.spec_of(name):
             imports += shipped_modules.imports_of(name, spec)
-    names = {
-        *code.required,
-        *code.speaks_of,
-        *(name for one in imports for name in (one.module, *one.taken())),
-    }
+    names.update(name for one in imports for name in (one.module, *one.taken()))
     origins = filter(None, map(module_origin.origin_of, filter(None, names)))
     return frozenset(origin.base for origin in origins if origin.owner is Owner.INSTALLED)

@@ -79,7 +79,8 @@ def assemble(
     modules = contents.without(modules, contents.UNIX_ONLY) if lean else modules
     library.write(modules | library.time_zones(), minor, tree / layout.library, progress, is_lean=lean)
     requirements.install(platform, version, pip_arguments, runtime.prefix(tree, platform, minor), progress)
-    install_visual_cpp(tree / layout.packages, tree, wheel)
+    # Packages that travel with a task may need it; for those, a layer replaces a lean Python.
+    install_visual_cpp(tree / layout.packages, tree, wheel, b"" if lean else b"msvcp140.dll")
     stable_abi.install(tree / layout.packages, tree, minor)
     return version
 
@@ -179,7 +180,7 @@ def fetch_pinned(kind: str, tag: str, minor: str, progress: Callable[[str], None
         return cache.keep(Path(folder, name), "wheels", sha256)
 
 
-def install_visual_cpp(packages: Path, tree: Path, wheel: Path) -> None:
+def install_visual_cpp(packages: Path, tree: Path, wheel: Path, more: bytes = b"") -> None:
     """Add the Visual C++ libraries that packages need beside ``python.exe``; a fresh Windows lacks them.
 
     CPython includes VCRUNTIME140.dll. Packages written in C++ may also need MSVCP140.dll. Most wheels include
@@ -189,12 +190,15 @@ def install_visual_cpp(packages: Path, tree: Path, wheel: Path) -> None:
         packages: the folder of the packages.
         tree: the runtime.
         wheel: the one with CPython's own files, which has these libraries.
+        more: the name of a library to add in any case.
     """
     files = [file for file in packages.rglob("*") if file.suffix in (".pyd", ".dll")]
     # To Windows, names that differ only in case are one file. CPython's own is replaced, so that all
     # libraries are from one release.
     present = {path.name.lower(): path.name for path in tree.iterdir()}
-    for name, content in _needed_libraries(wheel, b"\0".join(file.read_bytes().lower() for file in files)):
+    for name, content in _needed_libraries(
+        wheel, b"\0".join([more, *(file.read_bytes().lower() for file in files)])
+    ):
         runtime.write(tree / present.get(name.lower(), name), content)
 
 

@@ -62,7 +62,7 @@ def conda(
 
     Raises as `packages`.
     """
-    key = cache.digest(["conda", __version__, platform.name, minor, *specs])
+    key = cache.digest(["conda-forge", __version__, platform.name, minor, *specs])
     if (known := store.recall(key)) and Layer(*known[0]).use():
         return Layer(*known[0]), known[1], known[2]
     from pymw_packager.earlier_builds import versions_in_runtime  # noqa: PLC0415  slow to import

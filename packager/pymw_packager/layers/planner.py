@@ -59,7 +59,9 @@ class Planner:
         wanted, is_asked = _wanted(modules, packages, environment), bool(packages or environment)
         platforms, lacking = {}, {}
         if not targets:
-            self._go_without(wanted, Target("volunteers"), "the project does not say what they have")
+            self._go_without(
+                wanted, Target("volunteers"), "the project has no app version yet, or does not describe it"
+            )
         for target in targets:
             try:
                 platforms[target.platform] = self._environment(wanted, pythons, target, is_asked)

@@ -56,7 +56,7 @@ def test_only_cpythons_own_files_travel(windows_runtime: Runtime) -> None:
         path.relative_to(windows_runtime.folder).as_posix() for path in windows_runtime.folder.rglob("*")
     ]
     dlls = {name.lower() for name in names if name.endswith(".dll")}
-    known = r"(python3\d+|vcruntime140|dlls/(libcrypto|libssl|libffi|sqlite3)[-\d_]*)\.dll"
+    known = r"(python3\d+|vcruntime140|msvcp140|dlls/(libcrypto|libssl|libffi|sqlite3)[-\d_]*)\.dll"
     assert dlls and all(re.fullmatch(known, name) for name in dlls), dlls
     assert not [name for name in names if re.search(r"panda|p3|_tkinter|_test|\.py$|\._pth$", name)]
 

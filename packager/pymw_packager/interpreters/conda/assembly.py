@@ -11,8 +11,9 @@ from pymw_platforms import Platform
 from pymw_packager.interpreters import contents, library, requirements, runtime
 from pymw_packager.interpreters.conda.parts import Parts
 
-# Most wheels with compiled parts expect it of the system, whose own may need a newer C library than ours.
-CPP = "libstdc++.so.6"
+# Wheels with compiled parts expect it of the system. Windows may lack it, and on Linux the system's own may
+# need a newer C library than ours.
+CPP = ("libstdc++.so.6", "msvcp140.dll")
 
 
 def assemble(
@@ -51,5 +52,5 @@ def assemble(
     runtime.mark_library(tree, platform.system, minor)
     prefix = runtime.prefix(tree, platform, minor)
     requirements.install(platform, parts.version, pip_arguments, prefix, progress, glibc=parts.glibc)
-    parts.install_libraries(tree, () if lean else (CPP,))
+    parts.install_libraries(tree, () if lean else CPP)
     return parts.version

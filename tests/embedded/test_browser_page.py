@@ -1,5 +1,8 @@
 """The page by which browsers compute is there where the project has an application for them."""
 
+import math
+
+import pymw
 import pytest
 import segno
 from pymw.boinc.embedded.layout import Layout
@@ -7,6 +10,7 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
 from pymw_platforms import BROWSER
 
+from tests.embedded.server import wait_for
 from tests.embedded.site import Site
 
 REQUEST = (
@@ -52,6 +56,23 @@ def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None
         site.sign_in()
         assert (code.partition(' d="')[2] in site.get("/pymw/owner/overview").text) == browsers
         site.close()
+
+
+def test_progress_counts_the_calls_of_a_map(project: Project, site: Site) -> None:
+    site.sign_in()
+    with pymw.Master("boinc", project=project.folder) as master:
+        values = master.map(math.sqrt, range(3000))
+        wait_for(lambda: "0 of 3\N{NARROW NO-BREAK SPACE}000 calls" in batches(site), 30, "the calls", str)
+        work = site.get("/pymw/browser/everybody.json").json()["work"]
+        master.cancel()
+        del values
+    assert (work["ended"], work["calls"]) == (0, 3000)
+    with project._reading() as db:
+        assert db.execute("SELECT * FROM batch_calls").fetchall() == []
+
+
+def batches(site: Site) -> str:
+    return site.get("/pymw/owner/batches").text
 
 
 def test_an_owner_can_do_without_browsers(invited: Project) -> None:

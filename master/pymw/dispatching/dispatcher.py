@@ -141,6 +141,7 @@ class Dispatcher(Settler):
         self.is_to_finish = False
         self.keeps_running = False
         self._thread = threading.Thread(target=self._work, name="pymw dispatcher", daemon=True)
+        interface.task_counts = self.counts
         interface.open(self)
         try:
             self._thread.start()

@@ -71,6 +71,8 @@ class Interface(OriginalMethods, ABC):
     """PYTHONHASHSEED for the workers of a run, set before `open`; None: use hash_seed.of_program."""
     label: str = ""
     """The run's or program's name, for people who see its tasks elsewhere; set before `open`."""
+    task_counts: Mapping[str, int] = {}
+    """The master's current numbers of submitted, finished, failed and cancelled tasks; set before `open`."""
     must_start_early: bool = False
     """Whether it cannot start any more tasks once the program has begun to exit."""
     chunk_width: int = 0

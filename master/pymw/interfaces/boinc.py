@@ -109,6 +109,7 @@ class BOINCInterface(Interface):
         self._cancelled: list[str] = []  # the project has not been told about these yet
         self._batches = {self._batch}
         self._last_number = 0
+        self._told = (0, 0)  # ended and submitted tasks, as the project knows them
         self._making = threading.Lock()
         self._submitting: Collection[str] = frozenset()  # jobs that the project is about to receive
         self._error: PyMWError | None = None  # once set, the project is unusable
@@ -372,6 +373,7 @@ class BOINCInterface(Interface):
                     with self._lock:
                         names = list(self._tasks)
                     self._delays.look(names)
+                    self._tell_progress()
                     next_status = time.monotonic() + _STATUS_SECONDS
             except PyMWError as error:
                 if not self._backend.may_recover(error):
@@ -384,6 +386,13 @@ class BOINCInterface(Interface):
                 failure.__cause__ = cause
                 self._fail(failure)
                 return
+
+    def _tell_progress(self) -> None:
+        """Tell the project how far the program is: it sees only jobs, and not the calls that wait for one."""
+        ended = sum(self.task_counts.get(how, 0) for how in ("finished", "failed", "cancelled"))
+        progress = ended, self.task_counts.get("submitted", 0)
+        if progress != self._told and self._backend.note_calls(self._batch, *progress):
+            self._told = progress
 
     def _compare(self) -> None:
         """Ask the user's functions which results agree."""

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import numpy
 import pymw
@@ -10,6 +12,7 @@ import pytest
 from pymw.programs import code_bundle, runtime_limits
 from pymw.programs.shipped_modules import needs_compiled
 from pymw_packager.wasi.facts import PYTHON
+from pymw_worker import names, reporting
 
 
 def test_what_a_program_defines_is_there_as_here() -> None:
@@ -78,3 +81,14 @@ def test_arguments_may_need_numpy() -> None:
     bundle = code_bundle.pickled(normal_version, python=PYTHON, sends_installed=True)
     widened = bundle.with_modules(bundle.pack((numpy.arange(3),)).modules)
     assert runtime_limits.packages(widened) == ("numpy",)
+
+
+def test_each_call_of_a_map_moves_the_progress(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(names.SLOT_VARIABLE, str(tmp_path))
+    monkeypatch.setattr(reporting, "sys", SimpleNamespace(platform="wasi"))
+    monkeypatch.setattr(reporting, "reports", mock.Mock())
+    monkeypatch.setattr(reporting, "_part", [0, 1])
+    monkeypatch.setattr(reporting, "_last_write", [None])
+    for number in range(4):
+        reporting.begin_part(number, 4)
+        assert reporting.read_progress(tmp_path / names.PROGRESS) == number / 4

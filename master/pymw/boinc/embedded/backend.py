@@ -112,6 +112,11 @@ class EmbeddedBackend(Backend):
             yield from messages
             has_more = bool(messages)
 
+    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+        with suppress(ProjectError):  # a page is not worth a program's tasks
+            return self._project.note_calls(batch, ended, calls)
+        return False
+
     def comparisons(self, batch: str) -> list[Comparison]:
         file = self._project.returned
         return [

@@ -40,6 +40,7 @@ from pymw.boinc.embedded.records import (
     problems,
     removal,
     submission,
+    tallies,
     waiting,
 )
 from pymw.boinc.embedded.records.input_files import Staged
@@ -366,6 +367,11 @@ class Project:
         """Return the messages of running tasks after a given one; see messages.since."""
         with self._reading() as db:
             return messages.since(db, last, prefix)
+
+    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+        """Record the progress of a batch's program, for the web pages; return whether the batch exists."""
+        with self._writing() as db:
+            return tallies.note_calls(db, batch, ended, calls)
 
     def comparisons(self, batch: str) -> list[PendingComparison]:
         """Return the results that the program of a batch must compare: some of them, if there are many."""

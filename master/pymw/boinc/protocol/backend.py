@@ -241,6 +241,10 @@ class Backend(ABC):
         """Return the new messages of a batch's running tasks, with the jobs' names."""
         return ()
 
+    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+        """Let the project's pages show the progress of a batch's program; return False if they don't."""
+        return False
+
     def comparisons(self, batch: str) -> Iterable[Comparison]:
         """Yield the results of a batch that the program must compare. Their files exist until the next."""
         return ()

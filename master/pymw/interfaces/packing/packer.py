@@ -65,6 +65,7 @@ class Packer(Interface):
         super().open(listener)
         if self.hash_seed is not None:
             self._interface.hash_seed = self.hash_seed
+        self._interface.task_counts = self.task_counts
         self._interface.open(self)
 
     def room(self) -> int:

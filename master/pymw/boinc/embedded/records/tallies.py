@@ -52,7 +52,7 @@ def periods(db: sqlite3.Connection, seconds: int, count: int, now: float) -> lis
     return [Period(number * seconds, *counts.get(number, (0, 0))) for number in range(first, first + count)]
 
 
-def note_calls(db: sqlite3.Connection, batch: str, ended: int, calls: int) -> None:
-    """Record how many calls the program of a batch has, and how many of them have ended."""
+def note_calls(db: sqlite3.Connection, batch: str, ended: int, calls: int) -> bool:
+    """Record the calls of a batch's program, and how many have ended; return whether the batch exists."""
     statement = "INSERT OR REPLACE INTO batch_calls SELECT batch, ?, ? FROM batch_tally WHERE batch = ?"
-    db.execute(statement, (calls, ended, batch))
+    return db.execute(statement, (calls, ended, batch)).rowcount > 0

@@ -348,13 +348,16 @@ def test_where_the_project_folder_takes_no_runtime_the_user_s_cache_does(
     assert [name for name in done.stdout.split() if "pymw_runtime" in name and ".lock" not in name] == []
 
 
-@pytest.mark.soak
-def test_the_number_of_files_does_not_exhaust_32_bits(windows: WindowsApplication, runtime: Path) -> None:
-    """With 64 KiB for each path, 6,000 files have needed more than 2 GB."""
-    count = soak.rounds(6000, 100_000)
-    embed(windows, runtime, {f"Lib/site-packages/p{n // 100}/module_{n}.py": b"" for n in range(count)})
-    for _ in ("unpacks", "finds it"):
-        argv = [windows.program(), "--python", "{}.{}".format(*sys.version_info)]
-        done = windows.wine.run(argv, windows.slot, windows.variables(), timeout=500)
-        assert windows.started() is not None, (done.stderr, (windows.slot / "stderr.txt").read_text())
-        (windows.slot / "started.txt").unlink()
+class TestManyFiles:
+    pytestmark = soak.only_soaking("Wine takes minutes for so many files")
+
+    @pytest.mark.timeout(3600)
+    def test_they_do_not_exhaust_32_bits(self, windows: WindowsApplication, runtime: Path) -> None:
+        embed(windows, runtime, {f"Lib/site-packages/p{n // 100}/module_{n}.py": b"" for n in range(100_000)})
+        for _ in ("unpacks", "finds it"):
+            argv = [windows.program(), "--python", "{}.{}".format(*sys.version_info)]
+            done = windows.wine.run(argv, windows.slot, windows.variables(), timeout=1500)
+            stderr = done.stderr + "".join(path.read_text() for path in windows.slot.glob("stderr.txt"))
+            assert windows.started() is not None and windows.runtime().is_dir(), stderr
+            (windows.slot / "started.txt").unlink()
+            print(stderr)

@@ -53,7 +53,7 @@ def test_an_exception_is_a_result_like_another(jobs: Jobs) -> None:
         pytest.param("raise MemoryError()", 205, "memory", marks=pytest.mark.fault("is killed for memory")),
     ],
 )
-def test_what_depends_on_the_computer_is_an_error_that_explains_itself(
+def test_what_depends_on_the_computer_is_an_error_exit_that_explains_itself(
     jobs: Jobs, body: str, code: int, words: str
 ) -> None:
     job = jobs(f"import os\ndef task():\n    {body}\n")

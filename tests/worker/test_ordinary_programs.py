@@ -52,9 +52,10 @@ def data_folder() -> Iterator[Path]:
 
 
 ORDINARY = """
-import ctypes, getpass, grp, mimetypes, multiprocessing, os, pwd, subprocess
+import ctypes, getpass, grp, mimetypes, multiprocessing, os, pwd, subprocess, tempfile
 def task():
     mimetypes.init()
+    os.rename(tempfile.mkstemp()[1], "kept")
     pwd.getpwuid(os.getuid()), grp.getgrgid(os.getgid())
     with multiprocessing.Manager() as manager:
         manager.list([1])

@@ -9,7 +9,7 @@ import struct
 
 from pymw_worker import durable, text
 
-FOLDER = "/tmp"
+_FOLDER = "/tmp"
 
 _NEW_MOUNTS, _NEW_USERS = 0x20000, 0x10000000  # linux/sched.h
 _BIND, _ALL_SLAVES = 0x1000, 0x4000 | 0x80000  # linux/mount.h
@@ -19,7 +19,7 @@ _CAPABILITIES_3 = 0x20080522  # linux/capability.h
 def hides(paths):
     """Return whether a private /tmp would hide one of these paths."""
     paths = list(paths) + [os.path.realpath(path) for path in paths]
-    return bool([path for path in paths if (path + "/").startswith(FOLDER + "/")])
+    return bool([path for path in paths if (path + "/").startswith(_FOLDER + "/")])
 
 
 def enter(scratch):
@@ -46,7 +46,7 @@ def enter(scratch):
     if not mount("none", "/", _ALL_SLAVES):  # otherwise the next mount could spread to the whole computer
         return False
     descriptor = os.open(scratch, os.O_RDONLY)  # its path may be in any encoding
-    is_mounted = mount("/proc/self/fd/%d" % descriptor, FOLDER, _BIND)
+    is_mounted = mount("/proc/self/fd/%d" % descriptor, _FOLDER, _BIND)
     os.close(descriptor)
     # A new namespace gives its creator all capabilities in it.
     nothing = struct.pack("6I", 0, 0, 0, 0, 0, 0)

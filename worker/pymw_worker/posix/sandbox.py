@@ -35,7 +35,8 @@ def _enter_linux(slot, readable, network):
     scratch, temporary = os.path.join(slot, names.SCRATCH), os.environ.get("TMPDIR")
     may_mount = not private_tmp.hides([slot] + readable) and _works_in_fork(private_tmp.enter, scratch)
     if may_mount and private_tmp.enter(scratch):
-        short_path.replace(temporary, private_tmp.FOLDER)
+        # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed from one mount to another.
+        short_path.replace(temporary, scratch)
     short_path.mend_variables()
     files = attempt(landlock.enter, slot, readable, network, scratch)
     calls = attempt(call_filter.enter, network)

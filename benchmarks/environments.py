@@ -1,6 +1,6 @@
 """Makes the layers of numpy, scipy and pandas, and starts tasks in them. Times are processor time.
 
-python benchmarks/environments.py      (pip's cache should have the wheels; exit status 1 if a goal is missed)
+python benchmarks/environments.py [PLATFORM...]      (this computer's first; exit status 1: a goal is missed)
 """
 
 import os
@@ -16,9 +16,9 @@ from pymw.programs import code_bundle
 from pymw_packager import worker_archive
 from pymw_worker import arguments, bundle, names, outcome
 
-PLATFORMS = ("x86_64-pc-linux-gnu", "windows_x86_64", "arm64-apple-darwin")
+PLATFORMS = sys.argv[1:] or ("x86_64-pc-linux-gnu", "windows_x86_64", "arm64-apple-darwin")
 IMPORT = "import scipy.optimize, pandas"
-ROUNDS = 7
+ROUNDS = 5
 # A program's part: prints the bytes that a volunteer downloads, and writes the bundle of the first platform.
 PROGRAM = """
 import pathlib, sys
@@ -74,7 +74,7 @@ def main() -> int:
         print(f"{platform:22}{int(size) / 1e6:9.1f}{seconds:20.1f}", flush=True)
         missed |= int(size) > 40e6 or seconds > 20
     again = cpu(sys.executable, "-c", PROGRAM, *PLATFORMS)[0]
-    print(f"all three again: {again:.2f} s (0.5)")
+    print(f"all of them again: {again:.2f} s (0.5)")
     start = starter()
     print(f"the first task unpacks and compiles: {start():.1f} s")
     pairs = [(start(), cpu(sys.executable, "-c", IMPORT)[0]) for _ in range(ROUNDS)]

@@ -15,6 +15,7 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import input_files
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
 from pymw.boinc.remote import account_key
+from pymw.cli.main import main
 from pymw.tasks.options import HERE
 from pymw_packager import task_keys
 
@@ -120,6 +121,19 @@ def test_generic_runs_a_task_in_its_layers_without_the_program_s_other_packages(
             master.submit(eval, "__import__('idna')").result(SOON)
         with pytest.raises(pymw.errors.InterfaceError, match=r"absent\.txt does not exist"):
             master.options(environment="absent.txt").submit(versions).result(SOON)
+
+
+def test_pymw_map_gives_a_command_its_packages_and_the_run_records_them(
+    index: Index, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    index.add("fitter", "2.0")
+    (tmp_path / "needs.py").write_text('# /// script\n# dependencies = ["fitter"]\n# ///\n')
+    options = ["-i", "generic", "--environment", str(tmp_path / "needs.py"), "--run", str(tmp_path / "run")]
+    command = ["python", "-c", "import fitter; print(fitter.VERSION)"]
+    assert main(["map", "--raw", *options, "--", *command, ":::", "once"]) == 0
+    assert capfd.readouterr().out == "2.0\n"
+    (task,) = pymw.load_run(tmp_path / "run")
+    assert task.log["packages"] == "fitter==2.0"
 
 
 def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_lost(

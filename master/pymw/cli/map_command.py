@@ -84,6 +84,7 @@ def add_to(commands: Any) -> None:
     parser.add_argument(
         "--shell", action="store_true", help="pass the command to bash, or the system's shell"
     )
+    parser.add_argument("--environment", metavar="FILE", help="packages for the command, such as uv.lock")
     parser.add_argument("-k", "--keep-order", action="store_true", help="print in the order of the arguments")
     parser.add_argument("--halt", action="store_true", help="stop all tasks at the first failure")
     parser.add_argument("--raw", action="store_true", help="print the tasks' own output instead of JSON")
@@ -242,6 +243,7 @@ def _master(options: argparse.Namespace, interface: Interface) -> Master:
             timeout=options.timeout,
             files_to=options.files_to,
             runtime=options.runtime,
+            environment=options.environment,
         )
     except ValueError as error:  # for example a file outside the task's folder
         raise ArgumentError(str(error)) from error

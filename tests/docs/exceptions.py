@@ -54,7 +54,7 @@ NOT_RUN = [
     (
         "docs/coming-from.md",
         "from distributed",
-        "needs distributed, which the tests do not install",
+        "Dask's dashboard listens on all addresses; tests/master/interfaces has a cluster",
     ),
     *(
         (

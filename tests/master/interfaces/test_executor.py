@@ -5,6 +5,7 @@ from __future__ import annotations
 import concurrent.futures
 import logging
 import os
+import subprocess
 import sys
 import threading
 import time
@@ -24,6 +25,23 @@ from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, eventually, same
 
 pytestmark = pytest.mark.slow
+
+ON_DASK = """
+import os, pymw
+from distributed import Client
+
+OFFSET = 0
+def scaled(number):
+    return OFFSET + number * int(open("factor.txt").read())
+
+if __name__ == "__main__":
+    cluster = dict(n_workers=1, threads_per_worker=2, host="127.0.0.1", dashboard_address="127.0.0.1:0")
+    with Client(**cluster) as client, pymw.Master(client.get_executor(), files=["factor.txt"]) as master:
+        for OFFSET in (0, 10):
+            print(str(list(master.map(scaled, range(3)))).replace(" ", ""))
+        print(type(master.submit(lambda: 1 / 0).exception()).__name__)
+        print(master.submit(os.getpid).result() != os.getpid())
+"""
 
 
 class OnExecutor(Shared, Conformance):
@@ -71,6 +89,14 @@ class TestLoky(OnExecutor):
     def executor(self, workers: int) -> Executor:
         executor: Executor = LokyExecutor(workers)
         return executor
+
+
+def test_a_real_dask_cluster_runs_the_program_s_functions(tmp_path: Path) -> None:
+    (tmp_path / "factor.txt").write_text("3")
+    (tmp_path / "program.py").write_text(ON_DASK)
+    command = [sys.executable, "program.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
+    assert done.stdout.split() == ["[0,3,6]", "[10,13,16]", "ZeroDivisionError", "True"], done.stderr
 
 
 def test_a_dead_worker_ends_tasks_with_the_cause_and_later_ones_at_once() -> None:

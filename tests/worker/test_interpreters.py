@@ -10,13 +10,14 @@ from pathlib import Path
 import cloudpickle
 import pytest
 
+from tests.bench import oldest_python
 from tests.bench.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
 RUNNER = Path(__file__).parent / "suite" / "run.py"
-VERSIONS = ("2.7", "3.6", "3.13")
-OTHERS = ("3.7", "3.8", "3.9", "3.10", "3.11", "3.12")
+VERSIONS = ("2.6", "3.6", "3.13")
+OTHERS = ("2.7", "3.7", "3.8", "3.9", "3.10", "3.11", "3.12")
 TIME_LIMIT = 300.0
 
 
@@ -32,9 +33,12 @@ TIME_LIMIT = 300.0
     "version",
     [*VERSIONS, *(pytest.param(version, marks=only_soaking("more versions")) for version in OTHERS)],
 )
-def test_the_suite_passes_under_python(version: str, find_python: Callable[[str], Path]) -> None:
+def test_the_suite_passes_under_python(
+    version: str, find_python: Callable[[str], Path], tmp_path: Path
+) -> None:
+    python = oldest_python.install(tmp_path) if version == "2.6" else find_python(version)
     run = subprocess.run(
-        [find_python(version), "-W", "error::DeprecationWarning:pymw_worker", str(RUNNER)],
+        [python, "-W", "error::DeprecationWarning:pymw_worker", str(RUNNER)],
         env={**os.environ, "PYMW_TEST_CLOUDPICKLE": str(Path(cloudpickle.__file__).parent)},
         stdin=subprocess.DEVNULL,
         capture_output=True,

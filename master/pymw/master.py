@@ -25,6 +25,7 @@ from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_unti
 from pymw.programs import by_value
 from pymw.programs.changes import import_hook
 from pymw.programs.command import Command
+from pymw.programs.notices import Audience
 from pymw.programs.several_calls import SeveralCalls
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
@@ -105,7 +106,8 @@ class Master(concurrent.futures.Executor):
         self._interface.allow += tuple(allow)
         self._interface.trusted = checks.flag("trusted", trusted)
         self._task_class = self.task_class or self._interface.task_class
-        self._functions = UserFunctions()
+        audience = Audience(not self._interface.has_runtimes, run is not None, self._interface.in_process)
+        self._functions = UserFunctions(audience=audience)
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
@@ -294,7 +296,9 @@ class Master(concurrent.futures.Executor):
         shares_jobs: whether several of them may be in one job of a volunteer's.
         """
         other = self.options()
-        other._functions = UserFunctions(once=True, shares_jobs=shares_jobs)
+        other._functions = UserFunctions(
+            once=True, shares_jobs=shares_jobs, audience=self._functions.audience
+        )
         return other
 
     def keep(self, name: str, text: str) -> None:

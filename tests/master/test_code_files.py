@@ -1,31 +1,13 @@
 """Tracebacks of tasks name the program's files, and show their lines."""
 
 import linecache
-from types import CodeType
-from typing import Any
 
-import cloudpickle
 import pytest
-from pymw.programs import code_bundle, code_files
-from pymw_worker import bundle
+from pymw.programs import code_files
 
 
 def sample() -> float:
     return 1 / 0  # this line
-
-
-def test_code_travels_with_its_file_s_name_whatever_cloudpickle_does(monkeypatch: pytest.MonkeyPatch) -> None:
-    taken_apart = code_files._reduce
-
-    def as_of_3_1_3(code: CodeType) -> tuple[Any, tuple[Any, ...]]:
-        make, parts = taken_apart(code)
-        return make, tuple("<dynamic-code>" if part == code.co_filename else part for part in parts)
-
-    monkeypatch.setattr(code_files, "_reduce", as_of_3_1_3)
-    data = bundle.read(code_bundle.pickled(lambda: [sample() for _ in "a"]).data).function()
-    function = cloudpickle.loads(data)
-    assert function.__code__.co_filename == __file__
-    assert b"<dynamic-code>" not in data
 
 
 def test_lines_that_a_worker_does_not_have_are_shown() -> None:

@@ -75,7 +75,7 @@ ASSIGNS = """
             assert ask() == here
             assert master.submit(ask).result() == here, (k, master.submit(ask).result())
             assert list(master.map(lambda _: ask(), range(2))) == [here, here]
-            assert master.submit(computed).result() == (True, None)
+            assert master.submit(computed).result() == (False, None)
         conf.set_k(7)
         assert master.submit(conf.ask).result()[0] == 7
         def call(function, *others): return function()
@@ -95,7 +95,7 @@ ASSIGNS = """
 
 
 @pytest.mark.parametrize("imports", ["import pymw, conf", "import conf, pymw"])
-def test_what_the_program_assigns_to_its_modules_travels_and_what_they_compute_does_not(
+def test_what_the_program_assigns_to_its_modules_travels_and_so_does_what_they_compute(
     tmp_path: Path, imports: str
 ) -> None:
     run(tmp_path, ASSIGNS.replace("IMPORTS", imports))
@@ -110,7 +110,7 @@ def test_what_was_assigned_before_pymw_was_imported_travels(tmp_path: Path) -> N
             value = master.submit(conf.ask).result()
             print(value[-1], value[-2] != conf.MAIN)
     """
-    assert run(tmp_path, program) == "5 True\n"
+    assert run(tmp_path, program) == "5 False\n"
 
 
 RELOADS = """
@@ -160,7 +160,7 @@ def test_functions_whose_code_was_replaced_travel_as_they_are(tmp_path: Path) ->
             assert master.submit(ask).result()[0][0] == 1
             conf.ask.__code__ = new.__code__  # as IPython's %autoreload does
             value, process = master.submit(conf.ask).result()
-            assert value == 2 and process != conf.MAIN
+            assert value == 2 and process == conf.MAIN
             assert master.submit(ask).result()[0][0] == 2
             conf.ask = loud(conf.ask)
             assert master.submit(ask).result()[0][0] == "loud"
@@ -194,7 +194,7 @@ def test_importing_a_module_does_nothing_to_the_objects_of_other_libraries(tmp_p
         import sys; sys.path.append({str(library)!r})
         import pymw, app
         app.K = 5
-        print(pymw.programs.changes.imported_modules.changes(app, ["K", "settings"])[0].value)
+        print(app.K)
     """
     app = "from lazy import settings\nK = 1\n"
     assert run(tmp_path, program, **{"app.py": app}) == "5\n"

@@ -18,7 +18,7 @@ import pymw
 import pytest
 from pymw.programs import mapped_data, pickling, stored_data, written_pages
 from pymw.programs.mapped_data import storing
-from pymw.programs.stored_data import LEAST, File, Store, Stored
+from pymw.programs.stored_data import LEAST, File, Store, Stored, Submission
 
 from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON, eventually
@@ -300,13 +300,10 @@ def test_a_copy_is_made_again_when_the_data_have_changed(has_numpy, monkeypatch)
         monkeypatch.delitem(sys.modules, "numpy")
     store = Store(str)
     data = bytearray(LEAST)
-    with storing(store):
-        first = mapped_data.stored_here(memoryview(data))
-    with storing(store):
-        assert mapped_data.stored_here(memoryview(data)) is first
+    first = store.stored(memoryview(data), Submission())
+    assert store.stored(memoryview(data), Submission()) is first
     data[-1] = 1
-    with storing(store):
-        second = mapped_data.stored_here(memoryview(data))
+    second = store.stored(memoryview(data), Submission())
     assert second is not first and second.number != first.number
     assert mapped_data.opened(first.file.place, 0)[-1] == 0
 

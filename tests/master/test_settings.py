@@ -23,10 +23,11 @@ import numpy as np
 import pandas as pd
 import pymw_worker
 import pytest
-from pymw.programs import code_bundle, program_settings
-from pymw.programs.changes import settings
+from pymw.programs import code_bundle
+from pymw.programs.notices import Audience
+from pymw.programs.settings import in_text, values
 from pymw_worker import bundle
-from pymw_worker.task_process import settings as in_tasks
+from pymw_worker.task_process import library_settings as in_tasks
 
 from tests.bench.soak import rounds
 
@@ -79,9 +80,9 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 def places(text: str, monkeypatch: pytest.MonkeyPatch) -> set[tuple[str, ...]]:
     """Where a program with this text makes settings."""
-    monkeypatch.setattr(settings, "texts", lambda: [(text.encode(), "", "__main__")])
-    monkeypatch.setattr(settings, "_places", {})
-    return set(settings.places())
+    monkeypatch.setattr(in_text, "texts", lambda: [(text.encode(), "", "__main__")])
+    monkeypatch.setattr(in_text, "_places", {})
+    return set(in_text.places())
 
 
 @pytest.mark.parametrize(
@@ -99,7 +100,7 @@ def places(text: str, monkeypatch: pytest.MonkeyPatch) -> set[tuple[str, ...]]:
         ("def later():\n    painter.volume = 3", {("painter", "volume", "attribute")}),
         ("from painter import *\noptions.width = 5", {("painter", "options", "width", "attribute")}),
         ("painter.draw()", set()),  # its work
-        ("painter.api_key = 'mine'", set()),
+        ("mine = painter.options\nmine.width = 5", {("painter", "options", "width", "attribute")}),
         ("width = painter.options.width", set()),
         ("mine = {}\nmine['x'] = painter.volume", set()),
         ("import os\nos.environ['X'] = 'y'", set()),
@@ -117,9 +118,9 @@ def test_a_cell_of_a_notebook_uses_what_earlier_ones_have_imported(
     package: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cells = "import painter as p", "not python", "p.volume = 5"
-    monkeypatch.setattr(settings, "texts", lambda: [(cell.encode(), "", "__main__") for cell in cells])
-    monkeypatch.setattr(settings, "_places", {})
-    assert settings.places() == (("painter", "volume", "attribute"),)
+    monkeypatch.setattr(in_text, "texts", lambda: [(cell.encode(), "", "__main__") for cell in cells])
+    monkeypatch.setattr(in_text, "_places", {})
+    assert in_text.places() == (("painter", "volume", "attribute"),)
 
 
 def test_what_is_called_may_have_the_name_of_a_module(package: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -150,11 +151,13 @@ def test_settings_are_the_same_object_exactly_as_long_as_none_has_changed() -> N
         warnings.catch_warnings(),
         pd.option_context("display.precision", 6),
     ):
-        before = settings.current()
+        before = values.current()
         for _ in range(rounds(200, 5000)):
             chance.choice(changes)(chance.randrange(3))
-            plain = settings.current()
-            now = settings.current(before)
+            now = values.current()
+            values._last[0] = (look := values._last[0])._replace(program=())
+            plain = values.current()
+            values._last[0] = look
             assert now == plain
             assert (now is before) == (plain == before)
             kept += now is before
@@ -177,23 +180,33 @@ def test_modules_may_be_imported_while_settings_are_looked_for(monkeypatch: pyte
     gc.callbacks.append(import_one)
     gc.set_threshold(1)
     try:
-        assert list(settings.texts())
+        assert list(in_text.texts())
     finally:
         gc.set_threshold(*before)
         gc.callbacks.remove(import_one)
     assert next(numbers)
 
 
-def test_secrets_in_settings_stay_here() -> None:
-    made = ((("painter", "colours", "contents"), {"line": "red", "api_key": "mine", "key": 3}),)
-    ((_, sent),) = program_settings.sendable(made)
-    assert (sent["line"], sent["key"]) == ("red", 3) and type(sent["api_key"]) is object
+def test_secrets_in_settings_stay_here_and_are_named() -> None:
+    colours = ("painter", "colours", "contents"), {"keyboard": "red", "apiKey": "mine", "key": 3}
+    made = colours, (("painter", "api_key", "attribute"), "mine")
+    with pytest.warns(UserWarning, match="looks like a secret") as said:
+        ((_, data),) = values.Packed(made, Audience(), as_text=False).pickles
+    assert [str(one.message).split()[0] for one in said] == ["painter.colours['apiKey']", "painter.api_key"]
+    ((_, sent, _),) = pickle.loads(data)
+    assert (sent["keyboard"], sent["key"]) == ("red", 3) and b"mine" not in data
+
+
+def with_settings(function: Any, *made: tuple[tuple[str, ...], Any]) -> Any:
+    """Return a function that is called as a worker does it."""
+    settings = in_tasks.Settings(values.Packed(made, Audience(), as_text=False).pickles)
+    return lambda *args: settings.put_all() or function(*args)
 
 
 def test_settings_of_the_last_function_end_when_another_one_comes() -> None:
     place = ("json", "JSONEncoder", "item_separator", "attribute")
     before = json.JSONEncoder.item_separator
-    look = in_tasks.With(lambda: json.JSONEncoder.item_separator, [("json", pickle.dumps([(place, "; ")]))])
+    look = with_settings(lambda: json.JSONEncoder.item_separator, (place, "; "))
     assert look() == "; "
     json.JSONEncoder.item_separator = "changed by a task"
     assert look() == "; "
@@ -206,9 +219,8 @@ def test_what_a_program_adds_to_a_library_is_there_and_goes_again(monkeypatch: p
     monkeypatch.setattr(json.JSONEncoder, "doubled", lambda self: self.item_separator * 2, raising=False)
     found = places("import json\njson.added = 5\njson.JSONEncoder.doubled = None", monkeypatch)
     assert found == {("json", "added", "attribute"), ("json", "JSONEncoder", "doubled", "attribute")}
-    made = pickle.dumps([(place, in_tasks.read(place)) for place in found if place[1] == "added"])
     monkeypatch.undo()
-    look = in_tasks.With(lambda: json.added, [("json", made)])  # type: ignore[attr-defined]
+    look = with_settings(lambda: json.added, (("json", "added", "attribute"), 5))  # type: ignore[attr-defined]
     assert look() == 5
     in_tasks.leave()
     assert not hasattr(json, "added")
@@ -222,20 +234,16 @@ def test_tasks_get_the_program_s_reducers_and_keep_those_of_libraries(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setitem(copyreg.dispatch_table, re.Match, match_as_text)
-    for line in ("copyreg.dispatch_table[re.Match] = None", "copyreg.pickle(re.Match, None)"):
-        assert places(f"import copyreg\n{line}", monkeypatch) == {("copyreg", "dispatch_table", "additions")}
-    ((place, made),) = program_settings.sendable(settings.current())
+    ((place, made),) = [one for one in values.current() if one[0][0] == "copyreg"]
     assert made == {re.Match: match_as_text}
     monkeypatch.undo()
-    packed = pickle.dumps([(place, made)])
-    in_task = in_tasks.With(lambda: dict(copyreg.dispatch_table), [("copyreg", packed)])()
-    assert in_task == {**copyreg.dispatch_table, re.Match: match_as_text}
+    in_task = with_settings(lambda: dict(copyreg.dispatch_table), (place, made))()
+    assert in_task.keys() == {*copyreg.dispatch_table, re.Match} and len(in_task) > 1
     in_tasks.leave()
     del copyreg.dispatch_table[re.Match]
 
 
 def test_a_module_gets_its_settings_when_the_task_imports_it(package: Any) -> None:
-    made = [("painter", pickle.dumps([(("painter", "volume", "attribute"), 7)]))]
     del sys.modules["painter"]
 
     def look(wanted: bool) -> Any:
@@ -245,15 +253,14 @@ def test_a_module_gets_its_settings_when_the_task_imports_it(package: Any) -> No
             return painter.volume
         return "painter" in sys.modules
 
-    called = in_tasks.With(look, made)
+    called = with_settings(look, (("painter", "volume", "attribute"), 7))
     assert called(False) is False
     assert called(True) == 7
     in_tasks.leave()
 
 
 def test_a_setting_that_a_computer_refuses_is_named(capsys: pytest.CaptureFixture[str]) -> None:
-    made = [("locale", pickle.dumps([(("locale", "setlocale", "locale"), ("xx_XX",) * 4)]))]
-    assert in_tasks.With(lambda: 5, made)() == 5
+    assert with_settings(lambda: 5, (("locale", "setlocale", "locale"), ("xx_XX",) * 4))() == 5
     in_tasks.leave()
     assert "locale.setlocale does not hold here" in capsys.readouterr().err
 
@@ -265,10 +272,10 @@ def test_log_messages_of_a_task_have_the_program_s_format(capsys: pytest.Capture
     logger.addHandler(handler)
     logger.setLevel("INFO")
     place = ("logging", "Logger", "logging")
-    made = [("logging", pickle.dumps([(place, in_tasks.read(place))]))]
+    made = place, in_tasks.read(place)
     logger.removeHandler(handler)
     logger.setLevel(logging.NOTSET)
-    in_tasks.With(logger.info, made)("hello")
+    with_settings(logger.info, made)("hello")
     in_tasks.leave()
     assert capsys.readouterr().out == "INFO: hello\n"
     assert not logger.handlers

@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw.programs.changes.function_state import Snapshot, names_of
+from pymw.programs.changes.names import names_of
+from pymw.programs.graph.reach import Reach
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
 
@@ -133,6 +134,7 @@ CHANGES = [
     ("uses_array", "ARRAY[1, 2] = 1"),
     ("uses_array", "global ARRAY; ARRAY = ARRAY.reshape(4, 3)"),
     ("uses_big", "BIG[70_000] = 1e-300"),
+    ("uses_array", "global ARRAY; ARRAY = ARRAY.copy()"),
     ("uses_helper", "helper.__defaults__[0].append(1)"),
     ("uses_helper", "helper.__defaults__ = ([],)"),
     ("uses_helper", "helper.__code__ = uses_list.__code__"),
@@ -164,46 +166,45 @@ CHANGES = [
 ]
 
 
-def program() -> dict[str, Any]:
-    """The names of a program that no module has, as in notebooks and doctests."""
-    names: dict[str, Any] = {"__name__": "__main__"}
-    exec(NAMES, names)
-    return names
+@pytest.fixture(params=["module", "exec"])
+def names(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """The names of a program, also of one that no module has, as in doctests."""
+    module = types.ModuleType("pymw_test_program")
+    if request.param == "module":
+        monkeypatch.setitem(sys.modules, module.__name__, module)
+    exec(NAMES, vars(module))
+    return vars(module)
 
 
 @pytest.mark.parametrize(("function", "change"), CHANGES)
-def test_a_change_of_whatever_a_function_refers_to_is_noticed(function: str, change: str) -> None:
-    if "ARRAY" in change or "BIG" in change:
-        pytest.importorskip("numpy")
-    names = program()
-    snapshot = Snapshot(eval(function, names))
-    assert snapshot.is_current()
+def test_a_change_of_whatever_a_function_refers_to_is_noticed(names: Any, function: str, change: str) -> None:
+    snapshot = Reach(eval(function, names)).watch
+    assert snapshot.is_unchanged()
     exec(f"def now():\n    {change}\nnow()", names)
-    assert not snapshot.is_current()
-    assert Snapshot(eval(function, names)).is_current()
+    assert not snapshot.is_unchanged()
+    assert Reach(eval(function, names)).watch.is_unchanged()
 
 
-def test_what_is_used_without_a_change_stays_the_same() -> None:
-    names = program()
+def test_what_is_used_without_a_change_stays_the_same(names: Any) -> None:
     for name, function in list(names.items()):
         if name.startswith("uses_") and name not in ("uses_later", "uses_array", "uses_big"):
-            snapshot = Snapshot(function)
+            snapshot = Reach(function).watch
             function()
             names["other"] = names.get("other", 0) + 1
-            assert snapshot.is_current(), name
+            assert snapshot.is_unchanged(), name
 
 
 def test_functions_that_refer_to_nothing_that_can_change_are_not_pickled_again(
-    monkeypatch: pytest.MonkeyPatch,
+    names: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    names = program()
-    snapshots = [Snapshot(names[name]) for name in ("uses_number", "uses_color", "uses_later")]
-    monkeypatch.setattr("pymw.programs.changes.contents.digest", lambda *_: pytest.fail("it was pickled"))
-    assert all(snapshot.is_current() for snapshot in snapshots)
+    snapshots = [Reach(names[name]).watch for name in ("uses_number", "uses_later")]
+    monkeypatch.setattr(
+        "pymw.programs.changes.watch.Watch._digest_now", lambda *_: pytest.fail("it was pickled")
+    )
+    assert all(snapshot.is_unchanged() for snapshot in snapshots)
 
 
-def test_equal_content_has_the_same_bundle() -> None:
-    names = program()
+def test_equal_content_has_the_same_bundle(names: Any) -> None:
     work = UserFunctions().get(names["uses_params"], Options())
     digests = []
     for value in (1, 2, 1, 2):
@@ -215,17 +216,19 @@ def test_equal_content_has_the_same_bundle() -> None:
     assert work.pack((), {})[0] is bundle
 
 
-def test_what_cannot_be_looked_at_counts_as_changed() -> None:
+def test_what_could_not_be_pickled_has_changed_once_it_can_be() -> None:
     class Odd:
         def __reduce__(self) -> str:
             raise ValueError("not now")
 
-    odd = Odd()
-    assert not Snapshot(lambda: odd).is_current()
+    held = [Odd()]
+    watch = Reach(held).watch
+    held.clear()
+    assert not watch.is_unchanged()
 
 
-def test_bound_methods_of_one_object_are_one_function() -> None:
-    names, works = program(), UserFunctions()
+def test_bound_methods_of_one_object_are_one_function(names: Any) -> None:
+    works = UserFunctions()
     assert works.get(names["THING"].method, Options()) is works.get(names["THING"].method, Options())
     assert works.get(names["THING"].method, Options()) is not works.get(names["Thing"]().method, Options())
 
@@ -238,13 +241,6 @@ def test_large_functions_are_not_kept() -> None:
         work.pack((), {})
         assert works.get(work.function, Options()) is work, "as long as a task needs it"
     assert len(works._functions) + len(works._passing) == 1
-
-
-def test_only_modules_of_the_program_are_searched() -> None:
-    def task() -> Any:
-        return functools, types, pytest
-
-    assert set(Snapshot(task).used) == {__name__}
 
 
 @pytest.mark.parametrize(

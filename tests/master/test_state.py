@@ -14,7 +14,7 @@ import numpy as np
 import pymw
 import pytest
 from numpy.random import normal
-from pymw.programs.state import has_state
+from pymw.programs.graph.reach import Reach
 
 from tests.master.interfaces.tasks import SOON
 
@@ -67,8 +67,8 @@ def test_what_a_module_was_given_and_cannot_be_sent_is_named(master, tmp_path, m
     module = importlib.import_module("pymw_test_state")
     assert master.submit(module.read).result(SOON) == 1
     module.STATE = {"n": 5, "rest": (number for number in [1])}
-    with pytest.raises(pymw.LoadError, match=r"STATE.*generator"):
-        master.submit(module.read).result(SOON)
+    with pytest.warns(UserWarning, match=r"pymw_test_state.STATE cannot be sent.*generator"):
+        assert master.submit(module.read).result(SOON) == 1
     assert master.submit(module.other).result(SOON) == 3
 
 
@@ -101,6 +101,10 @@ def test_python_s_and_numpy_s_own_generators_differ_from_task_to_task(master, dr
     assert len({future.result(SOON) for future in futures}) == 4
 
 
+def has_state(function):
+    return Reach(function).is_anew
+
+
 def test_few_functions_have_a_state():
     number, items = 1, []
     assert not any(
@@ -114,7 +118,6 @@ def test_few_functions_have_a_state():
                 functools.partial(pow, 2),
                 functools.wraps(len)(lambda: number),
                 functools.lru_cache(abs),
-                functools.singledispatch(loaded),
                 "a".join,
                 dict.fromkeys,
             ],

@@ -130,7 +130,7 @@ def test_a_run_repeats_a_task_whose_files_it_asks_for_only_now_and_remembers_who
         with pymw.Master("generic", run="r", outputs=["*.txt"], in_place=True) as master:
             master.submit(write, "out_1.txt", "1").result(60)
             assert isinstance(master.submit(write, "out_1.txt", "2").exception(60), pymw.ValueLost)
-    assert read("out_1.txt") == ["1"] and pymw.load_run("r")[0].attempts == 2
+    assert read("out_1.txt") == ["1"] and pymw.load_run("r")[0].version == 2
 
 
 def test_the_hint_has_the_whole_line(generic, caplog):

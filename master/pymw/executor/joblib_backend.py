@@ -22,7 +22,7 @@ from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.multicore import MulticoreInterface
-from pymw.programs.changes.function_state import Snapshot
+from pymw.programs.graph.reach import Reach
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 
@@ -40,7 +40,7 @@ class _Pool(Executor):
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)
         self._made_with = workers, variables, options
-        self._initializer = Snapshot(options.get("initializer"))
+        self._initializer = Reach((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
             self._interface.be_for_joblib(variables)
 
@@ -63,7 +63,7 @@ class _Pool(Executor):
     def serves(self, *wanted: Any) -> bool:
         """Return whether a new one with these arguments would be the same."""
         try:
-            return self._made_with == wanted and self.is_usable and self._initializer.is_current()
+            return self._made_with == wanted and self.is_usable and self._initializer.is_unchanged()
         except ValueError:  # arrays among the initializer's arguments
             return False
 
@@ -72,6 +72,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     """Runs joblib's batches of calls as tasks. Keyword arguments are those of pymw.Executor."""
 
     supports_retrieve_callback = supports_inner_max_num_threads = True
+    default_n_jobs = -1  # with 1, joblib would make all calls in the program
 
     def __init__(
         self, nesting_level: int | None = None, inner_max_num_threads: int | None = None, **options: Any
@@ -129,6 +130,8 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         if callback is not None:
             future.add_done_callback(callback)
         return future
+
+    apply_async = submit  # its name before joblib 1.5
 
     def retrieve_result_callback(self, out: AnyFuture[Any]) -> Any:
         """Return the values of a batch, or raise what it has raised."""

@@ -10,6 +10,7 @@ from typing import Any
 
 from pymw.programs.call_arguments import are_atoms
 from pymw.programs.changes import immutable
+from pymw.programs.changes.watch import WaitingArguments
 
 Arguments = tuple[Any, ...]
 
@@ -48,6 +49,13 @@ class CallSource:
         self.taken = 0
         self.is_over = False
         self.error: BaseException | None = None
+        columns: list[Any] = [one if isinstance(one, list) else [] for one in iterables_now]
+        for position, iterable in enumerate(iterables_now):
+            if isinstance(iterable, repeat):
+                columns[position] = list(islice(iterable, 1))
+                iterables_now[position] = chain(columns[position], iterable)
+        limits = [*lengths, *(operator.length_hint(one) + 1 for one in others if _is_counted(one))]
+        self._waiting = WaitingArguments(columns, min(limits, default=0))
         self._calls: Iterator[Arguments] = zip(*iterables_now)  # noqa: B905  as map does
         if star:
             self._calls = map(tuple, *iterables_now)
@@ -78,7 +86,11 @@ class CallSource:
         calls: list[Any] = []
         try:
             for call in islice(self._calls, number):
-                calls.append(call if are_atoms(call) else pack(call))
+                if are_atoms(call):
+                    calls.append(call)
+                else:
+                    self._waiting.check(self.taken + len(calls))
+                    calls.append(pack(call))
         except Exception as error:  # Ctrl-C is for the thread that reads
             self.error = error
         self.taken += len(calls)
@@ -97,6 +109,10 @@ def _is_fixed(value: Any) -> bool:
 def _as_now(iterable: Iterable[Any]) -> Iterable[Any]:
     # A range is immutable, and may be too long for a list.
     return list(iterable) if isinstance(iterable, Sized) and not isinstance(iterable, range) else iterable
+
+
+def _is_counted(iterable: Any) -> bool:
+    return isinstance(iterable, repeat) and not _is_endless(iterable)
 
 
 def _is_endless(iterable: Any) -> bool:

@@ -8,10 +8,9 @@ from typing import Any, NamedTuple
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.programs import pickling
+from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.pickling import References
 
-# pickle and cloudpickle write these identically, and they refer to nothing.
-_ATOMS = frozenset([type(None), bool, int, float, str, bytes])
 _NONE: frozenset[str] = frozenset()
 
 
@@ -28,7 +27,7 @@ class Call(NamedTuple):
 
 def are_atoms(values: Iterable[Any]) -> bool:
     """Return whether all are numbers, strings, bytes, True, False or None; not instances of subclasses."""
-    return _ATOMS.issuperset(map(type, values))
+    return ATOMS.issuperset(map(type, values))
 
 
 def pack(
@@ -49,19 +48,18 @@ def pack(
     try:
         packed, references = pickling.dumps((args, dict(kwargs)), plain, as_text, shares_locks=True)
     except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
-        raise _explained(entry, args, kwargs, plain, as_text, error) from error
-    if not references.modules and not references.functions:
-        return Call(packed, _NONE)
-    return Call(packed, _missing(references, bundled_modules))
+        raise explained(entry, args, kwargs, plain, as_text, error) from error
+    return Call(packed, missing(references, bundled_modules))
 
 
-def _missing(references: References, bundled_modules: frozenset[str]) -> frozenset[str]:
+def missing(references: References, bundled_modules: frozenset[str]) -> frozenset[str]:
+    """Return the modules that a pickle needs besides those of a bundle."""
     if references.functions or not bundled_modules.issuperset(references.modules):
         return frozenset(references.names() - bundled_modules)
     return _NONE
 
 
-def _explained(
+def explained(
     entry: str,
     args: tuple[Any, ...],
     kwargs: Mapping[str, Any],

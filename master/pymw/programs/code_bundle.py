@@ -17,24 +17,17 @@ import cloudpickle
 from pymw_worker import arguments, bundle, container
 from pymw_worker.errors import FormatError
 
-from pymw import errors
 from pymw.errors import ArgumentError, FunctionError
-from pymw.programs import (
-    assigned_names,
-    call_arguments,
-    data_files,
-    fingerprint,
-    older_workers,
-    pickling,
-    program_settings,
-    task_keys,
-)
+from pymw.programs import call_arguments, data_files, fingerprint, older_workers, task_keys
 from pymw.programs.call_arguments import Call
-from pymw.programs.changes.settings import Settings
 from pymw.programs.data_files import PATHS, Files, LargeFile
-from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.graph.program import Program
+from pymw.programs.graph.reach import Reach, Roots
+from pymw.programs.notices import Audience
+from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.source_imports import Import
-from pymw.programs.pickling import References
+from pymw.programs.settings import values
+from pymw.programs.settings.values import Settings
 from pymw.programs.shipped_modules import Modules
 from pymw.programs.source_text import source_of
 from pymw.programs.stored_data import Stored
@@ -56,7 +49,8 @@ class CodeBundle:
     that it requires. asked: the versions that the program asked for, "" if the source determines them.
     large: data files that are sent beside it. sends_installed: see Modules. stored: large data that the
     function refers to. speaks_of: modules and packages that its pickle names or that it imports when it is
-    called. function: the pickled function. for_settings: what the program's settings import, by package.
+    called. program: what was pickled. settings: those that count for its key.
+    for_settings: what the program's settings import, by package.
     without_arguments: the function's own bundle, if this one also has large arguments (shared_arguments.py).
     """
 
@@ -72,30 +66,42 @@ class CodeBundle:
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
-    function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
+    program: Program | None = field(default=None, repr=False, compare=False)
+    settings: Settings = field(default=(), repr=False, compare=False)
     for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
 
     def __getstate__(self) -> dict[str, Any]:
-        """Pickle the parts that are sent, without the function itself."""
-        return {**vars(self), "function": None}
+        """Pickle the parts that are sent, without the objects of the program."""
+        return {**vars(self), "program": None, "settings": ()}
 
     @cached_property
     def key(self) -> bytes:
         """Return 32 bytes that are the same in every process that bundles the same script and files."""
-        # If the source determines the versions, the key already covers them; older runs have this here.
-        python = self.python if self.form == bundle.PICKLE else self.asked or "3.6-"
-        return self._key(python, self.identity)
+        return self.key_of(self.data, self.identity, fingerprint.of_module)
 
     def lasting_key(self) -> bytes | None:
         """Return a key that is equal under all versions of Python; None if the source is unknown."""
-        identity = None if self.function is None else fingerprint.of_source(self.function)
-        return None if identity is None else self._key("", identity)
+        identity = self.program and fingerprint.of_program(self.program, self.settings, by_source=True)
+        return self.key_of(self.data, identity, fingerprint.of_module, "") if identity else None
 
-    def _key(self, python: str, identity: bytes) -> bytes:
-        box = container.read(self.data, bundle.KIND)
+    def key_of(
+        self,
+        data: bytes,
+        identity: bytes,
+        of_module: Callable[[bytes], bytes] | None = None,
+        python: str | None = None,
+    ) -> bytes:
+        """Return the key of a function with the files of a bundle. of_module: returns the key of a text."""
+        if python is None:
+            # If the source determines the versions, the key already covers them; older runs have this here.
+            python = self.python if self.form == bundle.PICKLE else self.asked or "3.6-"
+        box = container.read(data, bundle.KIND)
         parts = [self.entry, self.form, python, box.facts.get("requires", ""), identity]
         digests = {name: member.digest for name, member in box.members.items() if name != "function"}
+        for name in digests:
+            if of_module and name.startswith(_MODULES) and name.endswith(".py"):
+                digests[name] = of_module(box.read(name)).hex()
         digests.update((f"{_FILES}{file.name}", file.sha256) for file in self.large)
         for name, digest in sorted(digests.items()):
             parts += [name, digest]
@@ -226,6 +232,8 @@ class CodeBundle:
             sends_installed=self.sends_installed,
             stored=self.stored,
             speaks_of=self.speaks_of,
+            program=self.program,
+            settings=self.settings,
         )
 
 
@@ -236,45 +244,46 @@ def pickled(
     python: str = HERE,
     sends_installed: bool = False,
     settings: Settings = (),
+    audience: Audience | None = None,
+    roots: Roots = Roots(),  # noqa: B008  it is immutable
+    known: dict[Any, Any] | None = None,
 ) -> CodeBundle:
     """Bundle a function with cloudpickle, for volunteers with one minor version of Python.
 
-    The modules that it refers to and imports are found automatically: the user's own are sent along with
-    their imports, installed ones must exist in the volunteer's Python. modules: names, paths or modules that
-    cannot be found in this way, such as those imported by a computed name.
+    The user's modules that it refers to are sent along; installed ones must exist in the volunteer's Python.
+    modules: names, paths or modules that cannot be found, such as those imported by a computed name.
     files: data files for the task's current folder: paths, or a mapping from their names there to paths.
     python: that version; if it is not this program's, the text of functions is sent.
-    sends_installed: see Modules. settings: the program's, for the task. Raises FunctionError.
+    sends_installed: see Modules. settings: the program's, for the task. roots: what the arguments of its
+    calls need. known: what earlier bundles have read of the program, to use it as it was then.
+    Raises FunctionError.
     """
-    needed = Modules(sends_installed)
-    for module in modules:
-        needed.add(module)
-    entry = _name(function)
-    as_text = python != HERE
+    needed, audience = Modules(sends_installed), audience or Audience()
+    named = frozenset([needed.add(module) for module in modules])
+    entry, as_text, known = _name(function), python != HERE, {} if known is None else known
     try:
-        sent = program_settings.WithSettings(assigned_names.with_state(function), settings, as_text)
-        data, references = pickling.dumps(sent if settings else sent.function, as_text=as_text)
-        matter = program_settings.that_matter(settings)
-        identity = fingerprint.of_value((function, matter) if matter else function, met := References())
+        reach, packed = _reach(function, [roots, Roots(modules=named)], settings, audience, as_text, known)
+        program = Program(reach, audience, known)
+        data, stored = program.dumps(function, packed.pickles)
+    except Warning:  # the program has made it an error
+        raise
     except (Exception, SystemExit) as error:
-        raise FunctionError(
-            f"the function {entry} cannot be pickled: {call_arguments.reason(error)}"
-        ) from error
-    _warn_of_generators(entry, met)
-    needed.need(references.modules)
-    needed.find(references.imports())
-    for_settings = sent.imports()
-    used = {"builtins", *references.packages()}
-    needed.find(one for package, imports in for_settings.items() if package in used for one in imports)
-    found = data_files.read(files)
+        reason = call_arguments.reason(error)
+        raise FunctionError(f"the function {entry} cannot be pickled: {reason}") from error
+    packages = frozenset(program.packages)
+    needed.find(program.imports)
+    needed.find(one for package in ("builtins", *packages) for one in packed.imports.get(package, ()))
+    if older_workers.needs_more(data, needed.shipped.values()):
+        data = older_workers.with_pickle(data)
+    matter, found = values.that_matter(settings), data_files.read(files)
     result = _bundle(
         needed,
         found.contents,
         entry,
         bundle.PICKLE,
         python,
-        identity,
-        function=_for_older_workers(data, needed, settings),
+        (audience.is_stored and fingerprint.of_program(program, matter)) or b"",
+        function=data if audience.is_private else older_workers.with_state(data),
         cloudpickle=cloudpickle.__version__,
         file_facts=found.facts,
     )
@@ -282,26 +291,26 @@ def pickled(
         result,
         large=found.large,
         sends_installed=sends_installed,
-        stored=tuple(references.stored),
-        speaks_of=references.packages(),
-        function=function,
-        for_settings=for_settings,
+        stored=stored,
+        speaks_of=packages,
+        program=program,
+        settings=matter,
+        for_settings=packed.imports,
     )
 
 
-def _for_older_workers(data: bytes, needed: Modules, settings: Settings) -> bytes:
-    """Return a function's pickle with the parts of the worker that older app versions lack."""
-    if older_workers.needs_more(data, needed.shipped.values()):
-        data = older_workers.with_pickle(data)
-    return older_workers.with_settings(data) if settings else data
-
-
-def _warn_of_generators(entry: str, met: References) -> None:
-    if any(map(pickling.is_random, met.kinds)):
-        errors.warn(
-            f"{entry} uses a random generator that the program created. Each task starts with the same copy "
-            "and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
-        )
+def _reach(
+    function: Any, roots: list[Roots], settings: Settings, audience: Audience, as_text: bool, known: Any
+) -> tuple[Reach, values.Packed]:
+    """Return what a function reaches, and the modules that the settings of its libraries import."""
+    reach = Reach(function, roots, as_text, audience.is_private, known)
+    classes = [one for one in reach.named.values() if isinstance(one, type)]
+    packed = values.Packed(settings, audience, as_text, classes)
+    libraries = {"builtins", *map(top_of, reach.libraries)}
+    more = {one.module for name in libraries for one in packed.imports.get(name, ()) if is_own(one.module)}
+    if more - reach.modules.keys():
+        reach = Reach(function, [*roots, Roots(modules=frozenset(more))], as_text, audience.is_private, known)
+    return reach, packed
 
 
 def from_source(

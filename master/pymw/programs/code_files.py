@@ -1,25 +1,13 @@
-"""The names of source files: stored in code that is sent, and shown in the tracebacks that come back."""
+"""Adds the lines of the program to the tracebacks that come back."""
 
 from __future__ import annotations
 
 import linecache
 import re
 import sys
-from types import CodeType, ModuleType
-from typing import Any
+from types import ModuleType
 
-import cloudpickle
-
-_UNNAMED = "<dynamic-code>"  # cloudpickle 3.1.3 replaces every file name with this
 _FRAME = re.compile(r'  File "([^"]+)", line ([0-9]+)(, in .*)?')
-
-_reduce = cloudpickle.Pickler.dispatch_table[CodeType]
-
-
-def reduce(code: CodeType) -> Any:
-    """Return how cloudpickle reduces a code object, with its file's name for tracebacks."""
-    make, parts = _reduce(code)
-    return make, tuple(code.co_filename if part == _UNNAMED else part for part in parts)
 
 
 def with_lines(traceback: str) -> str:

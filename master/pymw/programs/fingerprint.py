@@ -15,31 +15,44 @@ worst case a task runs once more.
 
 from __future__ import annotations
 
+import ast
 import dataclasses
 import dis
 import hashlib
 import inspect
 import marshal
-import re
+import os
+import pickle
 import struct
+import sys
 import time
 from collections.abc import Callable, Iterable, Mapping
-from pathlib import Path
+from contextlib import suppress
+from functools import lru_cache, partial
+from itertools import product
+from pathlib import Path, PurePath
 from types import CodeType, FunctionType, SimpleNamespace
 from typing import Any, NamedTuple, TypeVar
 
-from pymw.errors import ArgumentError
-from pymw.programs import pickling
-from pymw.programs.call_arguments import are_atoms, reason
-from pymw.programs.pickling import ByValue, References
+from pymw_worker.task_process.program_state import describe
 
-# Written again each time, instead of a reference: tuples, which may share so much that this would explode.
+from pymw.errors import ArgumentError, warn
+from pymw.programs import cloudpickle_layout, pickling
+from pymw.programs.by_value import is_by_value
+from pymw.programs.call_arguments import are_atoms, reason
+from pymw.programs.graph.program import Definitions, Program
+from pymw.programs.own_modules import imported
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.pickling import ByValue
+from pymw.programs.settings import handles
+
+# Tuples are written again each time, instead of a reference. With more, they count by their digests.
 _EXPANSIONS = 1 << 20
 _LONG = 256  # longer strings count by their hash
 # Python 3.13 stores these in each class: a line, and a tuple in the order of PYTHONHASHSEED.
 _UNSTABLE = ("__firstlineno__", "__static_attributes__")
 _SORTABLE = ({str}, {bytes}, {int})
-_RANDOM = re.compile("[0-9a-f]{32}")  # cloudpickle distinguishes classes of the same name by this
+_HAS_DOCSTRING = 1 << 26  # a flag of code since Python 3.14
 
 
 class _Random(NamedTuple):
@@ -50,32 +63,81 @@ _Elements = dict[int, tuple[bytes, Any]]
 """Hashes of elements of sets, by id; with the elements, so that no other objects get their ids."""
 
 _TOKENS = {_Random, str, bytes, tuple, set, frozenset, CodeType, complex}
+_tried: set[type] = set()
 _BEGAN = time.time()
 _TUPLE, _SET, _FROZENSET, _CODE = range(4)
 
 
-def of_value(value: Any, met: References | None = None) -> bytes:
-    """Return the key of a value that is sent by cloudpickle. Raises whatever the value's own code raises.
+def of_value(value: Any) -> bytes:
+    """Return the key of a value that is sent by cloudpickle. Raises whatever the value's own code raises."""
+    # The first is how earlier releases made keys; the second takes what they could not.
+    for make in (_AsReleased, _Hashing):
+        with suppress(Exception):
+            return _hashed(value, make)
+    # A set that contains itself: the pickle is a key, though not a lasting one.
+    return hashlib.sha256(b"pickle" + pickling.dumps(value)[0]).digest()
 
-    met: records what the value refers to.
+
+def as_released(value: Any) -> bytes:
+    """Return the key that releases up to 1.0.0 had for a value. Raises whatever its own code raises."""
+    return _hashed(value, _AsReleased)
+
+
+def of_variables(program: Program) -> dict[str, str]:
+    """Return short keys of the variables of imported modules that count for a function's key, by name."""
+    found, reach = {}, program.reach
+    for variable, value in program.sent.items():
+        if variable in reach.used and variable[0] in reach.modules:
+            with suppress(Exception):
+                found[describe(variable)] = _hashed(value, partial(_OfProgram, reach=reach))[:8].hex()
+    return found
+
+
+def of_program(program: Program, settings: Any, by_source: bool = False) -> bytes | None:
+    """Return the key of a function with the variables that it can read.
+
+    by_source: base it on the text of functions, not on their compiled code; None if that is unknown, or may
+    have changed since this program read it.
     """
+    reach = program.reach
+    variables = sorted(
+        (one for one in program.sent.items() if one[0] in reach.used), key=lambda one: repr(one[0])
+    )
+    value = sorted(reach.named.items()), variables
+    make = partial(_OfProgram, reach=reach)
     try:
-        return _hashed(value, {}, met=met)
+        parts = _hashed(value, make, by_source), _hashed(settings, _Hashing, by_source)
     except Exception:
-        # A set that contains itself, or too many references: the pickle is a key, though not a lasting one.
-        packed, _ = pickling.dumps(value)
-        return hashlib.sha256(b"pickle" + packed).digest()
+        if by_source:
+            return None
+        names = ", ".join(describe(variable) for variable, value in variables if not _has_key(value, make))
+        _warn_of_key(names or "a setting")
+        parts = os.urandom(32), b""
+    return of_parts(parts)
 
 
-def of_source(value: Any) -> bytes | None:
-    """Return a key of a function based on its text, where of_value uses the compiled code.
+def _has_key(value: Any, make: Any) -> bool:
+    with suppress(Exception):
+        return bool(_hashed(value, make))
+    return False
 
-    None if the text is unknown, or may have changed since this program read it.
-    """
+
+def _warn_of_key(name: str) -> None:
+    warn(f"a run cannot recognize {name} again, and will repeat its tasks: make it in the task instead")
+
+
+@lru_cache(maxsize=4096)
+def of_module(source: bytes) -> bytes:
+    """Return the key of a module's text, without its comments, docstrings and layout."""
     try:
-        return _hashed(value, {}, by_source=True)
-    except Exception:
-        return None
+        tree = ast.parse(source)
+    except (SyntaxError, ValueError, RecursionError):
+        return hashlib.sha256(source).digest()
+    for node in ast.walk(tree) if b"__doc__" not in source else ():
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+            body = node.body[ast.get_docstring(node) is not None :]
+            node.body = [statement for statement in body if not isinstance(statement, ast.Pass)]
+    return hashlib.sha256(ast.unparse(tree).encode("utf-8", "surrogatepass")).digest()
 
 
 def of_call(args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> bytes:
@@ -102,49 +164,39 @@ def of_parts(parts: Iterable[str | bytes]) -> bytes:
     return digest.digest()
 
 
-def _hashed(
-    value: Any,
-    elements: _Elements,
-    instantiated: frozenset[type] = frozenset(),
-    met: References | None = None,
-    by_source: bool = False,
-) -> bytes:
-    """Return the hash of a value. instantiated: classes that are known to have instances in it."""
-    digest = hashlib.sha256()
-    hasher = _Hasher(digest.update, elements, instantiated, _source if by_source else _code)
-    if met is not None:
-        hasher.met = met
-    hasher.dump(value)
-    found_late = frozenset(hasher.without_slots.intersection(hasher.met.kinds))
-    if not found_late:
-        return digest.digest()
-    return _hashed(value, elements, instantiated | found_late, met, by_source)
+def _hashed(value: Any, make: Callable[..., Any], by_source: bool = False, elements: Any = None) -> bytes:
+    """Return the hash of a value. make: a class of hashers. elements: see _Hashing."""
+    instantiated = frozenset[type]()
+    while True:
+        digest = hashlib.sha256()
+        hasher = make(SimpleNamespace(write=digest.update))
+        hasher.begin(make, {} if elements is None else elements, instantiated, by_source)
+        hasher.dump(value)
+        found_late = hasher.without_slots.intersection(hasher.met.kinds)
+        if not found_late:
+            return digest.digest()
+        instantiated |= found_late
 
 
-class _Hasher(ByValue):
+class _Hashing(ByValue):
     """Writes what distinguishes values, and tokens for some, as persistent ids that are never loaded.
 
     Pickle records the slots of a class, in the class, when it meets an instance. So slots count only for
     classes with instances in the value, whatever was pickled before. without_slots: classes that were assumed
-    to have none. elements: known hashes of elements of sets.
+    to have none.
     """
 
-    def __init__(
-        self,
-        write: Callable[[bytes], object],
-        elements: _Elements,
-        instantiated: frozenset[type],
-        describe: Callable[[CodeType], list[Any]],
-    ) -> None:
-        super().__init__(SimpleNamespace(write=write), protocol=5)
+    def begin(self, make: Any, elements: _Elements, instantiated: frozenset[type], by_source: bool) -> None:
+        """Get ready. elements: known hashes of elements of sets. instantiated: classes with instances."""
         self.without_slots: set[type] = set()
+        self._make = make
         self._instantiated = instantiated
-        self._describe = describe
+        self._by_source = by_source
         self._elements = elements
-        self._expansions = 0
         self._classes: dict[str, int] = {}
         self._sets: dict[int, tuple[int, Any]] = {}
         self._long: dict[int, tuple[bytes, Any]] = {}
+        self._tuples: dict[int, tuple[int, Any]] = {}  # by id: how many it has when expanded, and itself
 
     def persistent_id(self, obj: Any) -> Any:
         """Return the token of an object; None to pickle it as usual, with a memo of written objects."""
@@ -158,24 +210,50 @@ class _Hasher(ByValue):
         if kind is bytes:
             return b"b" + obj if len(obj) <= _LONG else self._digest(obj, b"B", obj)
         if kind is tuple:
-            self._expansions += 1
-            if self._expansions > _EXPANSIONS:
-                raise OverflowError("shares too much")
-            return [_TUPLE, *obj]
+            return self._tuple(obj)
         if kind is set:
             return self._set(obj)
         if kind is frozenset:
             return [_FROZENSET, *self._ordered(obj)]
         if kind is CodeType:
-            return [_CODE, *self._describe(obj)]
+            return [_CODE, *(_source(obj) if self._by_source else self._code(obj))]
         return b"c" + struct.pack("<dd", obj.real, obj.imag)
 
-    def by_name(self, obj: Any, kind: type) -> Any:
-        """Return None: the keys in users' runs have such objects as any others."""
-        return None
+    def _tuple(self, obj: tuple[Any, ...]) -> Any:
+        if self._expanded(obj) > _EXPANSIONS:  # it shares so much that this would never end
+            return b"t" + self._shared(obj)
+        return [_TUPLE, *obj]
+
+    def _shared(self, obj: Any) -> bytes:
+        if type(obj) is not tuple or tuple not in map(type, obj):
+            return self._hash_of(obj)
+        if id(obj) not in self._long:
+            self._long[id(obj)] = of_parts(map(self._shared, obj)), obj
+        return self._long[id(obj)][0]
+
+    def _expanded(self, obj: tuple[Any, ...]) -> int:
+        if tuple not in map(type, obj):
+            return 1
+        if id(obj) not in self._tuples:
+            self._tuples[id(obj)] = 1 + sum(self._expanded(one) for one in obj if type(one) is tuple), obj
+        return self._tuples[id(obj)][0]
+
+    def _code(self, code: CodeType) -> list[Any]:
+        return _code(code, bool(set(_UNSTABLE) & set(code.co_names)))
 
     def reducer_override(self, obj: Any) -> Any:
+        if isinstance(obj, getattr(sys.modules.get("scipy.spatial._ckdtree"), "cKDTree", ())):
+            tree: Any = obj  # its pickle has addresses
+            return type(obj), (
+                tree.data,
+                tree.leafsize,
+                tree.boxsize,
+                tree.indices,
+                getattr(obj, "__dict__", None),
+            )
         reduced = super().reducer_override(obj)
+        if type(obj) not in _tried and type(reduced) is tuple:
+            _try(obj)
         if type(obj) is TypeVar:
             reduced = self.dispatch_table[TypeVar](obj)
         elif not isinstance(obj, type | FunctionType):
@@ -184,18 +262,18 @@ class _Hasher(ByValue):
             return reduced
         make, arguments, *state = reduced
         if isinstance(obj, FunctionType):
-            for namespace in arguments:
+            for namespace, name in product(arguments, ("__file__", "__path__")):  # the script's location
                 if type(namespace) is dict:
-                    for name in ("__file__", "__path__"):  # the script's location
-                        namespace.pop(name, None)
-        elif isinstance(obj, type) and len(state) == 4:
+                    namespace.pop(name, None)
+        elif isinstance(obj, type) and len(state) == 4 and type(state[0]) is tuple:
+            attributes = cloudpickle_layout.class_attributes(reduced)
             for name in (*_UNSTABLE, *(["__doc__"] if _has_generated_text(obj) else [])):
-                state[0][0].pop(name, None)
+                attributes.pop(name, None)
             if obj not in self.met.kinds and obj not in self._instantiated:
                 self.without_slots.add(obj)
-                state[0][0].pop("__slotnames__", None)
-            if not state[0][0].get("__annotations__", True):  # Python adds it on first access
-                del state[0][0]["__annotations__"]
+                attributes.pop("__slotnames__", None)
+            if not attributes.get("__annotations__", True):  # Python adds it on first access
+                del attributes["__annotations__"]
         return make, tuple(map(_without_chance, arguments)), *state
 
     def _text(self, text: str) -> bytes:
@@ -226,12 +304,72 @@ class _Hasher(ByValue):
         """Return the hash of a set's element. It may also be a set, which is written after this one."""
         known = self._elements.get(id(element))
         if known is None:
-            known = self._elements[id(element)] = _hashed(element, self._elements), element
+            known = self._elements[id(element)] = (
+                _hashed(element, self._make, elements=self._elements),
+                element,
+            )
         return known[0]
 
 
+class _AsReleased(_Hashing):
+    """Must never write other bytes: users' runs have these keys."""
+
+    def by_name(self, obj: Any) -> Any:
+        """Return None: the keys have the objects of libraries as any others."""
+        return None
+
+    def reopened(self, obj: Any) -> Any:
+        return handles.reduced(obj, as_released=True)
+
+
+class _OfProgram(_Hashing, Definitions):
+    """Also leaves out the docstrings of imported modules, and where their folder is."""
+
+    def __init__(self, file: Any, reach: Any) -> None:
+        super().__init__(file, reach, as_text=False)
+        roots = {record.root for name in reach.modules if (record := imported.of(name))}
+        self._roots = sorted(filter(None, roots), key=len, reverse=True)
+
+    def persistent_id(self, obj: Any) -> Any:
+        if self._roots and (type(obj) is str or isinstance(obj, PurePath)):
+            for root in self._roots:
+                if (str(obj) + os.sep).startswith(root + os.sep):
+                    return b"p%b:%b" % (type(obj).__name__.encode(), os.fsencode(str(obj)[len(root) :]))
+        return super().persistent_id(obj)
+
+    def attributes(self, function: FunctionType) -> dict[str, Any]:
+        found = super().attributes(function)
+        return found if is_by_value(function.__module__ or "__main__") else found | {"__doc__": None}
+
+    def whole(self, obj: Any, reduced: Any) -> Any:
+        return reduced if isinstance(obj, type) else super().whole(obj, reduced)
+
+    def _code(self, code: CodeType) -> list[Any]:
+        return _code(code.replace(co_flags=code.co_flags & ~_HAS_DOCSTRING), True)
+
+
+def _try(obj: Any) -> None:
+    """Warn if two copies of a library's object have different keys: its pickle has addresses."""
+    kind = type(obj)
+    _tried.add(kind)
+    home = top_of(str(kind.__module__))
+    if is_own(home) or home in sys.stdlib_module_names or home in ("numpy", "pandas"):
+        return
+    try:
+        copies = [pickle.loads(data) for data in [pickle.dumps(obj)] * 2]
+        keys = {_hashed(copy, _Hashing) for copy in copies}
+    except Exception:
+        return
+    if len(keys) > 1:
+        _warn_of_key(f"an object of {kind.__module__}.{kind.__qualname__}")
+
+
 def _without_chance(argument: Any) -> Any:
-    return _Random(argument) if type(argument) is str and _RANDOM.fullmatch(argument) else argument
+    return (
+        _Random(argument)
+        if type(argument) is str and cloudpickle_layout.CLASS_NUMBER.fullmatch(argument)
+        else argument
+    )
 
 
 def _has_generated_text(cls: type) -> bool:
@@ -243,14 +381,15 @@ def _has_generated_text(cls: type) -> bool:
 
 def _source(code: CodeType) -> list[Any]:
     """Return a function's text. Raises OSError if it may differ from the one that this program runs."""
-    if Path(code.co_filename).stat().st_mtime > _BEGAN:
+    is_repeated = code.co_filename.startswith("<again")  # a statement of settings/statements.py
+    if not is_repeated and Path(code.co_filename).stat().st_mtime > _BEGAN:
         raise OSError("the file was changed")
     return [code.co_name, inspect.getsource(code)]
 
 
-def _code(code: CodeType) -> list[Any]:
-    """Return what a code object does, without its location."""
-    steps = _steps(code) if set(_UNSTABLE) & set(code.co_names) else [code.co_code, code.co_consts]
+def _code(code: CodeType, by_steps: bool) -> list[Any]:
+    """Return what a code object does, without its location. by_steps: without unused constants, too."""
+    steps = _steps(code) if by_steps else [code.co_code, code.co_consts]
     return [
         code.co_name,
         getattr(code, "co_qualname", None),
@@ -268,7 +407,7 @@ def _code(code: CodeType) -> list[Any]:
 
 
 def _steps(code: CodeType) -> list[Any]:
-    """Return the instructions of a class's body with their constants, except those for its location."""
+    """Return the instructions with their constants, except those for the location of a class."""
     steps: list[Any] = []
     for instruction in dis.get_instructions(code):
         if instruction.opname == "EXTENDED_ARG":  # its value is in the argument of the next one

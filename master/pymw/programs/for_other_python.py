@@ -17,7 +17,7 @@ from typing import Any, ClassVar
 from pymw_worker.task_process import other_python
 
 from pymw.errors import FunctionError
-from pymw.programs import own_annotations
+from pymw.programs import cloudpickle_layout, own_annotations
 from pymw.tasks.options import HERE
 
 HOME = other_python.__name__
@@ -90,13 +90,21 @@ def reduce_class(cls: type, reduced: Any) -> Any:
         made: Any = cls
         arguments = (cls.__name__, made._fields, tuple(made._field_defaults.values()), cls.__module__)
         plain = other_python.named_tuple(*arguments)
-        own = {name: value for name, value in reduced[2][0].items() if name not in vars(plain)}
+        own = {
+            name: value
+            for name, value in cloudpickle_layout.class_attributes(reduced).items()
+            if name not in vars(plain)
+        }
         own |= {name: value for name in ("__doc__", "__qualname__") if (value := getattr(cls, name, None))}
-        return other_python.named_tuple, arguments, (own, {}), *reduced[3:]
+        return (
+            other_python.named_tuple,
+            arguments,
+            *cloudpickle_layout.with_class_attributes(reduced, own)[2:],
+        )
     if "__dataclass_params__" not in vars(cls):
         return reduced
-    make, arguments, (attributes, slots), *rest, set_state = reduced
-    attributes = {name: value for name, value in attributes.items() if not _is_generated(value)}
+    attributes = cloudpickle_layout.class_attributes(reduced)
+    attributes = {name: value for name, value in attributes.items() if not is_generated(value)}
     own = own_annotations.of(cls)
     found = {name: field for name, field in attributes.pop("__dataclass_fields__").items() if name in own}
     # `dataclass` recognizes these by their annotations, whose names may not be defined yet. KW_ONLY is in
@@ -107,11 +115,12 @@ def reduce_class(cls: type, reduced: Any) -> Any:
     options = {
         name: getattr(params, name) for name in ("init", "repr", "eq", "order", "unsafe_hash", "frozen")
     }
-    finish = functools.partial(other_python.finish_dataclass, set_state, options, fields)
-    return make, arguments, (attributes, slots), *rest, finish
+    *made, set_state = cloudpickle_layout.with_class_attributes(reduced, attributes)
+    return *made, functools.partial(other_python.finish_dataclass, set_state, options, fields)
 
 
-def _is_generated(value: Any) -> bool:
+def is_generated(value: Any) -> bool:
+    """Return whether it is a method without a source text, which the other Python makes again."""
     function = getattr(value, "__wrapped__", value)  # __repr__ is protected from recursion
     return isinstance(function, FunctionType) and function.__code__.co_filename == _GENERATED
 

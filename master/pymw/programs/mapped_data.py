@@ -16,7 +16,7 @@ from pickle import PickleBuffer
 from typing import Any
 from weakref import WeakSet
 
-from pymw.programs.outcome import Outcome
+from pymw.programs.pickled_call import PickledCall
 from pymw.programs.stored_data import LEAST, File, Store, Stored, Submission, bytes_of, owner_of
 
 _LEAST_PART = 1 << 14  # bytes of an array among many that are large together, such as a table's columns
@@ -44,14 +44,14 @@ def is_storing() -> bool:
     return hasattr(_here, "store")
 
 
-def stored_here(data: memoryview) -> Stored | None:
-    """Return where data are stored if they are large and this thread stores data; else None."""
-    return _here.store.stored(data, _here.task) if is_storing() and len(data) >= LEAST else None
+def count_met() -> int:
+    """Return how many stored data this thread's pickles refer to so far."""
+    return len(getattr(_here, "met", ()))
 
 
-def met() -> list[Stored]:
-    """Return what this thread's pickles refer to so far, and must keep alive."""
-    return list(getattr(_here, "met", ()))
+def met(before: int) -> list[Stored]:
+    """Return what this thread's pickles refer to and must keep alive since `count_met` returned `before`."""
+    return list(getattr(_here, "met", ())[before:])
 
 
 class Pickled(bytes):
@@ -77,7 +77,7 @@ class Reducer:
 
     def __init__(self) -> None:
         self._size = 0  # bytes of the arrays so far
-        self._mappings: dict[File, Outcome] = {}
+        self._mappings: dict[File, PickledCall] = {}
         self._used: set[Stored] = set()
 
     def reduced(self, obj: Any, protocol: int, reducer: Callable[[Any], Any] | None) -> Any:
@@ -99,7 +99,7 @@ class Reducer:
                 return part if stored is None else self._reference(stored, data.readonly)
         if kind is bytes and len(part) >= LEAST:  # only the task copies them, such as a table of polars
             stored = _here.store.stored_bytes(part, _here.task)
-            return part if stored is None else Outcome(bytes, self._reference(stored, True))
+            return part if stored is None else PickledCall(bytes, self._reference(stored, True))
         if kind is tuple and depth < 2 and len(part) < 10:
             parts = tuple(self._referring(one, depth + 1) for one in part)
             return part if all(one is other for one, other in zip(part, parts, strict=True)) else parts
@@ -109,15 +109,15 @@ class Reducer:
         self._size += size if size >= _LEAST_PART else 0
         return size >= _LEAST_PART and self._size >= LEAST
 
-    def _reference(self, stored: Stored, is_fixed: bool) -> Outcome:
+    def _reference(self, stored: Stored, is_fixed: bool) -> PickledCall:
         """is_fixed: whether the program may not write to the data."""
         _here.met.append(stored)
         file = stored.file
-        mapping = Outcome(opened, file.place, file.number)
+        mapping = PickledCall(opened, file.place, file.number)
         if stored not in self._used:  # else it is another array of the same data, and pickle makes two copies
             self._used.add(stored)
             mapping = self._mappings.setdefault(file, mapping)
-        return Outcome(_part, mapping, stored.start, stored.size, is_fixed)
+        return PickledCall(_part, mapping, stored.start, stored.size, is_fixed)
 
     def _of_array(self, array: Any) -> Any:
         """Return how to pickle a large array whose memory numpy does not hand over; None for other objects.

@@ -14,7 +14,7 @@ from zipimport import zipimporter
 from pymw_worker import member_names
 from pymw_worker.errors import FormatError
 
-from pymw.programs.changes import imported_modules
+from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.module_origin import is_extension
 
 
@@ -47,7 +47,7 @@ def files_of(name: str, spec: ModuleSpec, with_compiled: bool = True) -> dict[st
         if path in contents or not _can_travel(path):
             continue
         try:
-            contents[path] = source if isinstance(source, bytes) else imported_modules.read(source)
+            contents[path] = source if isinstance(source, bytes) else imported.read(source)
         except OSError:
             continue
     return contents
@@ -62,7 +62,7 @@ def source_of(name: str, spec: ModuleSpec) -> bytes | None:
         elif not spec.origin.endswith(tuple(SOURCE_SUFFIXES)) and spec.origin.endswith(tuple(all_suffixes())):
             return None
         try:
-            return imported_modules.read(path)
+            return imported.read(path)
         except OSError:
             return None
     return next((source for _, source in _of_loader("", name, spec)), None)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pkgutil
 from collections.abc import Iterable
 
-from pymw_worker.task_process import settings
+from pymw_worker.task_process import library_settings, program_state
 
 _AS_PYTHON_3 = """\
 from __future__ import {features}
@@ -37,13 +37,16 @@ if not hasattr(checkpoint, "every"):
     checkpoint.every = every
 """
 _NEWER = (b"report", b"every")
-# The pickle imports this module, and creates it first if the worker lacks it.
-_MAKES_SETTINGS = """
+# The pickle imports this module, and creates it first if the worker lacks it in this version.
+_MAKES_MODULE = """
 import sys
 try:
-    import {name}
+    import {name} as module
 except ImportError:
-    module = sys.modules["{name}"] = type(sys)("{name}")
+    module = None
+if getattr(module, "VERSION", None) != {version}:
+    package = sys.modules.setdefault("{package}", type(sys)("{package}"))
+    module = package.{last} = sys.modules["{name}"] = type(sys)("{name}")
     exec({source!r}, module.__dict__)
 """
 
@@ -70,11 +73,14 @@ def needs_more(function: bytes, modules: Iterable[bytes]) -> bool:
     )
 
 
-def with_settings(function: bytes) -> bytes:
-    """Return the pickle of a function that is called with the program's settings, for any worker."""
-    source = pkgutil.get_data("pymw_worker", "task_process/settings.py")
-    assert source is not None
-    return with_pickle(function, _MAKES_SETTINGS.format(name=settings.__name__, source=source.decode()))
+def with_state(function: bytes) -> bytes:
+    """Return the pickle of a function that is called with its program's state, for any worker."""
+    for module in (program_state, library_settings):
+        package, _, last = module.__name__.rpartition(".")
+        source = (pkgutil.get_data(package, f"{last}.py") or b"").decode()
+        words = {"name": module.__name__, "version": module.VERSION, "package": package, "last": last}
+        function = with_pickle(function, _MAKES_MODULE.format(source=source, **words))
+    return function
 
 
 def with_pickle(function: bytes, text: str = _SOURCE) -> bytes:

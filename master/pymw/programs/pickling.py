@@ -7,7 +7,7 @@ import io
 import pickle
 import sys
 from collections import ChainMap
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, MutableMapping
 from enum import Enum
 from functools import lru_cache
 from operator import attrgetter
@@ -15,12 +15,12 @@ from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, Modul
 from typing import Any, ClassVar, ForwardRef
 
 import cloudpickle
+from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
 from pymw.programs import (
-    code_files,
+    cloudpickle_layout,
     for_other_python,
-    handles,
     mapped_data,
     own_annotations,
     rebuilding,
@@ -28,21 +28,22 @@ from pymw.programs import (
 )
 from pymw.programs.by_value import ByValueModules, is_by_value, is_handmade
 from pymw.programs.changes import immutable
-from pymw.programs.changes.function_state import names_of
-from pymw.programs.outcome import Outcome
+from pymw.programs.changes.names import names_of
 from pymw.programs.own_modules import source_imports
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
 from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.pickled_call import PickledCall
+from pymw.programs.settings import handles
 from pymw.programs.shipped_modules import can_travel, is_of_master, needed
 from pymw.programs.stored_data import Stored
 
-_CLOUDPICKLE = cloudpickle.Pickler.__module__
 _METHODS = (MethodType, BuiltinFunctionType)
 _GENERATORS = {
     ("random", "Random"),
     ("numpy.random.mtrand", "RandomState"),
     ("numpy.random._generator", "Generator"),
 }
+_BY_VALUE = {*sys.stdlib_module_names, "numpy"}
 _OF_FILE = ("__builtins__", "__spec__", "__loader__", "__cached__")
 
 
@@ -67,7 +68,7 @@ class References:
     def explain(self) -> None:
         """Raise FunctionError if it includes one of PyMW's own objects: few of these can be pickled."""
         for kind in self.kinds:
-            if is_of_pymw(_home(kind)) and kind is not Outcome:
+            if is_of_pymw(_home(kind)) and kind is not PickledCall:
                 raise FunctionError(
                     f"it refers to an object of {_home(kind)}.{kind.__qualname__}, "
                     "which stays on this computer: use plain values instead"
@@ -95,8 +96,8 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     """cloudpickle, but it sends by value everything that belongs to the program, not only __main__.
 
     met: the references of everything pickled so far. remakes_locks: whether each process gets new ones in the
-    place of all locks, not only of those that functions and classes name. hints: whether to send what a
-    function may use without naming it in its code. has_hints: whether there was any.
+    place of locks. hints: whether to send what a function may use without naming it in its code. has_hints:
+    whether there was any. The keys in users' runs depend on what this class writes.
     """
 
     remakes_locks = hints = True
@@ -104,7 +105,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
 
     dispatch_table: ClassVar[Any] = ChainMap(
         {
-            CodeType: code_files.reduce,
+            CodeType: cloudpickle_layout.of_code,
             **synchronizers.REDUCERS,
             **({ForwardRef: own_annotations.reduce_hint} if own_annotations.IS_LATE else {}),
         },
@@ -116,10 +117,9 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         self.met = References()
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}
-        self._sentinels: dict[type, Mapping[int, tuple[ModuleType, str]]] = {}  # by their ids
         self._by_value: ByValueModules | None = None  # created on first use: most pickles are small
         self._mapping = mapped_data.Reducer() if mapped_data.is_storing() else None
-        self._own: dict[int, Any] = {}  # locks of the program's functions and classes, by id
+        self._own: set[int] = set()  # ids of the locks that functions and classes name
 
     def dump(self, obj: Any) -> None:
         """Pickle an object."""
@@ -140,40 +140,44 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         if (kind in _METHODS or is_random(kind)) and (found := immutable.home_of(obj)):
             return getattr, found
         if id(obj) in self._own or (self.remakes_locks and synchronizers.is_of_process(obj)):
-            return synchronizers.remade(obj)
+            return self.completed(obj, synchronizers.remade(obj))
         reduced = (
-            self.by_name(obj, kind)
-            or handles.reduced(obj)
-            or rebuilding.of_object(obj)
-            or self._reduced(obj, kind)
+            self.by_name(obj) or self.reopened(obj) or rebuilding.of_object(obj) or self._reduced(obj, kind)
         )
         if not isinstance(reduced, str):
             self.met.kinds[kind] = None
             return reduced
         home = _module_with(obj, reduced)
-        if kind is rebuilding.CACHED and (is_by_value(home) or not _has(home, reduced, obj)):
+        if kind is rebuilding.CACHED and (is_by_value(home) or not has(home, reduced, obj)):
             return rebuilding.of_cached(obj)
-        if is_by_value(home) or not _has(home, reduced, obj):
+        if is_by_value(home) or not has(home, reduced, obj):
             if (made := rebuilding.of_type_parameter(obj)) is not None:
                 return made
-            if _has(home, reduced, obj):
+            if has(home, reduced, obj):
                 return rebuilding.of_named(obj, home, reduced)
         self.met.modules.add(home)
         return reduced
 
-    def by_name(self, obj: Any, kind: type) -> Any:
-        """Return how to pickle an object that code compares by `is`; None for others."""
-        if (named := self._sentinels.get(kind)) is None:
-            named = self._sentinels[kind] = _sentinels_of(kind)
-        found = named.get(id(obj))
-        return (getattr, found) if found and getattr(*found, None) is obj else None
+    def by_name(self, obj: Any) -> Any:
+        """Return how to pickle an object that a library has as a variable; None for others."""
+        if (found := held_by_library(obj)) is None:
+            return None
+        return getattr, found
+
+    def reopened(self, obj: Any) -> Any:
+        """Return how to pickle a connection or the like that each process opens again; None for others."""
+        return handles.reduced(obj)
 
     def _definition(self, obj: Any) -> Any:
         """Return how to pickle a function or class: by the name of its module, or by value."""
         home = _home(obj)
-        if home in (_CLOUDPICKLE, for_other_python.HOME, mapped_data.__name__):  # these rebuild the others
+        if home in (
+            cloudpickle_layout.HOME,
+            for_other_python.HOME,
+            mapped_data.__name__,
+        ):  # these rebuild the others
             return NotImplemented
-        if (reduced := synchronizers.of_class(obj) or handles.reduced(obj)) is not None:
+        if (reduced := synchronizers.of_class(obj) or self.reopened(obj)) is not None:
             return reduced
         if is_by_value(home):
             self._send_by_value(home)
@@ -185,18 +189,23 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             return reduced
         if len(reduced) == 2:  # an unnamed type of Python's own, such as that of None
             return reduced
+        if (named := self.by_name(obj)) is not None:
+            return named
         if own_annotations.IS_LATE and isinstance(obj, type):
-            reduced[2][0].pop("__annotations_cache__", None)  # exists after the first access
-            reduced[2][0]["__annotations__"] = own_annotations.of(obj)
-        self._own.update((id(one), one) for one in synchronizers.of_definition(obj))
+            attributes = cloudpickle_layout.class_attributes(reduced)
+            attributes.pop("__annotations_cache__", None)  # exists after the first access
+            attributes["__annotations__"] = own_annotations.of(obj)
+        self.note_locks(obj)
         if isinstance(obj, FunctionType):
             self.met.functions.append(obj)
             if self.hints:
-                self._add_names_in_texts(obj, reduced[2][1]["__globals__"])
+                self._add_names_in_texts(obj, cloudpickle_layout.function_attributes(reduced)["__globals__"])
             if parameters := getattr(obj, "__type_params__", ()):  # since Python 3.12; cloudpickle drops them
-                reduced[2][1]["__type_params__"] = parameters
+                cloudpickle_layout.function_attributes(reduced)["__type_params__"] = parameters
         elif "." in obj.__qualname__ and "<" not in obj.__qualname__ and not issubclass(obj, Enum):
-            reduced[1][3]["__qualname__"] = obj.__qualname__  # A.B must be found by that name
+            cloudpickle_layout.class_body(reduced)["__qualname__"] = (
+                obj.__qualname__
+            )  # A.B must be found by that name
         return self.completed(obj, rebuilding.of_definition(obj, reduced))
 
     def _add_names_in_texts(self, function: FunctionType, sent: dict[str, Any]) -> None:
@@ -208,12 +217,16 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
 
     def _dynamic_function_reduce(self, function: FunctionType) -> Any:
         """Return how cloudpickle sends a function by value."""
-        return super()._dynamic_function_reduce(
-            own_annotations.evaluated(function) if own_annotations.IS_LATE else function
-        )
+        plain = own_annotations.evaluated(function) if own_annotations.IS_LATE else function
+        return cloudpickle_layout.of_function(self, plain)
+
+    def note_locks(self, obj: Any) -> None:
+        """Note the locks that a function or class itself refers to: arguments may have these."""
+        if not self.remakes_locks:
+            self._own.update(map(id, synchronizers.of_definition(obj)))
 
     def completed(self, obj: Any, reduced: Any) -> Any:
-        """Return how to pickle a function or class with everything else to send. Keys do not cover that."""
+        """Return how to pickle a class or a lock with everything else to send. Keys do not cover that."""
         return reduced
 
     def _send_by_value(self, module: str) -> None:
@@ -227,14 +240,14 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         if sys.modules.get(name, module) is not module and is_own(name):
             # The program has loaded another file under the same name.
             contents = {key: value for key, value in vars(module).copy().items() if key not in _OF_FILE}
-            return cloudpickle.cloudpickle.dynamic_subimport, (name, contents)
+            return cloudpickle_layout.make_module, (name, contents)
         if is_handmade(name):
             self._send_by_value(name)
         elif name in sys.modules:
             self.met.modules.add(name)
             # Only definitions of modules that use PyMW are sent by value; lazy modules have other types.
             if is_of_master(name) or type(module) is not ModuleType:
-                return cloudpickle.subimport, (name,)
+                return cloudpickle_layout.import_module, (name,)
         return NotImplemented
 
     def _reduced(self, obj: Any, kind: type) -> Any:
@@ -258,36 +271,33 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         return pickle.loads, (bytes(ForkingPickler.dumps(connection)),)
 
 
-class _Pickler(ByValue):
-    """Sends everything that a program may access, the names in annotations included."""
+class Complete(ByValue):
+    """Sends all that a task needs. known: ids of the named classes that the worker has already."""
 
-    def __init__(self, file: Any, hints: bool = True, remakes_locks: bool = True) -> None:
-        super().__init__(file)
-        self.remakes_locks = remakes_locks
-        self.hints = hints
-
-    def completed(self, obj: Any, reduced: Any) -> Any:
-        hints = rebuilding.hints_of(obj) if self.hints else rebuilding.NO_HINTS
-        self.has_hints = self.has_hints or any(hints)
-        return rebuilding.completed(obj, reduced, hints)
-
-
-class _TextPickler(_Pickler):
-    """Sends the text of functions, for another version of Python."""
-
-    dispatch_table: ClassVar[Any] = ChainMap(
-        {
-            CodeType: for_other_python.reduce_code,
-            **synchronizers.REDUCERS,
-            ForwardRef: own_annotations.reduce_hint,
-        },
-        cloudpickle.Pickler.dispatch_table,
+    known: Container[int] = ()
+    _FOR_OTHER_PYTHON: ClassVar[Any] = ChainMap(
+        {CodeType: for_other_python.reduce_code, ForwardRef: own_annotations.reduce_hint},
+        ByValue.dispatch_table,
     )
 
+    def __init__(self, file: Any, as_text: bool = False, remakes_locks: bool = True) -> None:
+        """as_text: send the text of functions, for another version of Python."""
+        if as_text:
+            self.dispatch_table = self._FOR_OTHER_PYTHON  # type: ignore[misc]
+        super().__init__(file)
+        self._as_text, self.remakes_locks = as_text, remakes_locks
+
+    def _definition(self, obj: Any) -> Any:
+        if id(obj) in self.known:
+            return program_state.find_named, (obj.__module__, obj.__qualname__)
+        return super()._definition(obj)
+
     def completed(self, obj: Any, reduced: Any) -> Any:
-        if isinstance(obj, type):
-            reduced = for_other_python.reduce_class(obj, reduced)
-        return super().completed(obj, reduced)
+        if not isinstance(obj, type):
+            return synchronizers.with_state(obj, reduced)
+        return rebuilding.completed(
+            obj, for_other_python.reduce_class(obj, reduced) if self._as_text else reduced
+        )
 
 
 class _PlainPickler(pickle.Pickler):
@@ -310,40 +320,60 @@ class _PlainPickler(pickle.Pickler):
         return reduced
 
 
-def _sentinels_of(kind: type) -> Mapping[int, tuple[ModuleType, str]]:
-    """Return the libraries' variables of a type that code compares by `is`, such as dataclasses.MISSING.
+def held_by_library(obj: Any) -> tuple[ModuleType, str] | None:
+    """Return the library's module that has this same object as a variable, and its name there; or None.
 
-    They are equal to nothing else, and have at most a name. A copy in a task would be another one.
+    A copy would be another one than dataclasses.MISSING, and often none can be made, as of loguru's logger.
     """
+    kind = type(obj)
     if kind is object:
-        return _plain_objects(len(sys.modules), next(reversed(sys.modules)))
-    home = sys.modules.get(str(getattr(kind, "__module__", None)))
-    by_identity = getattr(kind, "__eq__", None) is object.__eq__
-    return _variables([home], kind) if home is not None and by_identity else {}
+        found = _plain_objects(len(sys.modules), next(reversed(sys.modules))).get(id(obj))
+        return found if found and vars(found[0]).get(found[1]) is obj else None
+    made_by = (
+        obj.__func__
+        if kind is MethodType
+        else obj
+        if kind is FunctionType or issubclass(kind, type)
+        else kind
+    )
+    home = getattr(made_by, "__module__", None)
+    if type(home) is not str or home == "builtins" or is_own(home) or issubclass(kind, Enum | ModuleType):
+        return None
+    if is_of_pymw(home):  # volunteers do not have it
+        return None
+    # Values such as datetime.UTC have names that other versions lack, and copies of them are as good.
+    is_unique = (
+        getattr(kind, "__eq__", None) is object.__eq__
+        or issubclass(kind, MutableMapping)
+        or kind is MethodType
+    )
+    names = [top_of(home), home] if is_unique else [] if top_of(home) in _BY_VALUE else [top_of(home)]
+    for name in names:
+        module = sys.modules.get(name)
+        if module is not None and (key := _variables(module, len(vars(module))).get(id(obj))):
+            own = getattr(obj, "__name__", None)  # not one of its aliases, which are newer or older
+            key = own if type(own) is str and vars(module).get(own) is obj else key
+            if vars(module).get(key) is obj:
+                return module, key
+    return None
+
+
+@lru_cache(maxsize=1024)
+def _variables(module: ModuleType, count: int) -> dict[int, str]:
+    """Return the names of a module's variables by the ids of their values. count: of the variables."""
+    return {id(value): name for name, value in reversed(vars(module).copy().items())}
 
 
 @lru_cache(maxsize=1)
-def _plain_objects(count: int, last: str) -> Mapping[int, tuple[ModuleType, str]]:
+def _plain_objects(count: int, last: str) -> dict[int, tuple[ModuleType, str]]:
     """Return those made by `object()`, which does not say where. count, last: of the loaded modules."""
-    return _variables([*sys.modules.values()], object)
-
-
-def _variables(homes: list[ModuleType], kind: type) -> Mapping[int, tuple[ModuleType, str]]:
     return {
-        id(value): (home, name)
-        for home in homes
-        if isinstance(home, ModuleType)
-        for name, value in vars(home).copy().items()
-        if type(value) is kind and _has_at_most(name, value) and not is_by_value(home.__name__)
+        id(value): (module, name)
+        for module in [*sys.modules.values()]
+        if isinstance(module, ModuleType)
+        for name, value in vars(module).copy().items()
+        if type(value) is object and not (is_own(module.__name__) or is_of_pymw(module.__name__))
     }
-
-
-def _has_at_most(name: str, obj: Any) -> bool:
-    """Return whether an object has no state but its own name, such as "<MISSING>"."""
-    state = getattr(obj, "__dict__", None)
-    if state is None:
-        return type(obj) is object
-    return all(type(part) is str and name.lower() in part.lower() for part in state.values())
 
 
 def _reducer(table: Any, kind: type) -> Callable[[Any], Any] | None:
@@ -366,10 +396,10 @@ def _module_with(obj: Any, name: str) -> str:
         return home
     top = name.partition(".")[0]
     candidates = (module for module, contents in [*sys.modules.items()] if hasattr(contents, top))
-    return next((module for module in candidates if _has(module, name, obj)), "builtins")
+    return next((module for module in candidates if has(module, name, obj)), "builtins")
 
 
-def _has(module: str, name: str, obj: Any) -> bool:
+def has(module: str, name: str, obj: Any) -> bool:
     """Return whether a module has this same object under a name, such as "Class.method"."""
     try:
         return attrgetter(name)(sys.modules[module]) is obj
@@ -378,22 +408,27 @@ def _has(module: str, name: str, obj: Any) -> bool:
 
 
 def dumps(
-    value: Any, plain: bool = False, as_text: bool = False, shares_locks: bool = False
+    value: Any,
+    plain: bool = False,
+    as_text: bool = False,
+    shares_locks: bool = False,
+    known: Container[int] = (),
 ) -> tuple[bytes, References]:
     """Pickle a value with cloudpickle, or with plain pickle for any Python; return its references, too.
 
     as_text: send the text of functions, for another version of Python. shares_locks: refuse locks, which the
-    program wants to share with its tasks.
+    program wants to share with its tasks. known: see Complete.
 
     Raises FunctionError for an object of PyMW's that cannot be pickled, otherwise whatever the value's own
     code raises.
     """
-    by_value = _TextPickler if as_text else _Pickler
-    before = len(mapped_data.met())
+    before = mapped_data.count_met()
     hints = True
     while True:
         stream = io.BytesIO()
-        pickler = _PlainPickler(stream) if plain else by_value(stream, hints, not shares_locks)
+        pickler = _PlainPickler(stream) if plain else Complete(stream, as_text, not shares_locks)
+        if isinstance(pickler, Complete):
+            pickler.hints, pickler.known = hints, known
         try:
             pickler.dump(value)
             break
@@ -403,6 +438,6 @@ def dumps(
             if not (hints and getattr(pickler, "has_hints", False)):
                 pickler.met.explain()  # more helpful than an error about some lock
                 raise
-            hints = False  # such as an object in an annotation that cannot be sent
-    pickler.met.stored = mapped_data.met()[before:]  # including those of nested pickles
+            hints = False  # a name in a text may mean an object that cannot be sent
+    pickler.met.stored = mapped_data.met(before)  # including those of nested pickles
     return mapped_data.pickled(stream.getvalue(), pickler.met.stored), pickler.met

@@ -9,47 +9,36 @@ from __future__ import annotations
 
 import copyreg
 import functools
-import re
+import inspect
+import io
 import sys
 import typing
-from types import FunctionType, MemberDescriptorType, ModuleType
-from typing import Any, NamedTuple
+from types import FunctionType, MemberDescriptorType
+from typing import Any
 
-from pymw.programs import own_annotations, synchronizers
+from pymw_worker.task_process import program_state
+
+from pymw.programs import cloudpickle_layout, synchronizers
 from pymw.programs.by_value import is_by_value
-from pymw.programs.outcome import Outcome
+from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.pickled_call import PickledCall
 
 CACHED = type(functools.lru_cache(lambda: None))
 _DISPATCHER = functools.singledispatch(lambda one: None).__code__  # type: ignore[attr-defined]
-_NAME = re.compile(r"[^\W\d]\w*")
 _OWN_STATE = {"__getstate__", "__reduce__", "__reduce_ex__", "__getnewargs__", "__getnewargs_ex__"}
 _PARAMETERS = [getattr(typing, name) for name in ("ParamSpec", "TypeVarTuple") if hasattr(typing, name)]
-_OF_TYPING = {"typing", "types", "typing_extensions"}
-
-
-class Hints(NamedTuple):
-    """The objects that the annotations of a function or class refer to.
-
-    names: classes and other objects of the program, by name. references: module and name of imported objects,
-    by name; these are not required, because a function runs without them.
-    """
-
-    names: dict[str, Any]
-    references: dict[str, tuple[str, str]]
-
-
-NO_HINTS = Hints({}, {})
 
 
 def of_cached(function: Any) -> Any:
     """Return how to pickle a function with functools.cache or lru_cache, without its cached values."""
     options = function.cache_parameters()
-    return Outcome(functools.lru_cache, options["maxsize"], options["typed"]), (function.__wrapped__,)
+    return PickledCall(functools.lru_cache, options["maxsize"], options["typed"]), (function.__wrapped__,)
 
 
 def of_object(obj: Any) -> Any:
     """Return how to pickle an object that needs more than cloudpickle does; None for others."""
     kind = type(obj)
+    bar: Any = getattr(sys.modules.get("tqdm.std"), "tqdm", ())
     if kind is functools.cached_property:
         state = {name: value for name, value in vars(obj).items() if name != "lock"}
         return functools.cached_property, (obj.func,), state
@@ -62,6 +51,8 @@ def of_object(obj: Any) -> Any:
         if getattr(kind, "__reduce__", None) is BaseException.__reduce__ and reduced[0] is kind:
             # Not by its constructor, whose arguments are unknown.
             return copyreg.__newobj__, (kind, *reduced[1]), *reduced[2:]  # type: ignore[attr-defined]
+    if issubclass(kind, bar):  # only the program's own is shown
+        return functools.partial(bar, total=obj.total, initial=obj.n, file=PickledCall(io.StringIO)), ()
     if (made := synchronizers.of_object(obj)) is not None:
         return *made, None, None, _set_attributes  # the objects define their state differently
     return None
@@ -131,35 +122,33 @@ def of_definition(obj: Any, reduced: Any) -> Any:
     return reduced
 
 
-def completed(obj: Any, reduced: Any, hints: Hints) -> Any:
-    """Return how to pickle a function or class with its annotations and its instances' slots.
+def completed(obj: Any, reduced: Any) -> Any:
+    """Return how to pickle a class with its instances' slots, and without calling the hooks of its bases.
 
-    reduced: the result of of_definition. hints: of the function or class.
+    reduced: the result of of_definition.
     """
-    slots = _slots(obj) if isinstance(obj, type) else ()
-    if len(reduced) < 6 or any(obj is one for one in _TRAVELLING) or not (any(hints) or slots):
+    if not isinstance(obj, type) or len(reduced) < 6:
         return reduced
-    *made, set_state = reduced
-    return *made, functools.partial(_finish, set_state, *hints, slots)
+    make, arguments, *state, set_state = reduced
+    cloudpickle_layout.class_attributes(reduced).pop("__slotnames__", None)  # pickle adds it when it likes
+    if slots := _slots(obj):
+        set_state = functools.partial(_finish, set_state, slots)
+    hooks = [(base, "__init_subclass__") for base in obj.__mro__[1:]]
+    hooks += [(meta, name) for meta in type.mro(type(obj)) for name in ("__prepare__", "__new__", "__init__")]
+    if hooks := [(owner, name) for owner, name in hooks if _has_run(owner, name)]:
+        make, arguments = program_state.without_hooks, (hooks, make, arguments)
+    return make, arguments, *state, set_state
 
 
-def hints_of(obj: Any) -> Hints:
-    """Return the objects that annotations in text form refer to, for typing.get_type_hints."""
-    texts = [text for text in own_annotations.of(obj).values() if isinstance(text, str)]
-    if not texts:
-        return NO_HINTS
-    namespace = getattr(obj, "__globals__", None) or getattr(sys.modules.get(obj.__module__), "__dict__", {})
-    names: dict[str, Any] = {}
-    references = {}
-    for name in sorted({name for text in texts for name in _NAME.findall(text) if name in namespace}):
-        value = namespace[name]
-        if isinstance(value, ModuleType):
-            references[name] = value.__name__, ""
-        elif isinstance(value, type) and not is_by_value(value.__module__):
-            references[name] = value.__module__, value.__qualname__
-        elif isinstance(value, type) or type(value).__module__ in _OF_TYPING:
-            names[name] = value
-    return Hints(names, references)
+def _has_run(owner: type, name: str) -> bool:
+    """Return whether a hook is the program's, whose effects are sent, or needs the keywords of a class."""
+    hook = getattr(vars(owner).get(name), "__func__", vars(owner).get(name))
+    if not isinstance(hook, FunctionType):
+        return False
+    required = [one for one in inspect.signature(hook).parameters.values() if one.default is one.empty]
+    given = {"__init_subclass__": 1, "__prepare__": 3}.get(name, 4)
+    named = [one for one in required if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)]
+    return is_own(owner.__module__) or len(named) > given
 
 
 def _slots(cls: type) -> tuple[str, ...]:
@@ -181,24 +170,10 @@ def _slots(cls: type) -> tuple[str, ...]:
 def _define() -> Any:
     """Define the functions that are sent."""
 
-    def finish(set_state: Any, names: Any, references: Any, slots: Any, obj: Any, state: Any) -> None:
+    def finish(set_state: Any, slots: Any, obj: Any, state: Any) -> None:
         import copyreg  # noqa: PLC0415
-        import importlib  # noqa: PLC0415
-        import operator  # noqa: PLC0415
-        import sys  # noqa: PLC0415
 
         set_state(obj, state)
-        namespace = getattr(obj, "__globals__", None)
-        if namespace is None:
-            namespace = getattr(sys.modules.get(obj.__module__), "__dict__", {})
-        for name, value in names.items():
-            namespace.setdefault(name, value)
-        for name, (module, attribute) in references.items():
-            try:
-                found = importlib.import_module(module)
-                namespace.setdefault(name, operator.attrgetter(attribute)(found) if attribute else found)
-            except Exception:
-                continue
 
         def reduce(instance: Any) -> Any:
             reduced: Any = object.__reduce_ex__(instance, 2)
@@ -210,8 +185,7 @@ def _define() -> Any:
             }
             return *reduced[:2], (others or None, slotted), *reduced[3:]
 
-        if slots:
-            copyreg.pickle(obj, reduce)
+        copyreg.pickle(obj, reduce)
         for name in slots:
             if vars(obj).get(name) is False:
                 delattr(obj, name)

@@ -5,19 +5,19 @@ import __future__
 
 import ast
 import builtins
-import dis
 import inspect
 import sys
 import textwrap
 from collections.abc import Callable, Iterable
-from types import CodeType, FunctionType, ModuleType
+from types import FunctionType, ModuleType
 from typing import Any
 
 from pymw.errors import FunctionError
+from pymw.programs.changes.names import names_of
 from pymw.programs.own_modules import module_origin, source_imports
 from pymw.programs.shipped_modules import Modules
 
-_ALWAYS_THERE = {*dir(builtins), "__name__", "__file__"}
+_ALWAYS_THERE = {*dir(builtins), "__name__", "__file__", "__module__", "__qualname__"}
 _FUTURE = "from __future__ import annotations\n"
 
 
@@ -38,7 +38,7 @@ def source_of(
     future = _FUTURE if any(_has_postponed_annotations(*item) for item in texts.items()) else ""
     for item, text in texts.items():
         code = compile(future + text, item.__name__, "exec", dont_inherit=True)
-        for name in sorted(_global_names(code) - defined_names):
+        for name in sorted(names_of(code).read - defined_names):
             lines.update(_import_lines(name, item, text, needed))
         needed.find(source_imports.of_code(code, ""))
     return future + "".join(sorted(lines)) + "\n\n" + "\n\n".join(texts.values())
@@ -72,19 +72,6 @@ def _has_postponed_annotations(item: Any, text: str) -> bool:
 def _namespace(item: Any) -> dict[str, Any]:
     """Return the variables of the module that defines it."""
     return vars(sys.modules[item.__module__]) if isinstance(item, type) else item.__globals__
-
-
-def _global_names(code: CodeType) -> set[str]:
-    """Return the names that this code, and all code within it, takes from its module."""
-    names = set()
-    for instruction in dis.get_instructions(code):
-        if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"):
-            names.add(str(instruction.argval))
-    names -= {str(i.argval) for i in dis.get_instructions(code) if i.opname == "STORE_NAME"}
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            names |= _global_names(constant)
-    return names - {"__module__", "__qualname__"}
 
 
 def _import_lines(name: str, item: Any, text: str, needed: Modules) -> list[str]:

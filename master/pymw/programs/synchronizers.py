@@ -10,16 +10,19 @@ from __future__ import annotations
 import contextvars
 import functools
 import operator
+import pickle
 import random
 import struct
 import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
-from types import CellType, CodeType, FunctionType
+from types import CellType
 from typing import Any
 
-from pymw_worker.task_process import absent
+from pymw_worker.task_process import absent, program_state
+
+from pymw.programs.changes.names import names_of
 
 _USE_ERRNO, _PYTHON_API = 8, 4  # flags of functions
 
@@ -32,7 +35,6 @@ REDUCERS: dict[type, Callable[[Any], Any]] = {
     weakref.WeakKeyDictionary: lambda obj: (type(obj), (dict(obj),)),
     weakref.WeakValueDictionary: lambda obj: (type(obj), (dict(obj),)),
 }
-_MADE_OF_LOCKS = {"threading", "queue"}
 # By id: objects of which an Executor's initializer gives the worker processes theirs: they inherit it as an
 # argument, or it makes a new one. It may assign them to global variables.
 inherited: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -83,14 +85,25 @@ def attributes_of(record: Any) -> dict[str, Any]:
 
 
 def of_definition(obj: Any) -> Iterator[Any]:
-    """Yield the synchronizers that a function or class itself refers to."""
+    """Yield the synchronizers in a class's attributes, or in the variables that a function refers to."""
     if isinstance(obj, type):
         values = list(vars(obj).values())
     else:
-        values = [obj.__globals__.get(name) for name in _names(obj.__code__)]
-        values += map(_contents, obj.__closure__ or ())
-    for value in values:
-        yield from within(value)
+        values = [obj.__globals__.get(name) for name in names_of(obj.__code__).globals]
+        values += (value for cell in obj.__closure__ or () for value in contents(cell))
+    for value in values:  # the list grows meanwhile, by the parts of events, semaphores and queues
+        if is_of_process(value):
+            yield value
+        elif type(value).__module__ in ("threading", "queue") and not isinstance(value, threading.Thread):
+            values += getattr(value, "__dict__", {}).values()
+
+
+def contents(cell: CellType) -> list[Any]:
+    """Return the value of a variable around a function; [] if it has none yet."""
+    try:
+        return [cell.cell_contents]
+    except ValueError:
+        return []
 
 
 def remade(obj: Any) -> Any:
@@ -108,43 +121,24 @@ def remade(obj: Any) -> Any:
     return make, ()
 
 
-class Remade:
-    """Pickled as a new synchronizer of the same kind."""
+def with_state(obj: Any, reduced: Any) -> Any:
+    """Return how to pickle a context variable or threading.local with what this thread has set in it."""
+    if type(obj) is threading.local:
+        return *reduced, {name: one for name, one in vars(obj).items() if _can_pickle(one)}
+    if type(obj) is contextvars.ContextVar and obj in contextvars.copy_context():
+        return *reduced, [obj.get()], None, None, program_state.set_context
+    return reduced
 
-    def __init__(self, synchronizer: Any) -> None:
-        self._reduced = remade(synchronizer)
 
-    def __reduce__(self) -> Any:
-        return self._reduced
-
-
-Remade.__module__ = "builtins"  # not part of the pickle, so that volunteers do not need this module
+def _can_pickle(value: Any) -> bool:
+    """Return False for a thread's connection, which is why programs use threading.local."""
+    try:
+        pickle.dumps(value)
+    except Exception:
+        return False
+    return True
 
 
 def is_of_process(obj: Any) -> bool:
     """Return whether each process has its own such object, or inherits it."""
     return type(obj) in KINDS or id(obj) in inherited
-
-
-def within(value: Any) -> Iterator[Any]:
-    """Yield the value, or the locks inside an event, a semaphore or a queue."""
-    kind = type(value)
-    if is_of_process(value):
-        yield value
-    elif kind.__module__ in _MADE_OF_LOCKS and not isinstance(value, threading.Thread | type | FunctionType):
-        for part in getattr(value, "__dict__", {}).values():
-            yield from within(part)
-
-
-def _contents(cell: CellType) -> Any:
-    try:
-        return cell.cell_contents
-    except ValueError:  # the variable has no value yet
-        return None
-
-
-def _names(code: CodeType) -> Iterator[str]:
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _names(constant)

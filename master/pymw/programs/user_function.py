@@ -7,7 +7,7 @@ import pickle
 import sys
 import threading
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from types import MethodType
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
@@ -17,47 +17,53 @@ from pymw_worker import container
 from pymw_worker.bundle import KIND
 
 from pymw.errors import FunctionError
-from pymw.programs import assigned_names, code_bundle, mapped_data, program_settings, several_calls
+from pymw.programs import call_arguments, code_bundle, mapped_data, several_calls
 from pymw.programs.call_arguments import are_atoms
-from pymw.programs.changes import imported_modules, settings
-from pymw.programs.changes.function_state import Snapshot, used_by
+from pymw.programs.changes import watch
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.changes.settings import Settings
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.command import Command
+from pymw.programs.command import Command, is_file
+from pymw.programs.graph import program
+from pymw.programs.graph.reach import Reach, Roots
+from pymw.programs.notices import Audience
+from pymw.programs.settings import values
+from pymw.programs.settings.values import Settings
 from pymw.programs.several_calls import SeveralCalls
 from pymw.tasks.options import HERE, Options
 
 _MANY = 128  # functions of a master whose bundles are kept; a program may create a lambda for each task
 _LARGE = 1 << 25  # bytes of their contents
+_WIDER = 16  # bundles of a function that are kept for arguments that need more
+_NO_ROOTS = Roots()
 _REPEATED = 16  # arguments that are kept, because the next call may have the same ones
 # Modules of locks, queues and the like: what calls their methods wants to share them.
 _SHARED = {"_contextvars", "_queue", "_thread", "queue", "threading"}
 
 
 class _Built(NamedTuple):
-    """The state of a function when it was bundled, and its bundle.
+    """A bundle, and how to tell whether it still matches the program.
 
-    settings: the program's. size: bytes of the bundle, before compression. wider: the same with modules that
-    some calls need.
+    settings: the program's. files: the stamps of its data files. size: bytes of the bundle, before
+    compression. wider: the same with installed modules that some calls need.
     """
 
-    snapshot: Snapshot
-    settings: Settings
     bundle: CodeBundle
+    reach: Reach | None
+    settings: Settings
+    files: object
     size: int
-    wider: dict[Any, CodeBundle]
+    wider: dict[frozenset[str], CodeBundle]
 
 
 class PackedCall(NamedTuple):
     """The arguments of one of several calls, as they were when they were packed.
 
-    item: the argument of pymw_worker.calls.load. modules, used: what they need besides the function.
+    item: the argument of pymw_worker.calls.load. modules, roots: what they need besides the function.
     """
 
     item: Any
     modules: frozenset[str]
-    used: dict[str, set[str]]
+    roots: Roots
 
 
 class UserFunction:
@@ -68,15 +74,23 @@ class UserFunction:
     """
 
     def __init__(
-        self, function: Callable[..., Any], options: Options, once: bool = False, shares_jobs: bool = False
+        self,
+        function: Callable[..., Any],
+        options: Options,
+        once: bool = False,
+        shares_jobs: bool = False,
+        audience: Audience | None = None,
     ) -> None:
         self.function = function
         self._called = function.function if isinstance(function, SeveralCalls) else function
         self.shares_jobs = shares_jobs
         self._options = options
         self._once = once
-        # Replaced as a whole: several threads may submit.
-        self._built: _Built | None = None
+        self._audience = audience or Audience()
+        self._python = WASI_PYTHON if options.runtime else HERE
+        self._is_source = options.portable or isinstance(function, Command)
+        self._known: dict[Any, Any] | None = {} if once else None
+        self._built: dict[Roots, _Built] = {}  # replaced as a whole: several threads may submit
         self._repeated: dict[tuple[int, ...], tuple[Any, PackedCall]] = {}
 
     @property
@@ -87,21 +101,46 @@ class UserFunction:
     @property
     def size(self) -> int:
         """Return approximately how many bytes it keeps in memory."""
-        built = self._built
-        return built.size * (1 + len(built.wider)) if built else 0
+        return sum(built.size * (1 + len(built.wider)) for built in self._built.values())
 
     def pack(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[CodeBundle, bytes]:
         """Return the code bundle and the pickled arguments of one call. Raises FunctionError.
 
         For SeveralCalls the one argument is a list of results of `pack_one`.
         """
-        built = self._current()
         if isinstance(self.function, SeveralCalls):
-            return self._pack_several(built, self.function.stops, *args)
-        packed, modules = built.bundle.pack(args, kwargs)
-        if are_atoms(args) and are_atoms(kwargs.values()):
-            return built.bundle, packed
-        return self._wider(built, modules, self._used_by((*args, *kwargs.values()))), packed
+            return self._pack_several(self.function.stops, *args)
+        if are_atoms(args) and (not kwargs or are_atoms(kwargs.values())):
+            bundle = self._current(_NO_ROOTS).bundle
+            return bundle, bundle.pack(args, kwargs).pickle
+        built, call = self._pack(args, kwargs)
+        return self._wider(built, call.modules), call.item
+
+    def _pack(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[_Built, PackedCall]:
+        if self._is_source:
+            built = self._current(_NO_ROOTS)
+            return built, PackedCall(*built.bundle.pack(args, kwargs), _NO_ROOTS)
+        call, as_text, before = (args, dict(kwargs)), self._python != HERE, mapped_data.count_met()
+        first = self._built.get(_NO_ROOTS) or self._current(_NO_ROOTS)  # its own errors come first
+        try:
+            data, pickler, needed = program.dumps_call(call, as_text)
+        except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
+            raise call_arguments.explained(self.name, args, kwargs, False, as_text, error) from error
+        roots = _NO_ROOTS if first.reach is None or first.reach.covers(needed) else needed
+        stored = mapped_data.met(before)
+        built = self._current(roots)
+        if (
+            roots is _NO_ROOTS
+            and built is not first
+            and built.reach is not None
+            and not built.reach.covers(needed)
+        ):
+            built = self._current(roots := needed)
+        assert built.bundle.program is not None
+        before = mapped_data.count_met()
+        data = built.bundle.program.carrying(call, data, pickler)
+        data = mapped_data.pickled(data, [*stored, *mapped_data.met(before)])
+        return built, PackedCall(data, call_arguments.missing(pickler.met, built.bundle.modules), roots)
 
     def pack_one(self, args: tuple[Any, ...]) -> PackedCall:
         """Return the current arguments of one of several calls. Raises ArgumentError.
@@ -111,96 +150,99 @@ class UserFunction:
         """
         others = tuple(value for value in args if type(value) not in ATOMS)
         places = tuple(value if type(value) in ATOMS else ... for value in args)
-        packed, modules = self._current().bundle.pack(others, {})
+        _, call = self._pack(others, {})
         # Many calls may have the same table: the task gets it only once if it has not changed.
         key = tuple(map(id, others))
         _, known = self._repeated.get(key, (None, None))
-        if known is None or known.item[1] != packed:
-            known = PackedCall([places, packed], modules, self._used_by(others))
+        if known is None or known.item != call.item:
             if len(self._repeated) >= _REPEATED:
                 self._repeated.clear()
+            known = call
             self._repeated[key] = others, known  # keeps them alive, so that no others get the same ids
-        return known._replace(item=[places, known.item[1]])
+        return known._replace(item=[places, known.item])
 
     def _pack_several(
-        self, built: _Built, stops: bool, calls: list[tuple[Any, ...] | PackedCall]
+        self, stops: bool, calls: list[tuple[Any, ...] | PackedCall]
     ) -> tuple[CodeBundle, bytes]:
-        items, modules, used = [], set[str](), dict[str, set[str]]()
-        for call in calls:
-            if isinstance(call, PackedCall):
-                modules |= call.modules
-                for name, names in call.used.items():
-                    used.setdefault(name, set()).update(names)
-            items.append(call.item if isinstance(call, PackedCall) else call)
-        stored = [one for item in items for part in item for one in getattr(part, "stored", ())]
-        packed = pickle.dumps(((items, None, stops), {}), pickle.HIGHEST_PROTOCOL)
-        packed = mapped_data.pickled(packed, stored)
-        if not modules and not used:
-            return built.bundle, packed
-        return self._wider(built, frozenset(modules), used), packed
+        packed = [call for call in calls if isinstance(call, PackedCall)]
+        items = [call.item if isinstance(call, PackedCall) else call for call in calls]
+        stored = [one for call in packed for one in getattr(call.item[1], "stored", ())]
+        data = mapped_data.pickled(pickle.dumps(((items, None, stops), {}), pickle.HIGHEST_PROTOCOL), stored)
+        built = self._current(Roots.joined(call.roots for call in packed))
+        return self._wider(built, frozenset().union(*(call.modules for call in packed))), data
 
-    def _current(self) -> _Built:
-        """Return the bundle of the function in its current state."""
-        built = self._built
-        if built is None or not (self._once or _is_current(built)):
-            built = self._built = self._make(built)
-        return built
-
-    def _used_by(self, arguments: Iterable[Any]) -> dict[str, set[str]]:
-        return {} if self._options.portable else used_by(arguments)
-
-    def _wider(self, built: _Built, modules: frozenset[str], used: dict[str, set[str]]) -> CodeBundle:
-        """Return the bundle with the additional modules, and their changed names, that the arguments need."""
-        if assigned_names.with_assignments(self._called, used) is not self._called:
-            for name, names in built.snapshot.used.items():
-                used.setdefault(name, set()).update(names)
-            bundle = self._pickled(assigned_names.with_assignments(self._called, used), built.settings)
-            bundle = bundle.with_modules(modules)
-            return built.wider.setdefault(bundle.digest, bundle)
+    def _wider(self, built: _Built, modules: frozenset[str]) -> CodeBundle:
+        """Return the bundle with the additional modules that the arguments need."""
         if not modules:
             return built.bundle
-        key = modules, *map(imported_modules.version, modules)
-        if key not in built.wider:
-            built.wider[key] = built.bundle.with_modules(modules)
-        return built.wider[key]
+        if modules not in built.wider:
+            built.wider[modules] = built.bundle.with_modules(modules)
+        return built.wider[modules]
 
-    def _make(self, before: _Built | None) -> _Built:
-        # The snapshot comes first: if another thread changes something meanwhile, it will be out of date.
-        snapshot = Snapshot(self._called)
-        made = settings.current()
-        bundle = self._build(snapshot, made)
+    def _current(self, roots: Roots) -> _Built:
+        """Return the bundle of the function in its current state, for arguments with these roots."""
+        before = self._built.get(roots)
+        if before is not None and (self._once or self._is_current(before)):
+            return before
+        first = self._built.get(_NO_ROOTS)
+        # These come first: if another thread changes something meanwhile, they will be out of date.
+        settings = first.settings if first and self._once else () if self._is_source else values.current()
+        files = self._stamps()
+        bundle, reach = self._build(roots, settings)
         if before is not None and before.bundle.digest == bundle.digest:
-            return before._replace(snapshot=snapshot, settings=made)
-        members = container.read(bundle.data, KIND).members.values()
-        return _Built(snapshot, made, bundle, sum(member.size for member in members), {})
+            if before.bundle.program is not None and bundle.program is not None:
+                vars(before.bundle.program).update(
+                    vars(bundle.program)
+                )  # equal objects may have replaced its own
+            built = before._replace(reach=reach, settings=settings, files=files)
+        else:
+            size = sum(member.size for member in container.read(bundle.data, KIND).members.values())
+            built = _Built(bundle, reach, settings, files, size, {})
+        others = [one for one in self._built.items() if one[0] != roots][-_WIDER:]
+        self._built = {**({_NO_ROOTS: first} if first else {}), **dict(others), roots: built}
+        return built
 
-    def _build(self, snapshot: Snapshot, made: Settings) -> CodeBundle:
-        options = self._options
+    def _is_current(self, built: _Built) -> bool:
+        if built.files is not None and built.files != self._stamps():
+            return False
+        if built.reach is not None and not built.reach.watch.is_unchanged():
+            return False
+        sent = built.bundle.program
+        return sent is None or (sent.versions.are_last() and values.current() is built.settings)
+
+    def _stamps(self) -> object:
+        paths = [path for _, path in self._options.files]
+        if isinstance(self.function, Command) and (paths or not self._audience.is_local):
+            paths += filter(is_file, self.function.named())
+        return watch.stamps(paths) if paths and not self._once else None
+
+    def _build(self, roots: Roots, settings: Settings) -> tuple[CodeBundle, Reach | None]:
+        options, files = self._options, dict(self._options.files)
         _refuse_unusable(self._called)
         if isinstance(self.function, Command):
-            return self.function.bundle(dict(options.files))
+            return self.function.bundle(files), None
         if options.portable:
-            return self._making_calls(
-                code_bundle.from_source(
-                    self._called, options.dep_funcs, options.modules, dict(options.files), options.python
-                )
+            reach = Reach((self._called, *options.dep_funcs))
+            bundle = code_bundle.from_source(
+                self._called, options.dep_funcs, options.modules, files, options.python
             )
-        return self._pickled(assigned_names.with_assignments(self._called, snapshot.used), made)
-
-    def _pickled(self, function: Callable[..., Any], made: Settings) -> CodeBundle:
-        return self._making_calls(
-            code_bundle.pickled(
-                function,
-                self._options.modules,
-                dict(self._options.files),
-                WASI_PYTHON if self._options.runtime else HERE,
-                bool(self._options.runtime),
-                program_settings.sendable(made),
+        else:
+            bundle = code_bundle.pickled(
+                self._called,
+                options.modules,
+                files,
+                self._python,
+                bool(options.runtime),
+                settings,
+                self._audience,
+                roots,
+                self._known,
             )
-        )
-
-    def _making_calls(self, bundle: CodeBundle) -> CodeBundle:
-        return several_calls.making_calls(bundle) if isinstance(self.function, SeveralCalls) else bundle
+            assert bundle.program is not None
+            reach = bundle.program.reach
+        return several_calls.making_calls(bundle) if isinstance(
+            self.function, SeveralCalls
+        ) else bundle, reach
 
 
 def _refuse_unusable(function: Callable[..., Any]) -> None:
@@ -221,11 +263,6 @@ def _refuse_unusable(function: Callable[..., Any]) -> None:
     raise FunctionError(f"{name} returns {kind}, which cannot be sent back: {remedy}")
 
 
-def _is_current(built: _Built) -> bool:
-    """Return whether the bundle still matches the program."""
-    return built.snapshot.is_current() and settings.current(built.settings) is built.settings
-
-
 class UserFunctions:
     """The functions of one master, so that each is bundled only once for all tasks that call it.
 
@@ -235,7 +272,10 @@ class UserFunctions:
     is kept only as long as a task needs it.
     """
 
-    def __init__(self, once: bool = False, shares_jobs: bool = False) -> None:
+    def __init__(
+        self, once: bool = False, shares_jobs: bool = False, audience: Audience | None = None
+    ) -> None:
+        self.audience = audience or Audience()
         self._functions: OrderedDict[tuple[Any, ...], UserFunction] = OrderedDict()
         self._passing: WeakValueDictionary[tuple[Any, ...], UserFunction] = WeakValueDictionary()
         self._lock = threading.Lock()
@@ -252,7 +292,7 @@ class UserFunctions:
         work = self._functions.get(key) or self._passing.get(key)
         if work is None:
             with self._lock:
-                work = UserFunction(function, options, self._once, self._shares_jobs)
+                work = UserFunction(function, options, self._once, self._shares_jobs, self.audience)
                 if not (self._once or _is_named(function)):
                     self._passing[key] = work
                     return work

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import logging
+import os
 import threading
 import time
 from contextlib import suppress
@@ -25,6 +26,7 @@ from pymw.interfaces.pool import returned
 from pymw.programs import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import record, run_folder, store
+from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
 from pymw.runs.store import Store, StoredTask
@@ -63,7 +65,7 @@ class RunDispatcher(Dispatcher):
         self._is_leaving = False
         self._naming = threading.Lock()
         self._equal: dict[bytes, int] = {}  # how often each call was submitted
-        self._has_told_python = False  # that it uses results of another version
+        self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         # Jobs that wait for a later program must be withdrawn by the interface that has them.
@@ -124,23 +126,20 @@ class RunDispatcher(Dispatcher):
 
     def _function(self, bundle: CodeBundle, options: Options) -> tuple[bytes, int]:
         """Return the function's key and number in the run."""
-        if (known := self._known.get(bundle.key)) is not None:
+        started_with = getattr(self._interface, "initializer_key", b"")
+        context = b"\0".join([started_with, *map(os.fsencode, options.outputs)])
+        if (known := self._known.get(bundle.key + context)) is not None:
             return known
-        numbers, key, source = self._store.functions, bundle.key, bundle.lasting_key()
-        if source is not None and key not in numbers and not self._closing:
-            earlier, python = self._store.by_source(source) or (key, bundle.python)
-            if python != bundle.python:
-                key = earlier
-                if not self._has_told_python:
-                    self._has_told_python = True
-                    log.warning("using results from Python %s: start a new run to compute them again", python)
+        if self._closing:  # `add` refuses the task
+            return bundle.key, 0
+        self._keys = self._keys or FunctionKeys(self._store)
+        numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
         if key not in numbers:
             numbers[key] = max(numbers.values(), default=0) + 1
             name, kept = store.sqlite_text(bundle.entry), json.dumps(options.to_keep())
             self._recorder.function(numbers[key], key, name, bundle.data, kept)
         self._recorder.use(numbers[key], self._store.program, source, bundle.python)
-        self._known[bundle.key] = key, numbers[key]
-        return self._known[bundle.key]
+        return self._known.setdefault(bundle.key + context, (key, numbers[key]))
 
     def add(self, task: Task) -> None:
         """Queue a task, unless its value is saved already. Raises RuntimeError if closed; RunError."""

@@ -224,6 +224,15 @@ class Store:
             ).fetchone()
         return None if row is None else (row[0], row[1])
 
+    def code_up_to(self, last: int, name: str) -> list[tuple[bytes, bytes | None, str | None]]:
+        """Return key, bundle and options of the first functions, if they have this name. Raises RunError."""
+        with error_context(self.folder, "read"), self._reading:
+            return self._reader.execute(
+                "SELECT key, bundle, options FROM functions LEFT JOIN code ON id = function "
+                "WHERE id <= ? AND name = ? ORDER BY id DESC",
+                (last, sqlite_text(name)),
+            ).fetchall()
+
     def setting(self, name: str) -> str:
         """Return the text that `set` saved under a name; "" if there is none. Raises RunError."""
         with error_context(self.folder, "read"), self._reading:

@@ -234,7 +234,7 @@ def test_an_export_has_all_there_is_to_know_of_each_task(master: MakeMaster, run
     export = Export(run)
     first, second = map(json.loads, export.lines())
     assert (first["task"], first["function"], first["state"]) == (1, "give", "finished")
-    assert first["args"] == ["Point(x=1, y=2)"]
+    assert first["args"] == [f"{__name__}.Point(x=1, y=2)"]
     assert first["kwargs"] == {"name": "one"}
     assert first["value"] == {"class": f"{HERE}.Point", "x": 1, "y": 2}
     assert first["stdout_length"] == len("said x")

@@ -17,7 +17,7 @@ import sys
 import weakref
 
 from pymw_worker import text
-from pymw_worker.task_process import settings
+from pymw_worker.task_process import library_settings, program_state
 
 _CLOUDPICKLE = "cloudpickle.cloudpickle"
 _OTHER_PYTHON = "pymw_worker.task_process.other_python"
@@ -46,13 +46,17 @@ class Loader(object):
         self._assignments = []  # assignments to modules: (module, name, value)
         self._replaced = []  # the same with the previous values
         self._token = object()
+        self.state = None  # the function's program_state.State; earlier releases sent none
 
     def load_function(self, data):
         """Load a code bundle's pickle; return the function. Raises whatever the pickle raises."""
         self._is_function = True
+        before = program_state.entered()
         try:
             return self._load(data)
         finally:
+            if program_state.entered() is not before:
+                self.state = program_state.entered()
             self._is_function = False
             self._name_all()
 
@@ -61,6 +65,7 @@ class Loader(object):
         for namespace, name in self._argument_names:
             namespace.pop(name, None)
         self._argument_names = []
+        program_state.use(self.state)
         try:
             return self._load(data)
         finally:
@@ -75,10 +80,14 @@ class Loader(object):
                 self._set_state(set_state, cls, state)
         for owner, name, value in self._assignments:
             self._set(owner, name, value)
+        if self.state is not None:
+            self.state.enter()
+        else:
+            library_settings.leave()
 
     def leave(self):
-        """Undo the assignments of the function's pickle to modules, and the program's settings."""
-        settings.leave()
+        """Undo the assignments of the function's pickle to modules."""
+        program_state.leave()
         while self._replaced:
             owner, name, value = self._replaced.pop()
             if value is _NOTHING:
@@ -106,6 +115,8 @@ class Loader(object):
             return _REPLACED[name](self, find(module, name))
         if name == "setattr" and module == "builtins" and self._is_function:
             return self._assign
+        if self.state is not None and (module, name) in self.state.named:
+            return self.state.named[module, name]  # another thread may have put its own __main__ in place
         return self._import(find, module, name)
 
     def _import(self, find, *names):
@@ -204,7 +215,7 @@ class Loader(object):
         return set_state(cls, state)
 
     def _assign(self, owner, name, value):
-        """Replace setattr in the function's pickle."""
+        """Replace setattr in the function's pickle, by which release 1.0.0 changed the program's modules."""
         self._assignments.append((owner, name, value))
         self._set(owner, name, value)
 

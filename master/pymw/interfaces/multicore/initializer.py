@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any
 from pymw.errors import ArgumentError
 from pymw.interfaces.multicore import shared_objects
 from pymw.interfaces.multicore.shared_objects import is_shared, is_shared_array
-from pymw.programs import pickling, synchronizers
-from pymw.programs.changes.function_state import Snapshot
+from pymw.programs import code_bundle, fingerprint, pickling, synchronizers
+from pymw.programs.graph.reach import Reach
+from pymw.programs.notices import Audience
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 
@@ -38,6 +39,7 @@ class Initializer:
     ) -> None:
         """may_fork: whether tasks share objects in variables. Raises FunctionError if it cannot be sent."""
         self.setup: dict[str, Any] = {}
+        self._called = function, args
         self.inherited: tuple[Any, ...] = ()
         self._left_out: list[_LeftOut] = []
         variables = shared_objects.variables() if may_fork else {}
@@ -52,10 +54,9 @@ class Initializer:
     def _pack(
         self, function: Callable[..., object], args: tuple[Any, ...], context: BaseContext | None
     ) -> None:
-        snapshot = Snapshot(function, reads=False)
         parts = shared_objects.parts(args)
-        self._leave_out([*filter(is_shared, parts), *filter(_is_unsendable, snapshot.assigned())])
-        work = UserFunction(function, Options())
+        self._leave_out([*filter(is_shared, parts), *filter(_is_unsendable, Reach(function).assigned())])
+        work = UserFunction(function, Options(), audience=Audience(is_local=True, is_stored=False))
         call: bytes | None = None
         if not (any(map(is_shared, parts)) or (any(map(is_shared_array, parts)) and _forks(context))):
             with suppress(ArgumentError):
@@ -64,7 +65,19 @@ class Initializer:
             bundle, self.inherited = work.pack((), {})[0], args
         self._stored = bundle, call  # large data stay as long as these do
         sent = None if call is None else bytes(call)
-        self.setup["initializer"] = bundle.digest, bundle.local, sent, snapshot.used
+        self.setup["initializer"] = bundle.digest, bundle.local, sent
+
+    def key(self) -> bytes:
+        """Return the key of the function and its arguments, for a run; b"" if there is no function."""
+        function, args = self._called
+        if function is None:
+            return b""
+        parts = [code_bundle.pickled(function, audience=Audience(is_local=True)).key]
+        for value in args:
+            parts.append(
+                type(value).__name__.encode() if _is_unsendable(value) else fingerprint.of_value(value)
+            )
+        return fingerprint.of_parts(parts)
 
     def _leave_out(self, values: list[Any]) -> None:
         self._left_out += [synchronizers.inherited.setdefault(id(one), _LeftOut(one)) for one in values]

@@ -10,6 +10,7 @@ import time
 import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -109,6 +110,12 @@ class MulticoreInterface(Interface):
         self._begin()
         initializer = self._pool.settings.initializer
         return initializer is not None and bool(initializer.setup)
+
+    @cached_property
+    def initializer_key(self) -> bytes:
+        """The key of what its processes begin with, after the first task; b"" for nothing."""
+        initializer = self._pool.settings.initializer
+        return b"" if initializer is None else initializer.key()
 
     def processes(self) -> list[Process]:
         """Return the processes that run now."""

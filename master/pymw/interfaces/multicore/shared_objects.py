@@ -10,7 +10,7 @@ from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from pymw.programs.changes import immutable
-from pymw.programs.changes.imported_modules import own_modules
+from pymw.programs.own_modules.imported import own_modules
 from pymw.programs.own_modules.module_origin import is_own
 
 _SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}

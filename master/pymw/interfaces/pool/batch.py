@@ -5,9 +5,11 @@ from __future__ import annotations
 import logging
 import os
 import pickle
+from functools import partial
 from typing import Any, NoReturn
 
 from pymw_worker import text
+from pymw_worker.task_process import library_settings
 
 from pymw.interfaces.pool import call as calls
 from pymw.interfaces.pool import code, shared, variables
@@ -58,18 +60,18 @@ class Runner:
         digest: str,
         data: bytes,
         call: bytes | None,
-        used: dict[str, set[str]],
     ) -> bool:
         """Call the program's initializer; return False if it fails, after telling the master.
 
-        call: its pickled arguments; None if `initargs` has them. used: see variables.preparing.
+        call: its pickled arguments; None if `initargs` has them.
         """
         try:
             first = code.load(digest, data)
             with first.place():
                 args, kwargs = (initargs, {}) if call is None else first.arguments(call)
-                with variables.preparing(first.owners, used):
-                    first.function(*args, **kwargs)
+                first.put_settings()
+                with variables.preparing(first.owners):
+                    library_settings.keep_changes(partial(first.function, *args, **kwargs))
         except BaseException as error:
             # Like the standard library's executors.
             logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=True)

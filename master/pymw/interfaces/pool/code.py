@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 from pymw_worker import bundle, container, names, text
 from pymw_worker.errors import FormatError, Unloadable
 from pymw_worker.supervisor import workspace
-from pymw_worker.task_process import function, large_files
+from pymw_worker.task_process import function, large_files, library_settings, program_state
 from pymw_worker.task_process.loading import Loader
 
 from pymw.interfaces.pool import user_modules, variables
@@ -85,6 +85,11 @@ class Code:
         """Return the functions and classes that were sent by value, and the functions' globals."""
         return self._loader.owners
 
+    def put_settings(self) -> None:
+        """Make the program's settings now, and not when the function is called."""
+        if self._loader.state is not None:
+            self._loader.state.settings.put_all()
+
     def place(self, own: Path | None = None) -> AbstractContextManager[None]:
         """Return a context in which the function finds its program.
 
@@ -125,7 +130,8 @@ class Code:
         self._call = call
         del self.owners[self._permanent :]  # those of the last call's arguments
         self._is_written = False
-        if len(call) < _SMALL and b"cloudpickle" not in call:
+        program_state.use(self._loader.state)
+        if len(call) < _SMALL and b"cloudpickle" not in call and b"__main__" not in call:
             try:
                 found: tuple[tuple[Any, ...], dict[str, Any]] = pickle.loads(call)
                 return found
@@ -252,6 +258,7 @@ def leave() -> None:
     """Restore sys.modules from before the first function: the process belongs to another library."""
     with _changing:
         _leave_last()
+        library_settings.leave()
         user_modules.enter(None)
         sys.modules.update(_replaced)
 

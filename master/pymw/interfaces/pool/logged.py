@@ -53,7 +53,7 @@ def _handlers(record: logging.LogRecord) -> Iterator[tuple[str, logging.Handler]
 
 
 class _Sender(logging.Handler):
-    is_for_program = True  # pymw_worker.task_process.settings does not change it
+    is_for_program = True  # pymw_worker.task_process.library_settings does not change it
 
     def __init__(self, send: Callable[[bytes], None], keep: Callable[[str], None]) -> None:
         super().__init__()

@@ -18,6 +18,7 @@ from typing import Any
 
 import cloudpickle
 from pymw_worker import raised
+from pymw_worker.task_process import program_state
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
@@ -56,7 +57,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
 
 def _reduce_class(cls: type, reduced: Any) -> Any:
-    if reduced is NotImplemented:
+    if reduced is NotImplemented or not _is_the_program_s(cls):
         return reduced
     try:
         data = cloudpickle.dumps(cls)
@@ -65,12 +66,24 @@ def _reduce_class(cls: type, reduced: Any) -> Any:
     return find_class, (cls.__module__, cls.__qualname__, data)
 
 
-def find_class(module: str, name: str, data: bytes | None) -> Any:
-    """Return the program's class of this name, otherwise the sent copy. Raises AttributeError."""
+def _is_the_program_s(cls: type) -> bool:
+    """Return False for a class that the task has made: the program may have another of that name."""
+    state = program_state.entered()
+    if state is not None and (named := state.named.get((cls.__module__, cls.__qualname__))) is not None:
+        return named is cls
+    return _named(cls.__module__, cls.__qualname__) is cls
+
+
+def _named(module: str, name: str) -> Any:
     target: Any = sys.modules.get(module)
     for part in name.split("."):
         target = getattr(target, part, None)
-    if isinstance(target, type):
+    return target
+
+
+def find_class(module: str, name: str, data: bytes | None) -> Any:
+    """Return the program's class of this name, otherwise the sent copy. Raises AttributeError."""
+    if isinstance(target := _named(module, name), type):
         return target
     if data is None:
         raise AttributeError(f"the class {module}.{name} does not exist")

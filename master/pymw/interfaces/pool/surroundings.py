@@ -17,6 +17,8 @@ from contextvars import copy_context
 from types import ModuleType
 from typing import Any
 
+from pymw_worker.task_process import library_settings
+
 
 class Surroundings:
     """The state of a process before its first task, or at the last call of `note`."""
@@ -76,7 +78,7 @@ class Surroundings:
         if sys.path is not self._own_path or sys.path != self._path:
             self._own_path[:] = self._path
             sys.path = self._own_path
-        if warnings.filters != self._filters:
+        if not library_settings.holds_filters() and warnings.filters != self._filters:
             warnings.filters[:] = self._filters  # type: ignore[index]
             with warnings.catch_warnings():  # makes the module notice the change
                 pass

@@ -8,16 +8,19 @@ keeps what the task assigns to them.
 
 from __future__ import annotations
 
+import hashlib
 import sys
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from enum import EnumMeta
-from types import FunctionType, ModuleType
+from pickle import PickleBuffer
+from types import FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
-from pymw_worker.task_process import settings
+import cloudpickle
 
 from pymw.programs.changes import immutable
+from pymw.programs.own_modules.imported import own_modules
 
 Name = tuple[str, str]  # a module, and one of its classes or functions; "" for the module itself
 Owner = tuple[Name, Any]  # what has variables: a dictionary of globals, a class or a function
@@ -30,24 +33,41 @@ _of_initializer: list[Owner] = []  # objects that it has made still use these
 
 
 @contextmanager
-def preparing(sent: list[Owner], used: Mapping[str, Collection[str]]) -> Iterator[None]:
+def preparing(sent: list[Owner]) -> Iterator[None]:
     """Keep what an initializer assigns, and the objects that it may have changed.
 
-    sent: what was sent with it by value. used: the names that it uses in each of the program's modules.
+    sent: what was sent with it by value.
     """
     with in_place(sent):
-        before = {id(owner): dict(_variables(owner)) for _, owner in (*sent, *_imported(used))}
+        before = {
+            (id(owner), variable): (value, _digest(value))
+            for _, owner in (*sent, *_imported())
+            for variable, value in list(_variables(owner).items())
+            if not _is_internal(owner, variable)
+        }
+        known = {id(owner) for _, owner in (*sent, *_imported())}
         yield
     _of_initializer.extend(sent)
-    everything = {id(owner) for _, owner in sent}
-    for name, owner in (*sent, *_imported(used)):
-        old = before.get(id(owner), {})
-        for variable, value in _variables(owner).items():
-            if _is_internal(owner, variable) or not (id(owner) in everything or variable in used[name[0]]):
-                continue
-            if _may_change(value) or (old.get(variable, _MISSING) is not value and id(owner) in before):
+    for name, owner in (*sent, *_imported()):
+        for variable, value in list(_variables(owner).items()):
+            old, digest = before.get((id(owner), variable), (_MISSING, None))
+            is_assigned = old is not value and id(owner) in known
+            if not _is_internal(owner, variable) and (
+                is_assigned or (_may_change(value) and (digest is None or digest != _digest(value)))
+            ):
                 kept.setdefault(name, {})[variable] = value
-    settings.keep_changes()
+
+
+def _digest(value: Any) -> bytes | None:
+    """Return what changes with the contents of an object; None if that is unknown."""
+    if not _may_change(value) or callable(value):  # pickles have nothing of a function's cache
+        return None
+    digest = hashlib.sha256()
+    try:
+        cloudpickle.dump(value, SimpleNamespace(write=lambda data: digest.update(PickleBuffer(data).raw())))
+    except Exception:
+        return None
+    return digest.digest()
 
 
 @contextmanager
@@ -128,10 +148,10 @@ def _loaded(name: Name) -> Any:
     return found if isinstance(found, type | FunctionType) else None
 
 
-def _imported(modules: Iterable[str]) -> Iterator[Owner]:
-    """Yield the modules among these that are loaded, and their own classes and functions."""
-    for module in modules:
-        if (names := _loaded((module, ""))) is not None:
+def _imported() -> Iterator[Owner]:
+    """Yield the program's loaded modules, and their own classes and functions."""
+    for module, _ in own_modules():
+        if module != "__main__" and (names := _loaded((module, ""))) is not None:
             yield (module, ""), names
             for value in list(names.values()):
                 if isinstance(value, type | FunctionType) and value.__module__ == module:

@@ -1,1 +1,1 @@
-"""Detects changes that the program made: to values, to functions, and to its own modules."""
+"""Rule 2: a value is unchanged only if it pickles to the same bytes, or is immutable through and through."""

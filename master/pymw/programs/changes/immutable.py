@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterable
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from enum import Enum
 from fractions import Fraction
 from pathlib import PosixPath, PurePosixPath, PureWindowsPath, WindowsPath
 from types import (
@@ -28,7 +29,6 @@ _SIMPLE = ATOMS | {
     *(
         complex,
         range,
-        slice,
         type(...),
         type(NotImplemented),
         object,
@@ -43,7 +43,6 @@ _SIMPLE = ATOMS | {
     *(MethodDescriptorType, WrapperDescriptorType),
 }
 _CACHED = type(functools.lru_cache(len))
-_MANY = 100  # elements of a tuple; above this number, hashing it is faster than checking each one
 
 
 def parts(value: Any) -> Iterable[Any] | None:
@@ -55,7 +54,11 @@ def parts(value: Any) -> Iterable[Any] | None:
     if kind in _SIMPLE:
         return ()
     if kind is tuple or kind is frozenset:
-        return value if len(value) <= _MANY else None
+        return value  # type: ignore[no-any-return]
+    if kind is slice:
+        return value.start, value.stop, value.step
+    if issubclass(kind, Enum):
+        return tuple(one for name, one in vars(value).items() if name != "__objclass__")
     if kind is MethodType:
         return () if home_of(value) else (value.__func__, value.__self__)
     if kind is BuiltinFunctionType:  # a method of an object, or a function of a module
@@ -68,7 +71,7 @@ def parts(value: Any) -> Iterable[Any] | None:
         return (value.func,)
     if kind is functools.partial or kind is functools.partialmethod:
         return value.func, value.args, *value.keywords.values()
-    return () if _is_of_numpy(value) else None
+    return () if _is_of_numpy(kind) else None
 
 
 def home_of(obj: Any) -> tuple[ModuleType, str] | None:
@@ -83,11 +86,8 @@ def home_of(obj: Any) -> tuple[ModuleType, str] | None:
     return next(((home, name) for name, value in list(vars(home).copy().items()) if value is obj), None)
 
 
-def _is_of_numpy(value: Any) -> bool:
-    """Return whether it is numpy's number, type or function, or an array that cannot be made writable."""
+def _is_of_numpy(kind: type) -> bool:
+    """Return whether it is the class of numpy's numbers, types or functions."""
     numpy = sys.modules.get("numpy")
-    if numpy is None:
-        return False
-    if isinstance(value, numpy.ndarray):
-        return type(value) is numpy.ndarray and type(value.base) is bytes and not value.dtype.hasobject
-    return isinstance(value, numpy.number | numpy.bool_ | numpy.ufunc | numpy.dtype)
+    names = ("number", "bool_", "ufunc", "dtype")
+    return numpy is not None and issubclass(kind, tuple(getattr(numpy, name, ()) for name in names))

@@ -31,10 +31,9 @@ def begin() -> None:
     for name, module in sys.modules.copy().items():
         path = getattr(getattr(module, "__spec__", None), "origin", None)
         if isinstance(path, str) and path.endswith(".py") and may_be_own(name, path):
-            from pymw.programs.changes import imported_modules  # noqa: PLC0415
+            from pymw.programs.own_modules import imported  # noqa: PLC0415
 
-            imported_modules.see_all()
-            return
+            imported.of(name)
 
 
 def end() -> None:
@@ -90,9 +89,9 @@ def _execute(loader: SourceFileLoader, module: ModuleType) -> None:
         source = None
     loader.exec_module(module)
     if source is not None:
-        from pymw.programs.changes import imported_modules  # noqa: PLC0415
+        from pymw.programs.own_modules import imported  # noqa: PLC0415
 
-        imported_modules.keep(module, str(loader.path), source)
+        imported.keep(module, str(loader.path), source)
 
 
 # Python removes its own import machinery from tracebacks, which it recognizes by these names.

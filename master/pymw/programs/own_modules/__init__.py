@@ -1,1 +1,1 @@
-"""Finds out which modules belong to the program, and where a module comes from."""
+"""Rule 3: which modules belong to the program, and what a worker that imports them lacks of their state."""

@@ -1,7 +1,7 @@
-"""Finds what the program registers in libraries, such as a dialect of csv, or an accessor of pandas.
+"""Finds what the program registers in libraries, such as an adapter of sqlite3, or an accessor of pandas.
 
 Libraries keep these where nothing else can read them. So the statements that register something, unlike all
-others, run again in the processes of tasks: those of a module, not those in its functions.
+others, run again in the processes of tasks: those outside of functions that have run, in their order.
 """
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ import zlib
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 from types import FunctionType
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+from pymw.programs.own_modules import imported
 
 KIND = "registration"
 _REGISTERS = re.compile("[Rr]egist|^add(_|[A-Z])")
@@ -25,7 +27,11 @@ _CHANGES_OTHERS = re.compile("^install|^inject|^pandas$")
 _SETS = re.compile("^set")
 # They concern the program's own process; what urllib gets may hold passwords.
 _KEPT_HERE = {"atexit", "faulthandler", "gc", "multiprocessing", "resource", "signal", "threading", "urllib"}
+_KEPT_HERE |= {"os", "random", "sys", "tempfile"}
+# library_settings.TABLE reads these.
+_READ = {"calendar", "csv", "decimal", "locale", "mimetypes", "socket", "addHandler", "setLevel"}
 ALIAS = "sys", "modules", "[]"  # as in sys.modules["old_name"] = module
+IMPORT = "def again():\n    import {}"
 _IS_MAIN = "__name__ == '__main__'"
 
 
@@ -34,37 +40,57 @@ class Registration(NamedTuple):
 
     called: the path of the function that it calls. text: a function that does the same. is_for_others: tasks
     may use it without importing the function's module, as with `pillow_heif.register_heif_opener()`.
+    line: its last one. names: the variables that it, and the conditions around it, read.
     """
 
     called: tuple[str, ...]
     text: str
     is_for_others: bool
+    line: int
+    names: frozenset[str]
 
 
 def found_in(
-    statements: list[ast.stmt], path_of: Callable[[ast.expr], tuple[str, ...]], *tests: ast.expr
+    statements: list[ast.stmt], path_of: Callable[[ast.expr], tuple[str, ...]], *around: Any
 ) -> Iterator[Registration]:
     """Yield the registrations among a module's statements.
 
-    path_of: returns the path of an expression. tests: the conditions under which the statements run.
+    path_of: returns the path of an expression. around: the conditions and loops around them, without bodies.
     """
     for statement in statements:
         if isinstance(statement, ast.Try | ast.With):
-            yield from found_in(statement.body, path_of, *tests)
+            yield from found_in(statement.body, path_of, *around)
+        elif isinstance(statement, ast.For):
+            yield from found_in(
+                statement.body, path_of, *around, ast.For(statement.target, statement.iter, [], [])
+            )
         elif isinstance(statement, ast.If):
-            is_main = ast.unparse(statement.test) == _IS_MAIN
-            yield from found_in(statement.body, path_of, *tests, *([] if is_main else [statement.test]))
-            yield from found_in(statement.orelse, path_of, *tests, ast.UnaryOp(ast.Not(), statement.test))
+            test = [] if ast.unparse(statement.test) == _IS_MAIN else [ast.If(statement.test, [], [])]
+            yield from found_in(statement.body, path_of, *around, *test)
+            otherwise = ast.If(ast.UnaryOp(ast.Not(), statement.test), [], [])
+            yield from found_in(statement.orelse, path_of, *around, otherwise)
         for called, single in _calls(statement):
             path = path_of(_function(called))
-            if len(path) < 2 or path[0].partition(".")[0] in _KEPT_HERE:
-                continue
-            is_for_others = _CHANGES_OTHERS.search(path[-1]) is not None
-            if path == ALIAS or is_for_others or _registers(path):
+            is_for_others = len(path) > 1 and _CHANGES_OTHERS.search(path[-1]) is not None
+            if path == ALIAS or (
+                len(path) > 1 and (is_for_others or _registers(path)) and _is_repeated(path)
+            ):
                 is_for_others |= single is statement and not getattr(called, "args", ())
-                for test in reversed(tests):
-                    single = ast.If(test, [single], [])  # noqa: PLW2901
-                yield Registration(path, as_function(single), is_for_others)
+                for block in map(copy.copy, reversed(around)):
+                    block.body, single = [single], block  # noqa: PLW2901
+                nodes = [node for block in (*around, called) for node in ast.walk(block)]
+                names = {node.id for node in nodes if isinstance(node, ast.Name)}
+                names -= {
+                    node.id for node in nodes if isinstance(node, ast.Name) and type(node.ctx) is ast.Store
+                }
+                yield Registration(
+                    path, as_function(single), is_for_others, statement.end_lineno or 0, frozenset(names)
+                )
+
+
+def _is_repeated(path: tuple[str, ...]) -> bool:
+    package = path[0].partition(".")[0]
+    return package not in _KEPT_HERE and _READ.isdisjoint((package, path[-1]))
 
 
 def _registers(path: tuple[str, ...]) -> bool:
@@ -100,7 +126,18 @@ def as_function(*statements: ast.stmt) -> str:
     """Return the text of a function that executes these statements of a module."""
     function = ast.parse("def again(): pass")
     function.body[0].body = [*statements]  # type: ignore[attr-defined]
-    return ast.unparse(function)
+    return ast.unparse(ast.fix_missing_locations(function))
+
+
+def describe(place: tuple[str, ...]) -> str:
+    """Return the statement of a place on one line, up to its arguments: they may be secret."""
+    return " ".join(place[2].split()[2:]).partition("(")[0]
+
+
+def text_of(place: tuple[str, ...]) -> str:
+    """Return the text that is sent for a place: its statement, or its module if tasks import that."""
+    record = imported.of(place[1]) if place[2] == IMPORT.format(place[1]) else None
+    return place[2] if record is None else record.source.decode("utf-8", "replace")
 
 
 @lru_cache(maxsize=1024)
@@ -116,4 +153,4 @@ def function_of(module: str, text: str) -> FunctionType:
 
 def importing(module: str) -> FunctionType:
     """Return a function that imports one of the program's modules, which then registers what it does."""
-    return function_of("__main__", f"def again():\n    import {module}")
+    return function_of("__main__", IMPORT.format(module))

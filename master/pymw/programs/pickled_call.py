@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 
-class Outcome:
+class PickledCall:
     """Pickled as the result of a call; may replace a function in the result of a reducer."""
 
     def __init__(self, call: Callable[..., Any], *args: Any) -> None:

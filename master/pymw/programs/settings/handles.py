@@ -12,48 +12,42 @@ import operator
 import re
 import sys
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from types import FunctionType
 from typing import Any
 
-from pymw.programs.changes import registrations, settings
-from pymw.programs.changes.function_state import names_of
-from pymw.programs.own_modules.module_origin import top_of
+import cloudpickle
 
-# Libraries, or single classes, whose objects have no other state than what they were opened with.
-_OPENED = {
-    *("concurrent.futures.thread.ThreadPoolExecutor", "numpy.ufunc", "sqlite3", "ssl"),
-    *("boto3", "botocore", "httpx", "openai"),  # services
+from pymw.programs import notices
+from pymw.programs.changes.names import names_of
+from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.pickled_call import PickledCall
+from pymw.programs.settings import in_text, statements
+
+# Libraries whose objects remember what their methods have done, such as a PRAGMA or a temporary table.
+_CONNECTIONS = {
     *("duckdb", "mysql", "psycopg", "psycopg2", "pymongo", "pymysql", "pyodbc", "redis", "sqlalchemy"),
+    *("httpx", "sqlite3", "ssl"),
+}
+# These, and libraries or single classes whose objects have no other state than what they were opened with.
+_OPENED = {
+    *_CONNECTIONS,
+    *("concurrent.futures.thread.ThreadPoolExecutor", "numpy.ufunc", "boto3", "botocore", "openai"),
     *("pandas.io.pytables.HDFStore", "zipfile.ZipFile", "tarfile.TarFile"),
     *("fiona", "h5py", "netCDF4", "onnxruntime", "osgeo", "pyfaidx", "pysam", "rasterio", "tables"),  # files
 }
 # Modes such as "w", "r+" and "w:gz": opening a file again could destroy what the program wrote.
 _WRITES = re.compile(r"(?:[wxa]|r[bt]?\+)[bts+]*(?:[:|]\w*)?")
-# Volunteers must not get what a statement elsewhere in the program says, such as postgresql://me:word@host.
-_SECRET = re.compile(
-    r"(?:api|access|account|private|secret)_?key|token|secret|passw|credential|://[^/\s]*@", re.IGNORECASE
-)
 
-_known: dict[int, tuple[Any, Any]] = {}  # by id: the object, and how to pickle it
+_known: dict[
+    int, tuple[Any, str, PickledCall, PickledCall]
+] = {}  # by id: the object, its name, what makes it
 
 
-class _Made:
-    """Unpickled as a dictionary of variables that a function makes again."""
-
-    def __init__(self, function: FunctionType) -> None:
-        self._function = function
-
-    def __reduce__(self) -> Any:
-        return self._function, ()
-
-
-_Made.__module__ = "builtins"  # not part of the pickle, so that volunteers do not need this module
-
-
-def reduced(obj: Any) -> Any:
-    """Return how to pickle an object that `find` has found; None for others."""
+def reduced(obj: Any, as_released: bool = False) -> Any:
+    """Return how to pickle an object that `find` has found; None for others. as_released: for older keys."""
     known = _known.get(id(obj))
-    return known[1] if known else None
+    return (operator.getitem, (known[3] if as_released else known[2], known[1])) if known else None
 
 
 def find(functions: Iterable[FunctionType]) -> bool:
@@ -62,9 +56,40 @@ def find(functions: Iterable[FunctionType]) -> bool:
     for function in functions:
         values = function.__globals__
         for name in sorted(names_of(function.__code__).globals):
-            if id(values.get(name)) not in _known and _is_opened(values.get(name)):
-                _add(values, name)
+            find_variable(values, name)
     return len(_known) > before
+
+
+def find_variable(values: dict[str, Any], name: str) -> None:
+    """Find out how to make a module's variable again, if it is a handle that cannot be pickled."""
+    value = values.get(name)
+    if id(value) not in _known and is_opened(value):
+        try:
+            cloudpickle.dumps(value)
+        except Exception:
+            _add(values, name)
+
+
+def is_used_by_program(value: Any, module: str, name: str, of_task: set[str]) -> bool:
+    """Return whether the program may have called methods of a connection that tasks open again.
+
+    of_task: the names in the code that the task runs; it makes the calls in these functions itself.
+    """
+    if isinstance(value, type) or top_of(type(value).__module__).lstrip("_") not in _CONNECTIONS:
+        return False
+    for text, _, owner in in_text.texts():
+        with suppress(SyntaxError, ValueError, RecursionError):
+            nodes: list[ast.AST] = [*ast.parse(text).body] if name.encode() in text else []
+            if owner == module != "__main__" and reduced(value) is None:  # each import runs the others
+                nodes = [node for node in nodes if isinstance(node, ast.FunctionDef | ast.ClassDef)]
+            for node in nodes:  # the list grows meanwhile
+                if isinstance(node, ast.Call):
+                    for one in (getattr(node.func, "value", None), *node.args):
+                        if name in (getattr(one, "id", None), getattr(one, "attr", None)):
+                            return True
+                if not (isinstance(node, ast.FunctionDef) and node.name in of_task):
+                    nodes += ast.iter_child_nodes(node)
+    return False
 
 
 def _add(values: dict[str, Any], name: str) -> None:
@@ -77,16 +102,23 @@ def _add(values: dict[str, Any], name: str) -> None:
         names = [
             name
             for name, value in values.items()
-            if isinstance(value, type) and _is_opened(value) and value.__module__ == module
+            if isinstance(value, type) and is_opened(value) and value.__module__ == module
         ]
     if text := _statements(module, names):
-        made = _Made(registrations.function_of(module, text))
-        _known.update((id(values[name]), (values[name], (operator.getitem, (made, name)))) for name in names)
+        function = statements.function_of(module, text)
+        # With its own copy of the variables that it uses, which are loaded before it.
+        used = {name: values[name] for name in names_of(function.__code__).read if name in values}
+        made = PickledCall(FunctionType(function.__code__, {**used, "__name__": module}))
+        older = PickledCall(function)
+        _known.update((id(values[name]), (values[name], name, made, older)) for name in names)
 
 
-def _is_opened(value: Any) -> bool:
+def is_opened(value: Any) -> bool:
+    """Return whether it is an object of one of the libraries above."""
     kind = type(value)
-    return top_of(kind.__module__).lstrip("_") in _OPENED or f"{kind.__module__}.{kind.__name__}" in _OPENED
+    return (
+        top_of(str(kind.__module__)).lstrip("_") in _OPENED or f"{kind.__module__}.{kind.__name__}" in _OPENED
+    )
 
 
 def _statements(module: str, names: list[str]) -> str | None:
@@ -111,12 +143,12 @@ def _statements(module: str, names: list[str]) -> str | None:
     ):
         return None
     made = ast.Dict([ast.Constant(name) for name in names], [ast.Name(name) for name in names])
-    return registrations.as_function(*repeated.values(), ast.Return(made))
+    return statements.as_function(*repeated.values(), ast.Return(made))
 
 
 def _all_outer(module: str) -> dict[str, ast.stmt]:
     """Return the outer statements of a module by their texts: cells of a notebook may have run twice."""
-    texts = [text for text, _, owner in settings.texts() if owner == module]
+    texts = [text for text, _, owner in in_text.texts() if owner == module]
     return {ast.unparse(statement): statement for text in texts for statement in _outer(text)}
 
 
@@ -158,7 +190,7 @@ def _root(target: ast.expr) -> str | None:
 
 def _may_harm(statement: ast.stmt, values: dict[str, Any]) -> bool:
     """Return whether a statement opens something for writing, or holds a secret. values: of its variables."""
-    if not isinstance(statement, ast.ClassDef) and _SECRET.search(ast.unparse(statement)):
+    if not isinstance(statement, ast.ClassDef) and notices.names_secret(ast.unparse(statement)):
         return True
     given = []
     for node in ast.walk(statement):

@@ -1,0 +1,54 @@
+"""Numbers the values that the program has sent of each variable.
+
+A worker keeps what tasks change in variables until the program sends another state. If the program sets a
+variable to 1, 2 and 1 again, the third state is another one than the first, although it has the same bytes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import os
+from collections.abc import Container
+from typing import Any
+
+_MODULES = "modules"  # stands for all variables of imported modules: a cache in one may depend on another
+_PROGRAM = os.urandom(8)  # a run's bundles come from several programs
+_numbers = itertools.count(1)
+_digests: dict[Any, bytes] = {}  # by variable
+_versions: dict[Any, int] = {}  # by variable, of those that have changed
+_last = [0]
+
+
+class Versions:
+    """The versions of some variables.
+
+    of_modules, of_others: differ for each state of the imported modules, and of the other variables.
+    """
+
+    def __init__(self, pickles: dict[Any, bytes], modules: Container[str], is_counted: bool) -> None:
+        """is_counted: whether workers run several tasks; otherwise equal contents must give equal bundles."""
+        self._keys: list[Any] = []
+        self.of_modules: Any = None
+        if is_counted:
+            for variable, data in pickles.items():
+                key, digest = _MODULES if variable[0] in modules else variable, hashlib.sha256(data).digest()
+                if _digests.setdefault(variable, digest) != digest:
+                    _digests[variable] = digest
+                    _versions[key] = _last[0] = next(_numbers)
+                self._keys.append(key)
+            self._keys = list(dict.fromkeys(self._keys))
+            self.of_modules = _PROGRAM, _versions.get(_MODULES) if _MODULES in self._keys else None
+        else:
+            of_modules = (repr(one).encode() + data for one, data in pickles.items() if one[0] in modules)
+            self.of_modules = hashlib.sha256(b"".join(of_modules)).digest()
+        self.of_others = [_versions.get(key) for key in self._keys]
+        self._last = _last[0]
+
+    def are_last(self) -> bool:
+        """Return whether the program has not sent other values since."""
+        if self._last != (last := _last[0]):
+            if [_versions.get(key) for key in self._keys] != self.of_others:
+                return False
+            self._last = last
+        return True

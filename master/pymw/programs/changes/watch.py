@@ -1,0 +1,191 @@
+"""Tells whether variables, functions and files have changed since they were read."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import pickle
+import time
+import zlib
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from itertools import chain, islice, starmap
+from operator import attrgetter, is_, methodcaller
+from pathlib import Path
+from types import FunctionType, SimpleNamespace
+from typing import Any
+
+import cloudpickle
+
+from pymw import errors
+from pymw.programs.changes import immutable
+from pymw.programs.changes.names import names_of
+from pymw.programs.graph import references
+from pymw.programs.synchronizers import contents
+
+_SHAPE = attrgetter("__code__", "__defaults__", "__kwdefaults__", "__dict__")
+_UNDEFINED = object()
+_VALUES = methodcaller("values")
+_TICK, _COARSE_TICK = 50_000_000, 2_000_000_000  # nanoseconds between the times that file systems can note
+
+
+class Watch:
+    """Remembers which objects names have meant, and the digest of those that can change in place."""
+
+    def __init__(self) -> None:
+        self._names: list[tuple[dict[str, Any], str, Any]] = []
+        self._mappings: list[Mapping[str, Any]] = []
+        self._functions: list[FunctionType] = []
+        self._cells: list[Any] = []
+        self._mutable: list[Any] = []
+        self._checks: list[Callable[[], bool]] = []
+        self._seen: list[Any] = []
+        self._digest: bytes | None = None
+
+    def name(self, names: dict[str, Any], name: str) -> None:
+        """Watch what one name means. It may be undefined so far."""
+        self._names.append((names, name, _UNDEFINED))
+
+    def mapping(self, names: Mapping[str, Any]) -> None:
+        """Watch what all names of a module or class mean."""
+        self._mappings.append(names)
+
+    def function(self, function: FunctionType) -> None:
+        """Watch which objects a function has."""
+        self._functions.append(function)
+        self._mappings += vars(function), function.__kwdefaults__ or {}
+        self._cells += function.__closure__ or ()
+
+    def result(self, look: Callable[[], Any]) -> None:
+        """Watch what a function returns."""
+        before = look()
+        self._checks.append(lambda: bool(look() == before))
+
+    def value(self, value: Any) -> bool:
+        """Watch the contents of an object; return whether they can change in place."""
+        seen, remaining = set(), [value]
+        while remaining:
+            obj = remaining.pop()
+            if type(obj) in immutable.ATOMS or id(obj) in seen or references.is_reference(obj):
+                continue
+            seen.add(id(obj))
+            parts = immutable.parts(obj)
+            if parts is None:
+                parts = self._parts_of(obj) if type(obj) is FunctionType else None
+                if parts is None:
+                    self._mutable.append(value)
+                    return True
+            remaining += parts
+        return False
+
+    def _parts_of(self, function: FunctionType) -> list[Any] | None:
+        """Return the parts of a function that has no name; None if calls can change it."""
+        names = names_of(function.__code__)
+        if names.outer or vars(function).keys() - {"__wrapped__"}:
+            return None
+        self.function(function)
+        parts = [function.__defaults__, *(function.__kwdefaults__ or {}).values(), *vars(function).values()]
+        if references.home_of(function) is None:  # its globals are copied with it
+            self._names += [(function.__globals__, name, _UNDEFINED) for name in names.globals]
+            parts += map(function.__globals__.get, names.globals)
+        return [*parts, *chain.from_iterable(map(contents, function.__closure__ or ()))]
+
+    def start(self) -> None:
+        """Note how everything is now."""
+        self._seen = self._objects()
+        self._digest = self._digest_now() if self._mutable else None
+
+    def is_unchanged(self) -> bool:
+        """Return whether it is certain that nothing has changed since `start`."""
+        try:
+            now = self._objects()
+        except RuntimeError:  # another thread is adding a name
+            return False
+        if len(now) != len(self._seen) or not all(map(is_, now, self._seen)):
+            return False
+        if self._checks and not all(check() for check in self._checks):
+            return False
+        return not self._mutable or (self._digest is not None and self._digest_now() == self._digest)
+
+    def _objects(self) -> list[Any]:
+        return [
+            *starmap(dict.get, self._names),
+            *chain.from_iterable(self._mappings),
+            *chain.from_iterable(map(_VALUES, self._mappings)),
+            *chain.from_iterable(map(_SHAPE, self._functions)),
+            *chain.from_iterable(map(contents, self._cells)),
+        ]
+
+    def _digest_now(self) -> bytes | None:
+        """Pickle the values into a hash, so that large ones are not copied; None if that fails."""
+        digest = hashlib.sha256()
+        pickler = references.Pickler(
+            SimpleNamespace(write=lambda data: digest.update(pickle.PickleBuffer(data).raw())), as_text=False
+        )
+        try:
+            pickler.dump(self._mutable)
+        except (Exception, SystemExit):
+            return None
+        # Another function of the same name has the same pickle.
+        return digest.digest() + repr([*pickler.named]).encode()
+
+
+class WaitingArguments:
+    """The mutable arguments of a map's calls, which are sent later: warns if the program changes them."""
+
+    def __init__(self, columns: Iterable[Iterable[Any]], calls: int) -> None:
+        """columns: for each argument its values; the last one is that of all further calls."""
+        self._due: dict[int, list[tuple[Any, int, int]]] = {}  # by the number of the last call with them
+        last: dict[int, tuple[Any, int, int]] = {}
+        for position, column in enumerate(columns, 1):
+            values = list(islice(column, calls)) if not immutable.ATOMS.issuperset(map(type, column)) else []
+            for number, value in enumerate(values):
+                due = calls - 1 if number == len(values) - 1 else number
+                if type(value) not in immutable.ATOMS and last.get(id(value), (0, 0, 0))[2] <= due:
+                    last[id(value)] = value, position, due
+        for value, position, due in last.values():
+            if (checksum := _checksum(value)) is None:  # the map ends there
+                break
+            self._due.setdefault(due, []).append((value, position, checksum))
+
+    def check(self, number: int) -> None:
+        """Warn if the arguments that this call is the last to have are not as they were."""
+        for value, position, checksum in self._due.pop(number, ()):
+            if _checksum(value) != checksum:
+                self._due.clear()
+                errors.warn(
+                    f"the program has changed argument {position} of a map, a {type(value).__name__}, before "
+                    "all calls were sent, and later calls have the new value: give `map` a copy"
+                )
+
+
+def _checksum(value: Any) -> int | None:
+    """Return a number that changes with a value; None for one that cannot be sent."""
+    sums: list[int] = []
+    file = SimpleNamespace(write=lambda data: sums.append(zlib.crc32(pickle.PickleBuffer(data).raw())))
+    for make in (pickle.Pickler, cloudpickle.Pickler):  # the first is faster
+        with suppress(Exception, SystemExit):
+            make(file, pickle.HIGHEST_PROTOCOL).dump(value)
+            return hash(tuple(sums))
+    return None
+
+
+def stamps(paths: Iterable[str | os.PathLike[str]]) -> object:
+    """Return what differs after a change of these files, or of those in these folders.
+
+    A file that was written just now may be written again without getting another time. Its stamp equals none.
+    """
+    found: list[Any] = []
+    now = time.time_ns()
+    for given in paths:
+        inside = (Path(folder, name) for folder, _, names in os.walk(given) for name in names)
+        for path in sorted(inside) if os.path.isdir(given) else [given]:  # noqa: PTH112  for each task
+            try:
+                status = os.stat(path)  # noqa: PTH116
+            except OSError:
+                return object()
+            tick = _TICK if status.st_ctime_ns % 1_000_000_000 else _COARSE_TICK
+            if abs(now - max(status.st_mtime_ns, status.st_ctime_ns)) < tick:
+                return object()
+            found.append((path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
+    return found

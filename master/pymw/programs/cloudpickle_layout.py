@@ -1,0 +1,55 @@
+"""All that the master knows of cloudpickle's private parts. test_cloudpickle_layout.py checks it.
+
+cloudpickle reduces a function or class to (make, arguments, state, None, None, set_state). The worker's
+task_process/loading.py knows the names of the functions that these call.
+"""
+
+from __future__ import annotations
+
+import re
+from types import CodeType, FunctionType
+from typing import Any
+
+import cloudpickle
+
+_private = cloudpickle.cloudpickle
+HOME = cloudpickle.Pickler.__module__
+make_function = _private._make_function  # takes the arguments of types.FunctionType
+make_module = _private.dynamic_subimport  # takes a name and the variables
+import_module = _private.subimport
+CLASS_NUMBER = re.compile("[0-9a-f]{32}")  # among a class's arguments: tells those of one name apart
+_UNNAMED = "<dynamic-code>"  # cloudpickle 3.1.3 replaces every file name with this
+
+
+def of_function(pickler: Any, function: FunctionType) -> Any:
+    """Return how a pickler sends a function by value, with a copy of the global variables that it names."""
+    return cloudpickle.Pickler._dynamic_function_reduce(pickler, function)
+
+
+def function_attributes(reduced: Any) -> dict[str, Any]:
+    """Return the attributes that a reduced function gets; "__globals__" has its variables."""
+    attributes: dict[str, Any] = reduced[2][1]
+    return attributes
+
+
+def class_attributes(reduced: Any) -> dict[str, Any]:
+    """Return the attributes that a reduced class gets after it is made."""
+    attributes: dict[str, Any] = reduced[2][0]
+    return attributes
+
+
+def class_body(reduced: Any) -> dict[str, Any]:
+    """Return the attributes with which a reduced class is made; not for an Enum."""
+    attributes: dict[str, Any] = reduced[1][3]
+    return attributes
+
+
+def with_class_attributes(reduced: Any, attributes: dict[str, Any]) -> Any:
+    """Return a reduced class that gets other attributes."""
+    return *reduced[:2], (attributes, {}), *reduced[3:]
+
+
+def of_code(code: CodeType) -> Any:
+    """Return how cloudpickle reduces a code object, with its file's name for tracebacks."""
+    make, parts = cloudpickle.Pickler.dispatch_table[CodeType](code)
+    return make, tuple(code.co_filename if part == _UNNAMED else part for part in parts)

@@ -1,0 +1,314 @@
+"""Pickles a function with its program's state, and the arguments of its calls so that they fit into it.
+
+pymw_worker/task_process/program_state.py loads both, and describes the groups of variables.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Iterable
+from functools import partial
+from types import CellType, FunctionType, SimpleNamespace
+from typing import Any, NamedTuple
+
+from pymw_worker.task_process import program_state
+from pymw_worker.task_process.program_state import CALLED, describe
+
+from pymw.errors import FunctionError
+from pymw.programs import call_arguments, cloudpickle_layout, mapped_data, notices, pickling
+from pymw.programs.by_value import is_by_value
+from pymw.programs.changes import immutable, versions
+from pymw.programs.graph import references
+from pymw.programs.graph.reach import Reach, Reading, Roots
+from pymw.programs.graph.references import Pickler, Variable
+from pymw.programs.notices import Audience
+from pymw.programs.own_modules import imported
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.pickled_call import PickledCall
+from pymw.programs.settings import handles
+
+_MOST_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments
+
+
+class Group(NamedTuple):
+    """Variables that share objects. parts: these objects, by id. moved: their paths, see references.dumps."""
+
+    variables: tuple[Variable, ...]
+    values: list[Any]
+    data: bytes
+    parts: dict[int, Any]
+    moved: dict[int, tuple[Any, Any]]
+    stored: list[Any]
+
+
+class Program:
+    """What a Reach has found, as it is sent.
+
+    sent: the variables in the groups. imports: what loading them imports. versions: see changes/versions.py.
+    """
+
+    def __init__(self, reach: Reach, audience: Audience, known: dict[Any, Any]) -> None:
+        """Raise FunctionError for a variable that cannot be sent. known: groups to use and add to."""
+        self.reach, self._audience = reach, audience
+        readings = self._sendable()
+        self.sent = {variable: reading.value for variable, reading in readings.items()}
+        self._groups = [
+            known.get(tuple(found)) or known.setdefault(tuple(found), self._group(found, parts))
+            for found, parts in _connected(readings)
+        ]
+        # Loading an object may run code, which needs plain values and the variables found through it.
+        self._groups.sort(key=lambda group: bool(group.parts))
+        self._group_of = {key: group for group in self._groups for key in group.parts}
+        self.imports: list[Import] = [Import(name, (), False) for name in reach.modules]
+        self.packages: set[str] = set()
+        for variable, reading in reach.readings.items():
+            if variable in readings or variable in reach.fixed:
+                met = reading.pickler.met
+                is_needed = variable in reach.needed and variable not in reach.fixed
+                self.imports += [*(Import(name, (), is_needed) for name in met.modules), *met.imports()]
+                self.packages |= met.packages() if variable in reach.used else set()
+        certain = {one.module for one in self.imports if one.certain}
+        self.imports += [Import(name, (), top_of(name) in certain) for name in reach.imports]
+        contents = {one: reading.data for one, reading in reach.readings.items() if one not in reach.fixed}
+        del contents[CALLED]
+        self.versions = versions.Versions(contents | reach.listings, reach.modules, audience.is_local)
+        reach.readings = {}  # they hold copies that pickling has made
+
+    def _sendable(self) -> dict[Variable, Reading]:
+        """Return the readings to send, the last found first. Say which others the function may miss."""
+        reach = self.reach
+        readings = {one: reading for one, reading in reach.readings.items() if one not in reach.fixed}
+        withheld = set() if self._audience.is_private else _secret(readings, reach.needed)
+        found = {}
+        for variable, reading in reversed(readings.items()):
+            if reading.error is not None and variable in reach.needed:
+                raise _explained(variable, reading) from reading.error
+            if variable in reach.used:
+                self._say_of(variable, reading, variable in withheld)
+            if reading.error is None and variable not in withheld:
+                found[variable] = reading
+        return found
+
+    def _say_of(self, variable: Variable, reading: Reading, is_withheld: bool) -> None:
+        say, name, home = self._audience.say, describe(variable).removeprefix("__main__."), variable[0]
+        is_changed = variable in self.reach.changed
+        if is_withheld:
+            if is_changed or not self._audience.is_local:  # on this computer the import finds the same
+                self._audience.say_withheld(name)
+        elif handles.is_opened(reading.value) and not is_changed:
+            if handles.is_used_by_program(reading.value, home, variable[2], self.reach.names):
+                say(
+                    f"each task opens {name} again, without what the program has done with it since, such as "
+                    "settings and temporary tables: do that in the function that the task calls"
+                )
+        elif reading.error is not None:
+            if home in self.reach.modules:
+                say(
+                    f"{name} cannot be sent ({call_arguments.reason(reading.error)}), so tasks have the "
+                    f"value that importing {home} gives it, which may be another: pass plain values instead"
+                )
+        elif any(map(pickling.is_random, reading.pickler.met.kinds)):
+            user = name if variable == CALLED else f"through {name}, the function"
+            say(
+                f"{user} uses a random generator that the program created. Each task starts with the same "
+                "copy and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
+            )
+
+    def _group(self, readings: dict[Variable, Reading], parts: dict[int, Any]) -> Group:
+        moved: dict[int, tuple[Any, Any]] = {}
+        for (home, _, _), reading in readings.items():
+            if home in self.reach.modules:
+                moved |= references.moving_paths(reading.objects.values(), home, self._audience.is_local)
+        values = [reading.value for reading in readings.values()]
+        if len(readings) == 1 and not moved:
+            (reading,) = readings.values()
+            return Group(tuple(readings), values, reading.data, parts, moved, reading.pickler.met.stored)
+        before = mapped_data.count_met()
+        data, _ = references.dumps(partial(Pickler, as_text=self.reach.as_text), values, replaced=moved)
+        return Group(tuple(readings), values, data, parts, moved, mapped_data.met(before))
+
+    def dumps(self, function: Any, settings: list[tuple[str, bytes]]) -> tuple[bytes, tuple[Any, ...]]:
+        """Return the function's pickle, and the stored data that it refers to. settings: pickled."""
+        reach = self.reach
+
+        def make(file: Any) -> Pickler:
+            return Definitions(file, reach, reach.as_text)
+
+        names = getattr(function, "__name__", type(function).__name__), getattr(function, "__module__", None)
+        groups = [
+            (
+                one.variables,
+                one.data,
+                not reach.needed.isdisjoint(one.variables),
+                not reach.used.isdisjoint(one.variables),
+            )
+            for one in self._groups
+        ]
+        # The worker takes the first globals of that name for its own __main__.
+        homes = {home: _Home(home) for home in sorted(reach.homes, key="__main__".__ne__)}
+        modules = sorted(reach.modules), self.versions.of_modules, self.versions.of_others
+        imports = reach.imports, sorted(reach.views)
+        arguments = names, homes, reach.named, modules, imports, groups, reach.is_anew, settings
+        before = mapped_data.count_met()
+        data, pickler = references.dumps(make, PickledCall(program_state.State, *arguments))
+        self.imports += [*(Import(name, (), False) for name in pickler.met.modules), *pickler.met.imports()]
+        self.packages |= pickler.met.packages()
+        return data, (*mapped_data.met(before), *(one for group in self._groups for one in group.stored))
+
+    def carrying(self, call: Any, data: bytes, pickler: Pickler) -> bytes:
+        """Return the pickle of a call's arguments with the variables that share an object with them.
+
+        data, pickler: of the arguments alone.
+        """
+        shared = self._group_of.keys() & pickler.memo.copy().keys() if self._group_of else ()
+        groups = {id(group): group for group in map(self._group_of.__getitem__, shared)}.values()
+        if not groups:
+            return data
+        variables = [variable for group in groups for variable in group.variables]
+        if sum(len(group.data) for group in groups) > len(data) + _MOST_CARRIED:
+            given = set(map(id, (*call[0], *call[1].values())))
+            # Not for parts that a library shares between its objects, such as the columns of two tables.
+            if any(key in given or _is_visible(self._group_of[key].parts[key]) for key in shared):
+                self._audience.say(
+                    f"an argument is also a part of {describe(variables[0]).removeprefix('__main__.')}, "
+                    "which is too large to send with each call. The task gets a copy, and changing one "
+                    "does not change the other: pass its index or key instead"
+                )
+            return data
+        values = [value for group in groups for value in group.values]
+        moved = {key: one for group in groups for key, one in group.moved.items()}
+
+        def make(file: Any) -> Pickler:
+            carrier = Pickler(file, self.reach.as_text, is_of_call=True)
+            carrier.remakes_locks = True  # those of the arguments were refused before
+            return carrier
+
+        return references.dumps(
+            make, PickledCall(program_state.carry, variables, values), call, replaced=moved
+        )[0]
+
+
+def dumps_call(call: Any, as_text: bool) -> tuple[bytes, Pickler, Roots]:
+    """Pickle (args, kwargs) for a Program that covers the returned roots. Raises what their code raises."""
+    data, pickler = references.dumps(partial(Pickler, as_text=as_text, is_of_call=True), call)
+    return data, pickler, Roots.of(pickler)
+
+
+class _Home:
+    """Unpickled as a function that has the globals of a module."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+
+class Definitions(Pickler):
+    """Writes the named functions and classes that are sent by value, without their variables."""
+
+    def __init__(self, file: Any, reach: Reach, as_text: bool) -> None:
+        super().__init__(file, as_text)
+        self._reach = reach
+        self._namespaces: dict[str, dict[str, Any]] = {}
+
+    def reducer_override(self, obj: Any) -> Any:
+        if type(obj) is _Home:
+            make, names = self.namespace(obj.name)
+            return make, (PickledCall(compile, "", "", "exec"), names, None, None, None)
+        return super().reducer_override(obj)
+
+    def reference(self, obj: Any) -> Any:
+        return None if is_by_value(obj.__module__) else super().reference(obj)
+
+    def module(self, name: str) -> Any:
+        return cloudpickle_layout.import_module, (name,)
+
+    def namespace(self, home: str) -> tuple[Any, Any]:
+        if not is_by_value(home):
+            return super().namespace(home)
+        if home not in self._namespaces:
+            values = vars(sys.modules[home])
+            names = ("__package__", "__name__", "__path__", "__file__")
+            self._namespaces[home] = {name: values[name] for name in names if name in values}
+        return cloudpickle_layout.make_function, self._namespaces[home]
+
+    def cell_contents(self, cell: CellType) -> list[Any]:
+        return [] if id(cell) in self._reach.owners else super().cell_contents(cell)
+
+    def attributes(self, function: FunctionType) -> dict[str, Any]:
+        found = super().attributes(function)
+        if id(function) in self._reach.owners:
+            found |= {"__defaults__": None, "__kwdefaults__": function.__kwdefaults__ and {}, "__dict__": {}}
+        return found
+
+    def completed(self, obj: Any, reduced: Any) -> Any:
+        if (variables := self._reach.of_classes.get(id(obj))) and len(reduced) == 6:
+            for name in variables:
+                cloudpickle_layout.class_attributes(reduced).pop(name, None)
+        return self.whole(obj, reduced)
+
+    def whole(self, obj: Any, reduced: Any) -> Any:
+        """Return how to pickle what has been stripped of its variables."""
+        return super().completed(obj, reduced)
+
+
+def _connected(readings: dict[Variable, Reading]) -> Iterable[tuple[dict[Variable, Reading], dict[int, Any]]]:
+    """Return the readings in groups that share no object, each with its objects."""
+    groups: dict[Variable, tuple[dict[Variable, Reading], dict[int, Any]]] = {}  # by their first variable
+    first: dict[int, Variable] = {}  # by id of an object
+    for variable, reading in readings.items():
+        parts = {
+            key: obj
+            for key, obj in reading.objects.items()
+            if type(obj) not in immutable.ATOMS and references.has_identity(obj, obj is reading.value)
+        }
+        found = {variable: reading}
+        for other in dict.fromkeys(first[key] for key in parts if key in first):
+            earlier = groups.pop(other)
+            found, parts = earlier[0] | found, earlier[1] | parts
+        groups[variable] = found, parts
+        first.update(dict.fromkeys(parts, variable))
+    return groups.values()
+
+
+def _secret(readings: dict[Variable, Reading], needed: set[Variable]) -> set[Variable]:
+    """Return the variables with secrets, except those that the function names, or that are in a sent text."""
+    optional = {variable: reading for variable, reading in readings.items() if variable not in needed}
+    sources = [record.source for home in {one[0] for one in optional} if (record := imported.of(home))]
+
+    def is_in_text(text: str | bytes) -> bool:
+        data = os.fsencode(text)
+        return any(b'"%b"' % data in source or b"'%b'" % data in source for source in sources)
+
+    secrets = {
+        variable: [
+            text
+            for text in notices.secrets_in(variable[2], reading.value, reading.objects.values())
+            if not is_in_text(text)
+        ]
+        for variable, reading in optional.items()
+    }
+    texts = notices.recognizable(text for found in secrets.values() for text in found) if optional else ()
+    known = [text for text in texts if not is_in_text(text)]
+    return {
+        one for one, reading in optional.items() if secrets[one] or any(map(reading.data.__contains__, known))
+    }
+
+
+def _explained(variable: Variable, reading: Reading) -> BaseException:
+    assert reading.error is not None
+    reason = call_arguments.reason(reading.error)
+    try:
+        reading.pickler.met.explain()  # more helpful than an error about some lock
+    except FunctionError as error:
+        reason = str(error)
+    if variable != CALLED:
+        name = describe(variable).removeprefix("__main__.")
+        reason += f"; this is the variable {name}: make it in the function, or pass plain values"
+    return FunctionError(reason)
+
+
+def _is_visible(obj: Any) -> bool:
+    return type(obj) in (list, dict, set, object, FunctionType, SimpleNamespace) or is_own(
+        type(obj).__module__
+    )

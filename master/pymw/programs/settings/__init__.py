@@ -1,0 +1,1 @@
+"""Rule 4: settings are read as values; only registrations and connections repeat statements."""

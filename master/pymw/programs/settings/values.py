@@ -1,0 +1,162 @@
+"""Reads the program's settings, and pickles them for its tasks."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
+
+from pymw_worker.task_process import library_settings
+from pymw_worker.task_process.library_settings import ENVIRONMENT, TABLE, Glance
+
+from pymw.programs import call_arguments, notices, pickling
+from pymw.programs.by_value import is_by_value
+from pymw.programs.changes.immutable import ATOMS
+from pymw.programs.graph.reach import Reach
+from pymw.programs.notices import Audience
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.settings import in_text, statements
+from pymw.programs.settings.in_text import Place
+
+Settings = tuple[tuple[Place, Any], ...]
+_REDUCERS = "copyreg", "dispatch_table", "additions"
+_IN_TABLE = {place for place, _ in TABLE}
+# A run continues with other values of these. Libraries add filters of warnings whenever they are imported.
+_WITHOUT_EFFECT = ("logging", "warnings", "variables", "backend", "setrecursionlimit", "setdefaulttimeout")
+
+
+class _Look(NamedTuple):
+    """The settings at one moment, and how to tell that they are still the same."""
+
+    settings: Settings
+    program: tuple[Any, ...]
+    checks: list[Callable[[], bool]]
+
+
+_last = [_Look((), (), [])]
+
+
+def current() -> Settings:
+    """Return the program's settings; the same object as before if none has changed."""
+    look, program = _last[0], in_text.progress()
+    if look.program == program:
+        for check in look.checks:
+            if not check():
+                break
+        else:
+            return look.settings
+    written = [place for place in in_text.places() if place not in _IN_TABLE]
+    places = [*written, *(place for place, _ in TABLE if place[0] in sys.modules), _REDUCERS, ENVIRONMENT]
+    glanced = [place for place in places if place[-1] != statements.KIND]
+    checks = [Glance(place, None).is_same for place in (*glanced, *in_text.accessor_lists())]
+    found = tuple((place, value) for place in places for value in read(place))
+    # Their functions and objects may change in place.
+    deep = [value for place, value in found if place in written and type(value) not in ATOMS]
+    deep += [value for place, value in found if place == _REDUCERS and value]
+    checks += [Reach(tuple(deep)).watch.is_unchanged] if deep else []
+    _last[0] = _Look(found, in_text.progress(), checks)
+    return found
+
+
+def read(place: Place) -> list[Any]:
+    """Return a setting's value; [] if it does not exist, as yet or in this version of its library."""
+    if place[-1] == statements.KIND:
+        return [
+            statements.function_of(*place[1:3]) if is_by_value(place[1]) else statements.importing(place[1])
+        ]
+    if place == ENVIRONMENT:
+        return [dict(os.environ)]
+    try:
+        value = library_settings.read(place)
+    except Exception:
+        return []
+    if place == _REDUCERS:  # libraries add theirs when a task imports them
+        return [{kind: one for kind, one in value.items() if is_own(getattr(one, "__module__", None))}]
+    return [value]
+
+
+def that_matter(settings: Settings) -> Settings:
+    """Return the settings that may affect values, for the keys of runs."""
+    return tuple(
+        (place, value)
+        for place, value in settings
+        if not (place[-1] in _WITHOUT_EFFECT or place[1] in _WITHOUT_EFFECT or _is_default(place, value))
+        and not _names_secret(place)
+    )
+
+
+def _is_default(place: Place, value: Any) -> bool:
+    return not value if place == _REDUCERS else bool(library_settings.is_default(place, value))
+
+
+def _names_secret(place: Place) -> bool:
+    return place not in _IN_TABLE and notices.names_secret(
+        place[2] if place[-1] == statements.KIND else place[-2]
+    )
+
+
+class Packed:
+    """Settings as workers get them.
+
+    pickles: the argument of library_settings.Settings. imports: what loading them imports, by package.
+    """
+
+    def __init__(
+        self, settings: Settings, audience: Audience, as_text: bool, classes: Iterable[Any] = ()
+    ) -> None:
+        """classes: those that the function has; a second copy would replace their methods."""
+        self._audience, self._as_text, self._classes = audience, as_text, set(map(id, classes))
+        self.imports: dict[str, list[Import]] = {}
+        by_module: dict[str, list[tuple[Place, Any, bool]]] = {}
+        for place, value in settings:
+            for sent in self._sent(place, value):
+                by_module.setdefault(place[0], []).append((place, sent, _is_default(place, value)))
+        self.pickles = [(module, self._dumps(module, found)) for module, found in by_module.items()]
+
+    def _sent(self, place: Place, value: Any) -> list[Any]:
+        """Return the part of a setting that tasks get; [] for none."""
+        audience, is_statement = self._audience, place[-1] == statements.KIND
+        name = statements.describe(place) if is_statement else ".".join(filter(None, place[:-1]))
+        if place == ENVIRONMENT:
+            first = audience.environment
+            audience.changed.update(key for key in {*first, *value} if first.get(key) != value.get(key))
+            names = sorted(audience.changed) if audience.is_local else []
+            value = {key: value.get(key) for key in names if self._may_have(key, f"os.environ[{key!r}]")}
+            return [value] if value else []
+        if place == _REDUCERS and not value:
+            return []
+        if place not in _IN_TABLE:
+            is_text = is_statement or isinstance(value, str | bytes)
+            if is_text and not self._may_have(statements.text_of(place) if is_statement else place[-2], name):
+                return []
+            if type(value) is dict:  # an `object()` means the value that the task's own module has
+                value = {
+                    key: one
+                    if type(one) is not str or self._may_have(str(key), f"{name}[{key!r}]")
+                    else object()
+                    for key, one in value.items()
+                }
+        try:
+            # A registration that cannot be loaded there must not take other settings with it.
+            data = self._dumps(place[0], value) if is_statement or not _is_default(place, value) else b""
+        except (Exception, SystemExit) as error:
+            audience.say(
+                f"the setting {name} cannot be sent ({call_arguments.reason(error)}), so tasks have its "
+                "default: make it in the function that the task calls"
+            )
+            return []
+        return [data if is_statement else value]
+
+    def _may_have(self, text: str, name: str) -> bool:
+        if self._audience.is_private or not notices.names_secret(text):
+            return True
+        self._audience.say_withheld(name)
+        return False
+
+    def _dumps(self, module: str, value: Any) -> bytes:
+        data, met = pickling.dumps(value, as_text=self._as_text, known=self._classes)
+        found = [one._replace(certain=False) for one in (*map(Import, met.modules), *met.imports())]
+        self.imports.setdefault(top_of(module), []).extend(found)
+        return bytes(data)

@@ -1,0 +1,85 @@
+"""Decides under which key a run has a function: results are used again only under the same key."""
+
+from __future__ import annotations
+
+import json
+import logging
+
+from pymw.programs import fingerprint
+from pymw.programs.code_bundle import CodeBundle
+from pymw.runs import earlier_keys
+from pymw.runs.store import Store
+from pymw.tasks.options import Options
+
+log = logging.getLogger("pymw")
+
+
+class FunctionKeys:
+    """The keys of one program's functions in a run. Its methods raise RunError."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._compared: set[str] = set()  # names of functions
+        self._said: set[str] = set()
+        if not store.setting("earlier functions"):  # the number of the last one that 1.0.0 or older has added
+            store.set("earlier functions", str(max(store.functions.values(), default=0)))
+        self._last_earlier = int(store.setting("earlier functions"))
+
+    def find(self, bundle: CodeBundle, options: Options, context: bytes) -> tuple[bytes, bytes | None]:
+        """Return the key of a function, and one that is equal under all versions of Python, if there is one.
+
+        context: the key of whatever else its results depend on; b"" for nothing.
+        """
+        key, source = bundle.key, bundle.lasting_key()
+        if context:
+            key, source = (
+                fingerprint.of_parts([key, context]),
+                source and fingerprint.of_parts([source, context]),
+            )
+        if key not in self._store.functions:
+            key = (
+                self._of_other_python(source, bundle) or self._of_earlier_release(key, bundle, options) or key
+            )
+        self._compare(bundle, key not in self._store.functions)
+        return key, source
+
+    def _of_other_python(self, source: bytes | None, bundle: CodeBundle) -> bytes | None:
+        key, python = (source and self._store.by_source(source)) or (None, bundle.python)
+        if python == bundle.python:
+            return None
+        self._say(f"using results from Python {python}: start a new run to compute them again")
+        return key
+
+    def _of_earlier_release(self, key: bytes, bundle: CodeBundle, options: Options) -> bytes | None:
+        for earlier, data, kept in self._store.code_up_to(self._last_earlier, bundle.entry):
+            # It stands for one state from now on: its key has missed some changes.
+            name = f"successor of {earlier.hex()}"
+            if (successor := self._store.setting(name)) == key.hex():
+                return earlier
+            has_same_outputs = not kept or tuple(json.loads(kept).get("outputs", ())) == tuple(
+                options.outputs
+            )
+            if not successor and has_same_outputs and earlier in earlier_keys.candidates(bundle, data):
+                self._store.set(name, key.hex())
+                return earlier
+        return None
+
+    def _compare(self, bundle: CodeBundle, is_new: bool) -> None:
+        """Name the variables of modules that have changed since the last program, such as a time of day."""
+        if bundle.program is None or bundle.entry in self._compared:
+            return
+        self._compared.add(bundle.entry)
+        name, now = f"variables of {bundle.entry!a}", fingerprint.of_variables(bundle.program)
+        before = json.loads(self._store.setting(name) or "{}")
+        if now != before:
+            self._store.set(name, json.dumps(now, separators=(",", ":")))
+        if is_new and (changed := [one for one in now if before.get(one, now[one]) != now[one]]):
+            self._say(
+                f"computing {bundle.entry} again, because {', '.join(changed)} has changed: if a variable "
+                "has another value at each start, move it into the program's own file"
+            )
+
+    def _say(self, message: str) -> None:
+        if message not in self._said:
+            self._said.add(message)
+            log.warning("%s", message)

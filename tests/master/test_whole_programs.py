@@ -1,0 +1,189 @@
+"""A task returns the program's value, or PyMW says that it may not."""
+
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from tests.bench.soak import rounds
+from tests.master import whole_programs
+from tests.master.programs import write
+
+pytestmark = pytest.mark.slow
+
+CASES = {"multicore": 40, "Executor": 10, "joblib": 10, "loky": 10, "generic": 3}
+
+
+def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "program.py", *words]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=250, check=False)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 20)))
+@pytest.mark.parametrize("interface", CASES)
+def test_tasks_of_random_programs_return_what_direct_calls_do(
+    tmp_path: Path, interface: str, seed: int
+) -> None:
+    whole_programs.write(
+        tmp_path, seed * len(CASES) + [*CASES].index(interface), CASES[interface] * rounds(1, 3)
+    )
+    done = run(tmp_path, interface)
+    assert (done.stdout, done.stderr) == ("end\n", "")
+
+
+HEAD = """
+import functools, os, sys, warnings, pymw
+def check(function, *args):
+    found, wanted = master.submit(function, *args).result(60), function(*args)
+    assert found == wanted, (function, found, wanted)
+def said(call):
+    with warnings.catch_warnings(record=True) as found:
+        warnings.simplefilter("always")
+        call(), call()
+    (only,) = found
+    return str(only.message)
+master = pymw.Master(sys.argv[1], max_workers=1)
+is_local = sys.argv[1] == "multicore"
+"""
+FILES = {
+    "sim.py": """
+        import argparse, functools, os, pathlib, sys
+        parser = argparse.ArgumentParser()
+        parser.add_argument("--dt", default="1")
+        ARGS, _ = parser.parse_known_args()
+        PATHS = {"data": pathlib.Path(__file__).with_name("sim.py"), "text": __file__}
+        seen = []
+        if ARGS.dt == "1":
+            def step(): return "slow"
+        else:
+            def step(): return "fast"
+        def look(): return ARGS.dt, step(), PATHS["data"].samefile(__file__), PATHS["text"] == __file__
+        def count():
+            seen.append(0)
+            return len(seen)
+        @functools.cache
+        def cached(): return count()
+        class Plugin: pass
+        @functools.singledispatch
+        def kind(value): return "other"
+    """,
+    "plugin.py": """
+        import json, sim
+        class Mine(sim.Plugin): pass
+        sim.kind.register(int, lambda value: "int")
+        for name in ["patched"]: setattr(json, name, 5)
+    """,
+    "login.py": """
+        import os
+        API_TOKEN = os.environ.get("SERVICE_TOKEN", "")
+        HEADERS = ["Bearer " + API_TOKEN]
+        KEYBOARD = "us"
+        def look(): return API_TOKEN, HEADERS, KEYBOARD
+    """,
+}
+PROGRAMS = {
+    "modules": """
+        sys.argv += ["--dt", "2"]
+        import json, plugin, sim
+        check(sim.look)
+        check(lambda: ([one.__name__ for one in sim.Plugin.__subclasses__()], sim.kind(1), json.patched))
+        if is_local:
+            functions = sim.count, sim.cached, lambda: sim.cached()
+            assert [master.submit(f).result() for f in functions] == [1, 2, 2]
+            sim.cached.cache_clear()
+            assert [master.submit(f).result() for f in (sim.cached, sim.count)] == [1, 2]
+    """,
+    "variables and files": """
+        import collections, contextvars, pathlib
+        def halve():
+            global U
+            U /= 2
+            return U
+        for U in 1, 2, 1: assert master.submit(halve).result() == U / 2
+        for text in "ab":
+            pathlib.Path("p.txt").write_text(text)
+            assert master.options(files=["p.txt"]).submit(pathlib.Path("p.txt").read_text).result() == text
+        class Model:
+            kinds = {}
+            def __init_subclass__(cls, kind): Model.kinds[kind] = cls
+        class Meta(type):
+            def __new__(mcs, name, bases, names, unit): return super().__new__(mcs, name, bases, names)
+        class Decay(Model, kind="decay"): pass
+        class Length(metaclass=Meta, unit="m"): pass
+        unit = contextvars.ContextVar("unit", default="m")
+        unit.set("km")
+        check(lambda given: (Model.kinds["decay"] is type(given), Length.__name__, unit.get()), Decay())
+        tree = (1,)
+        for _ in range(40): tree = tree, tree
+        check(functools.partial(len, tree))
+        Point = collections.namedtuple("Point", "x y")
+        def own(): return collections.namedtuple("Point", "y x")(1, 2)
+        assert not is_local or master.submit(own).result().x == 2
+        os.environ["PYMW_TEST"] = "2"
+        check(os.getenv, "PYMW_TEST")
+    """,
+    "what is said": """
+        import itertools, sqlite3
+        os.environ["SERVICE_TOKEN"] = "0123456789"
+        import login
+        login.KEYBOARD = "de"
+        if is_local:
+            check(login.look)
+        else:
+            with warnings.catch_warnings(record=True) as found:
+                future = master.submit(login.look)
+            assert {str(one.message).split()[0] for one in found} == {"login.API_TOKEN", "login.HEADERS"}
+            assert b"0123456789" not in future.bundle.data and future.result()[2] == "de"
+        db = sqlite3.connect(":memory:")
+        db.execute("PRAGMA case_sensitive_like=ON")
+        def ask(): return db.execute("select 'a' like 'A'").fetchone()
+        assert "opens db again" in said(lambda: master.submit(ask).result())
+        if is_local:
+            params = {"a": 1}
+            with warnings.catch_warnings(record=True) as found:
+                values = master.map(lambda p, _: p["a"], itertools.repeat(params), range(12), buffersize=2)
+                params["a"] = 2
+                list(values)
+            assert "changed argument 1 of a map" in str(found[0].message)
+    """,
+}
+
+
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_each_rule_holds_in_a_program(tmp_path: Path, name: str, interface: str) -> None:
+    write(tmp_path, {file: textwrap.dedent(text) for file, text in FILES.items()})
+    write(tmp_path, {"program.py": HEAD + textwrap.dedent(PROGRAMS[name])})
+    run(tmp_path, interface)
+
+
+IN_A_RUN = """
+import sys, pymw, sim
+from scipy.spatial import KDTree
+def task(tree):
+    with open(sys.argv[1], "a") as file: file.write(".")
+    return sim.read(), tree.n
+with pymw.Executor(1, None, int, (sys.argv[2],), run="./run", outputs=sys.argv[3:]) as master:
+    print(master.submit(task, KDTree([[n, -n] for n in range(50)])).result())
+"""
+
+
+def test_a_run_repeats_a_task_exactly_if_its_value_may_differ(tmp_path: Path) -> None:
+    module = "import json\nDT = json.load(open({!r}))\ndef read():{}\n    return DT\n"
+    log, settings = tmp_path / "log", tmp_path / "dt.json"
+    write(tmp_path, {"program.py": IN_A_RUN, "log": ""})
+
+    def is_computed(dt: int, *words: str, more: str = "") -> bool:
+        write(tmp_path, {"sim.py": module.format(str(settings), more), "dt.json": str(dt)})
+        before = log.read_text()
+        assert run(tmp_path, str(log), *words).stdout == f"({dt}, 50)\n"
+        return log.read_text() != before
+
+    assert is_computed(1, "1")
+    assert not is_computed(1, "1", more='  # a comment\n    "A docstring."')
+    assert is_computed(2, "1") and is_computed(2, "2") and is_computed(2, "2", "*.csv")

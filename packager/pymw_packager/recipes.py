@@ -161,6 +161,10 @@ def read(
     for name in options.module:
         if not re.fullmatch(r"[A-Za-z_]\w*(\.[A-Za-z_]\w*)*", name, re.ASCII):
             raise UsageError(f"--module {name}: this is not a valid module name.")
+    if runtime and options.requirement:
+        raise UsageError(
+            "--requirement cannot be combined with --runtime wasi: name packages with --package."
+        )
     requirements = _requirements(options)
     built_in: tuple[str, ...] = ()
     if runtime:
@@ -223,10 +227,6 @@ def runtime_packages(names: Sequence[str]) -> tuple[str, ...]:
     Raises:
         UsageError: the runtime does not support one of them.
     """
-    if "-r" in names:
-        raise UsageError(
-            "--requirement cannot be combined with --runtime wasi: name packages with --package."
-        )
     from packaging.utils import canonicalize_name  # noqa: PLC0415  slow to import
 
     if unknown := [name for name in names if canonicalize_name(name) not in PACKAGES]:

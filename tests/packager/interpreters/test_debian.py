@@ -19,6 +19,7 @@ from pymw_packager.interpreters import Runtime, apt, debian
 from pymw_packager.interpreters.conda import assembly, parts
 
 from tests.bench.chroot import Chroot
+from tests.bench.soak import SOAKING
 from tests.packager.interpreters import probing
 
 pytestmark = pytest.mark.slow
@@ -181,6 +182,37 @@ def test_packages_that_read_data_at_fixed_paths_are_refused() -> None:
             debian._without_data(source.closure([name]), [name])
     usual = ["python3-numpy", "python3-pandas", "python3-scipy"]
     assert set(usual) < set(debian._without_data(source.closure(usual), usual))
+
+
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="fetches the indexes of another release")
+def test_it_is_built_from_the_sources_of_debian_13(
+    empty_chroot: Chroot, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its OpenSSL needs libzstd, which Python's packages do not name, and this machine has another Python."""
+    targets = [
+        "apt-get",
+        "indextargets",
+        "--format",
+        "$(ORIGIN) $(SUITE) $(REPO_URI)",
+        "Created-By: Packages",
+    ]
+    listed = subprocess.run(targets, capture_output=True, text=True, check=True).stdout
+    site = re.findall(r"^Debian \w+ (\S+)", listed, re.MULTILINE)[0]
+    keyring = "/usr/share/keyrings/debian-archive-keyring.gpg"
+    (tmp_path / "sources.list").write_text(f"deb [signed-by={keyring}] {site} trixie main\n")
+    source = apt.Apt("i386", tmp_path / "state")
+    source._options += [
+        f"-oDir::Etc::sourcelist={tmp_path}/sources.list",
+        "-oDir::Etc::sourceparts=/dev/null",
+    ]
+    source.refresh()
+    monkeypatch.setattr(apt, "for_architecture", lambda architecture: source)
+    platform = pymw_platforms.load("i686-pc-linux-gnu")
+    made = interpreters.build(platform, "auto", None, [], empty_chroot.path / "runtime", lambda step: None)
+    assert made.minor == "3.13"
+    done = empty_chroot.run(["/runtime/python", "-E", "-c", "import hashlib, lzma, sqlite3, ssl, uuid"])
+    assert done.returncode == 0, done.stderr
 
 
 def test_damaged_indexes_are_not_taken_for_ones_without_the_package(source: apt.Apt, tmp_path: Path) -> None:

@@ -16,7 +16,8 @@ from pymw_platforms import load
 PAYLOADS = [
     ("windows_intelx86", False, 5_200_000),
     ("windows_intelx86", True, 3_000_000),
-    ("x86_64-pc-linux-gnu", False, None),
+    ("windows_x86_64", False, 8_000_000),
+    ("x86_64-pc-linux-gnu", False, 8_000_000),
 ]
 
 

@@ -1,5 +1,6 @@
 """Programs of a scientist on Windows: each function is one, for a CPython for Windows."""
 
+import multiprocessing
 import os
 import subprocess
 import sys
@@ -39,6 +40,38 @@ def endings() -> None:
         print(type(master.submit(os._exit, 3).exception()).__name__)
         print(type(master.options(timeout=0.5).submit(time.sleep, 100).exception()).__name__)
     pymw.Master("multicore", 2).submit(time.sleep, 100)
+
+
+def begin(shared, queue):  # type: ignore[no-untyped-def]
+    """Keep what the processes share."""
+    globals().update(total=shared, told=queue)
+
+
+def count(number):  # type: ignore[no-untyped-def]
+    """Add to the shared value."""
+    with globals()["total"].get_lock():
+        globals()["total"].value += number
+
+
+def start_child():  # type: ignore[no-untyped-def]
+    """Start a program that runs for long, and tell its process id."""
+    child = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(1000)"])
+    globals()["told"].put(child.pid)
+    child.wait()
+
+
+def executor() -> None:
+    """Workers inherit a value and a queue, survive a crash, and take their programs along when killed."""
+    import _winapi
+
+    total, queue = multiprocessing.Value("i", 0), multiprocessing.Queue()
+    with pymw.Executor(2, initializer=begin, initargs=(total, queue)) as pool:
+        list(pool.map(count, range(100)))
+        print(total.value, type(pool.submit(os._exit, 3).exception()).__name__)
+        pool.submit(start_child)
+        child = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, queue.get(timeout=150))
+        pool.kill_workers()
+    print(_winapi.WaitForSingleObject(child, 60_000) == _winapi.WAIT_OBJECT_0)
 
 
 def boinc(folder: str, url: str) -> None:

@@ -39,6 +39,10 @@ def test_programs_use_all_cores_and_commands_show_their_runs(computer: Scientist
     assert json.loads((computer.folder / "λ.jsonl").read_text(encoding="utf-8"))["value"] == 3
 
 
+def test_an_executor_shares_objects_and_ends_the_programs_of_its_tasks(computer: Scientist) -> None:
+    assert computer.run("python", "programs.py", "executor").splitlines() == ["4950 WorkerDied", "True"]
+
+
 def test_a_project_on_windows_has_its_tasks_done_by_volunteers(computer: Scientist, tmp_path: Path) -> None:
     url = f"http://127.0.0.1:{free_port()}/pymw/"
     project = computer.folder / "Проект"

@@ -85,7 +85,7 @@ def _check_head(folder: Path) -> None:
     if not path.stat().st_size or (folder / f"{DATABASE}-journal").exists():
         return  # its creation was interrupted: SQLite undoes it
     try:
-        address = f"{path.absolute().as_uri()}?immutable=1"
+        address = f"{files.sqlite_address(path)}?immutable=1"
         with contextlib.closing(sqlite3.connect(address, uri=True)) as connection:
             (application,) = connection.execute("PRAGMA application_id").fetchone()
             (version,) = connection.execute("PRAGMA user_version").fetchone()
@@ -172,7 +172,7 @@ def in_use(folder: Path) -> bool:
     if not (folder / LOCK).exists():
         return False
     try:
-        probe = sqlite3.connect(f"{(folder / LOCK).absolute().as_uri()}?mode=ro", uri=True, timeout=0)
+        probe = sqlite3.connect(f"{files.sqlite_address(folder / LOCK)}?mode=ro", uri=True, timeout=0)
         with contextlib.closing(probe):
             probe.execute("SELECT COUNT(*) FROM sqlite_master").fetchone()
     except sqlite3.Error as error:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import os
+import re
 import secrets
 import sqlite3
 from collections.abc import Iterable, Iterator
@@ -186,3 +187,8 @@ def database_context(database: object, action: str, kind: type[PyMWError]) -> It
         raise kind(f"{database} cannot be {action}: {reason}") from error
     except OSError as error:
         raise kind(f"{database} cannot be {action}: {error.strerror or error}") from error
+
+
+def sqlite_address(path: Path) -> str:
+    """Return a database's URI. SQLite refuses a host in it, so a server's share is part of the path."""
+    return re.sub(r"^file://(?!/)", "file:////", path.absolute().as_uri())

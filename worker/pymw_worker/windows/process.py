@@ -106,7 +106,7 @@ class Tree(object):
             self._process.stdin.close()  # nothing to read
         self.stdout, self.stderr = self._process.stdout, self._process.stderr
         handle = int(self._process._handle)
-        self._job = _own_job(handle)
+        self._job = own_job(handle)
         _nt_resume(handle)
 
     def __del__(self, close=_close_handle):  # a resident worker creates one tree after the other
@@ -184,7 +184,7 @@ class Tree(object):
 spawn = Tree
 
 
-def _own_job(process):
+def own_job(process):
     """Put a process into a new job that ends with this process; return it, None if jobs cannot be nested."""
     job = _create_job(None, None)
     limits = _ExtendedLimits()

@@ -217,7 +217,9 @@ def held(lock: Path, problem: str) -> Iterator[None]:
 
 def _is_held(lock: Path) -> bool:
     try:
-        with closing(sqlite3.connect(f"{lock.as_uri()}?mode=ro", timeout=0, uri=True)) as connection:
+        with closing(
+            sqlite3.connect(f"{files.sqlite_address(lock)}?mode=ro", timeout=0, uri=True)
+        ) as connection:
             connection.execute("SELECT 1 FROM sqlite_master")
     except sqlite3.Error as error:
         return "locked" in str(error)

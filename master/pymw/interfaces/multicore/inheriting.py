@@ -4,23 +4,40 @@ from __future__ import annotations
 
 import os
 import signal
+import socket
 import subprocess
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from multiprocessing import reduction
-from multiprocessing.context import BaseContext
+from multiprocessing.context import BaseContext, get_spawning_popen
 from typing import IO, Any
 
 from pymw.interfaces.pool import process
 
+if sys.platform == "win32":
+    import msvcrt
+
 
 class Descriptor:
-    """A file descriptor that is passed to a new process among its arguments."""
+    """A file descriptor that is passed to a new process among its arguments.
 
-    def __init__(self, number: int) -> None:
-        self.number = number
+    On Windows it arrives as `pool.process.main` expects it there: as a handle, or as a shared socket.
+    """
+
+    def __init__(self, number: Any, is_socket: bool = False) -> None:
+        self.number, self._is_socket = number, is_socket
 
     def __reduce__(self) -> tuple[Callable[[Any], Descriptor], tuple[Any]]:
+        if sys.platform == "win32":
+            child = get_spawning_popen()
+            if not self._is_socket:
+                return Descriptor, (child.duplicate_for_child(msvcrt.get_osfhandle(self.number)),)
+            line = socket.socket(fileno=self.number)
+            try:
+                return Descriptor, (line.share(child.pid),)
+            finally:
+                line.detach()
         return _received, (reduction.DupFd(self.number),)
 
 
@@ -52,7 +69,7 @@ class Inheriting:
         """Start it. Raises OSError, and any exception from pickling `initargs` if they are not inherited."""
         life, mine = os.pipe()
         self.stdin: IO[bytes] = os.fdopen(mine, "wb", buffering=0)
-        given = {name: Descriptor(number) for name, number in {**descriptors, "life": life}.items()}
+        given = {name: Descriptor(fd, name == "line") for name, fd in {**descriptors, "life": life}.items()}
         maker: Any = context
         try:
             self._process = maker.Process(
@@ -84,14 +101,18 @@ class Inheriting:
     def kill(self) -> None:
         """Kill it. Not by the process's own method, which loky's have not got."""
         if self.poll() is None:
-            with suppress(ProcessLookupError):
-                os.kill(self.pid, signal.SIGKILL)
+            with suppress(OSError):  # it has just ended
+                os.kill(self.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
 
 
 def _begin(
     given: dict[str, Descriptor], setup: dict[str, Any], initargs: tuple[Any, ...], ours: MasterFiles
 ) -> None:
-    os.setsid()  # the master kills a worker with all processes that its task has started
+    if sys.platform == "win32":
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the master
+        given["life"].number = msvcrt.open_osfhandle(given["life"].number, os.O_RDONLY)
+    else:
+        os.setsid()  # the master kills a worker with all processes that its task has started
     for file in ours.files:
         file.close()
     os.environ.update(setup.pop("environment"))

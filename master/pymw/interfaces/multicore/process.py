@@ -61,7 +61,9 @@ class Process:
     def is_over(self) -> bool:
         """Return whether the process has ended, or must be given up because it no longer answers."""
         if self.kill_at is not None:  # the task's programs may still run their handlers after it has ended
-            has_ended = self.status is not None and not census.refresh(self._descendants)
+            has_ended = self.status is not None and not (
+                self._descendants and census.refresh(self._descendants)
+            )
             return has_ended or time.monotonic() >= self.kill_at
         if self.status is not None:
             return True

@@ -160,6 +160,10 @@ def _die_with(life: int) -> None:
         if watch.poll(0):  # the master ended before the kernel started watching
             os.killpg(0, signal.SIGKILL)
     else:
+        if sys.platform == "win32":
+            from pymw_worker.windows.process import own_job  # noqa: PLC0415
+
+            own_job(-1)  # -1 is this process; what its tasks start ends with it, as a group does on Unix
         threading.Thread(target=_watch, args=(life,), name="pymw watches its master", daemon=True).start()
 
 

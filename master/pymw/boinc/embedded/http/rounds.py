@@ -62,7 +62,8 @@ class SystemClock:
 
 def _running() -> float:
     """Return a time that cannot be set, and where possible continues while the computer sleeps."""
-    if (clock := getattr(time, "CLOCK_BOOTTIME", None)) is not None:
+    # On a Mac time.monotonic() stands still during sleep, and CLOCK_MONOTONIC does not (clock_gettime(3)).
+    if (clock := getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", None))) is not None:
         return time.clock_gettime(clock)
     return time.monotonic()
 

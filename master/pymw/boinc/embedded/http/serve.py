@@ -89,7 +89,8 @@ class Server(uvicorn.Server):
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         """Begin to accept connections."""
-        if self.config.ssl is None:
+        # On Windows asyncio's server closes its socket when a client resets early (CPython issue 93821).
+        if self.config.ssl is None and sys.platform != "win32":
             await super().startup(sockets)
             return
         await super().startup([])

@@ -21,6 +21,7 @@ log = logging.getLogger(__name__)
 
 
 _HANDSHAKE_SECONDS = 30.0
+_NETNAME_DELETED = 64  # Windows' error for a connection that was reset before it was accepted
 _PAUSE = 1.0  # seconds after which we try again to accept connections, if there are too many open files
 
 
@@ -110,11 +111,11 @@ class SecureListener:
     def __init__(
         self,
         listener: socket.socket,
-        context: ssl.SSLContext,
+        context: ssl.SSLContext | None,
         protocol: Callable[[], asyncio.Protocol],
         admission: Admission,
     ) -> None:
-        """Begin to accept. protocol: makes one for each connection."""
+        """Begin to accept. context: None for plain http. protocol: makes one for each connection."""
         listener.setblocking(False)
         self._listener, self._context = listener, context
         self._protocol, self._admission = protocol, admission
@@ -127,6 +128,8 @@ class SecureListener:
                 connection, (address, *_) = await loop.sock_accept(self._listener)
                 protocol = self._protocol()
             except Exception as error:
+                if isinstance(error, ConnectionError) or getattr(error, "winerror", 0) == _NETNAME_DELETED:
+                    continue  # this client has left already
                 log.error("no new connections for a moment: %s", error)
                 await asyncio.sleep(_PAUSE)
                 continue
@@ -141,7 +144,7 @@ class SecureListener:
         encrypt = partial(
             asyncio.get_running_loop().connect_accepted_socket,
             ssl=self._context,
-            ssl_handshake_timeout=_HANDSHAKE_SECONDS,
+            ssl_handshake_timeout=_HANDSHAKE_SECONDS if self._context else None,
         )
         try:
             await encrypt(lambda: protocol, connection)

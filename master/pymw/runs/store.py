@@ -19,6 +19,7 @@ from pymw.errors import RunError
 from pymw.programs import hash_seed
 from pymw.runs import run_folder
 from pymw.runs.run_folder import error_context
+from pymw.system.files import sqlite_address
 from pymw.tasks.ending import Ending
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
@@ -351,7 +352,7 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
 
 def _connect_to_read(folder: Path, how: str) -> tuple[sqlite3.Connection, int]:
     """Return a connection, and the number of tables."""
-    address = f"{(folder / run_folder.DATABASE).absolute().as_uri()}?{how}"
+    address = f"{sqlite_address(folder / run_folder.DATABASE)}?{how}"
     connection = sqlite3.connect(
         address, uri=True, timeout=_BUSY, isolation_level=None, check_same_thread=False
     )

@@ -1,6 +1,7 @@
 """Layers on Windows: packages with their commands, under a worker that trusts no file of the server."""
 
 import dataclasses
+from collections.abc import Callable
 from pathlib import Path
 
 import pymw_platforms
@@ -10,11 +11,13 @@ from pymw.programs import code_bundle
 from pymw.programs.task_keys import TaskKey
 from pymw.tasks.options import HERE
 from pymw_packager.client_folder import Job
-from pymw_packager.layers import archives
+from pymw_packager.layers import archives, targets
 from pymw_packager.layers.plan import Environment, Plan
+from pymw_packager.layers.planner import Planner
 from pymw_worker import bundle, names
 
 from tests.bench.packages import Packages, value_in
+from tests.bench.soak import only_soaking
 from tests.bench.wine import Wine
 from tests.layers.index import as_only_index
 from tests.windows.volunteer import Windows
@@ -32,9 +35,17 @@ def fit():  # type: ignore[no-untyped-def]
     return __import__("".join(["fit", "ter"])).VERSION, subprocess.check_output(["fit"]).strip()
 
 
-def job_with(plan: Plan) -> Job:
-    """Return the job that calls `fit` in these layers."""
-    code = code_bundle.from_source(fit)
+def norm():  # type: ignore[no-untyped-def]
+    import sys
+
+    import numpy
+
+    return float(numpy.linalg.norm([3, 4])), numpy.__version__, ".layer" in sys.executable
+
+
+def job_with(plan: Plan, function: Callable[[], object] = fit) -> Job:
+    """Return the job that calls a function in these layers."""
+    code = code_bundle.from_source(function)
     data = plan.added_to(code.data, {})
     code = dataclasses.replace(code, data=data, digest=bundle.read(data).digest)
     inputs = {names.BUNDLE: data, names.ARGUMENTS: code.arguments("test")}
@@ -68,3 +79,18 @@ def test_a_layer_is_unpacked_once_and_again_if_the_server_has_changed_it(
     assert compiled.stat().st_ctime_ns == unpacked
     compiled.write_bytes(compiled.read_bytes().replace(b"1.0", b"bad"))
     run()
+
+
+class TestRealPackages:
+    pytestmark = only_soaking("packing a Python and numpy takes half a minute")
+
+    def test_numpy_gets_a_whole_python_in_the_place_of_a_lean_one(
+        self, wine: Wine, windows_python: Path, packages: Packages
+    ) -> None:
+        version = packages.get(PLATFORM.name, lean=True)
+        target = targets.read(PLATFORM.name, *version.glob("*.exe"), *version.iterdir())
+        # Later ones use `crealf`, which Wine lacks.
+        plan = Planner(HERE, "", set()).plan(["numpy"], ["numpy==2.0.2"], None, HERE, [target])
+        windows = Windows(wine, windows_python, version)
+        assert windows.play_job("run", job_with(plan, norm)) == {"exit": 0}, windows.stderr()
+        assert value_in(windows.project / names.RESULT) == (5.0, "2.0.2", True)

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import pickletools
 import re
 import time
 from collections.abc import Callable, Sequence
@@ -26,7 +25,7 @@ from pymw.programs.own_modules import module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Owner
 from pymw.tasks.options import HERE, Options
 
-_MODULE = re.compile(r"[A-Za-z_][\w.]{0,99}")
+_TEXT = re.compile(rb"\x8c(.)([A-Za-z_][\w.]*)", re.DOTALL)  # a pickle's SHORT_BINUNICODE: length, name
 _LOOK_SECONDS = 60.0  # between two looks for new app versions and new kinds of computers
 
 
@@ -84,10 +83,9 @@ def installed_imports(code: CodeBundle) -> frozenset[str]:
     """Return the installed modules that a task may import: also in functions, and in the user's modules."""
     box, names, imports = bundle.read(code.data), {*code.required, *code.speaks_of}, []
     sources = [box.function()] if code.form == bundle.SOURCE else []
-    if not code.identity:  # `pymw retry` has only the bytes: any name in the pickle may be a module's
+    if not code.modules and not code.speaks_of:  # `pymw retry` has only the bytes: any name may be a module's
         sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
-        words = pickletools.genops(box.function()) if code.form == bundle.PICKLE else ()
-        names |= {word for _, word, _ in words if isinstance(word, str) and _MODULE.fullmatch(word)}
+        names |= {name[: length[0]].decode() for length, name in _TEXT.findall(box.function())}
     for source in sources:
         with suppress(SyntaxError, ValueError):  # it is for another version of Python
             imports += source_imports.of_text(source, "")

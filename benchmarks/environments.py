@@ -30,7 +30,8 @@ here = "{}.{}".format(*sys.version_info)
 targets = [Target(name, sys.version.split()[0], takes_layers=True) for name in sys.argv[1:]]
 plan = Planner(here, "", set()).plan(["numpy", "scipy", "pandas"], (), None, here, targets)
 print(sum(layer.size for layer in plan.users))
-pathlib.Path(sys.argv[1]).write_bytes(plan.added_to(pathlib.Path("plain").read_bytes(), {}))
+if len(targets) == 1:
+    pathlib.Path(sys.argv[1]).write_bytes(plan.added_to(pathlib.Path("plain").read_bytes(), {}))
 """
 
 

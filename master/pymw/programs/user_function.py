@@ -112,7 +112,9 @@ class UserFunction:
             return self._pack_several(self.function.stops, *args)
         if are_atoms(args) and (not kwargs or are_atoms(kwargs.values())):
             bundle = self._current(_NO_ROOTS).bundle
-            return bundle, bundle.pack(args, kwargs).pickle
+            return bundle, bundle.pack(args, kwargs).pickle if self._is_source else pickle.dumps(
+                (args, kwargs), 5
+            )
         built, call = self._pack(args, kwargs)
         return self._wider(built, call.modules), call.item
 

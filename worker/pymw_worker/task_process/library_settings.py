@@ -7,6 +7,7 @@ The master sends this file to workers that have another VERSION of it, or none. 
 workers have.
 """
 
+import functools
 import os
 import pickle
 import sys
@@ -86,21 +87,30 @@ class Glance(object):
 
     def __init__(self, place, value):
         self.place, self.value = place, value
-        self._peek = _PEEKS.get(place[-1]) or _KINDS[place[-1]][0]
         self.look()
 
     def look(self):
         """Note how it is now."""
+        place, kind = self.place, self.place[-1]
+        peek = _PEEKS.get(kind) or _KINDS[kind][0]
+        self.peek = lambda: peek(*_found(place))
         try:
-            self._found = _found(self.place)
-            self.seen = _copy(self._peek(*self._found))
+            if len(place) == 3:  # the module stays the same object, which saves the search for each task
+                owner, name = _found(place)
+                direct = {"setter": _getter(name), "limit": name}.get(kind)
+                self.peek = direct and getattr(owner, direct) or functools.partial(peek, owner, name)
+            self.seen = _copy(self.peek())
         except Exception:
             self.seen = _NOTHING
+
+    def is_readable(self):
+        """Return whether `peek` has worked, and returned what `seen` is a copy of."""
+        return self.seen is not _NOTHING
 
     def is_same(self):
         """Return whether it is certain that it has not changed since, or still cannot be read."""
         try:
-            now = self._peek(*(len(self.place) > 3 and _found(self.place) or self._found))
+            now = self.peek()
         except Exception:
             return self.seen is _NOTHING
         return now is self.seen or _same(now, self.seen)
@@ -675,7 +685,7 @@ _KINDS["print"] = _KINDS["print"][0], _write_print_options
 # Faster than reading, for what is looked at for each task: the result changes whenever the setting does.
 _PEEKS = dict([(kind, _OPTIONS[kind][2]) for kind in _OPTIONS])
 _PEEKS.update(context=_read_decimal, locale=_peek_locale, logging=_peek_logging, warnings=getattr)
-_PEEKS.update(variables=_peek_variables)
+_PEEKS.update(variables=_peek_variables, additions=getattr)
 
 ENVIRONMENT = ("os", "environ", "variables")  # only the master knows which of them to send
 _WARNINGS = ("warnings", "filters", "warnings")

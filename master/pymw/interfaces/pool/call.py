@@ -24,13 +24,13 @@ from pymw.interfaces.pool.output_files import Wanted
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
 from pymw.programs import code_files
+from pymw.programs.changes.immutable import ATOMS
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 # The fields of an Ending that are sent: the first ones, without empty ones at the end.
 Report = tuple[Any, ...]
 
-_ATOMS = {int, float, bool, type(None), complex, str, bytes}
 _MAX_TRACEBACK = 1 << 18  # characters
 _frames = BaseException.__dict__["__traceback__"]  # a class may override the attribute
 _OURS = ("pymw.interfaces.pool.", "pymw_worker.")
@@ -145,7 +145,7 @@ def _called(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[st
 
 
 def _returned(value: Any, portable: bool) -> Report:
-    if type(value) in _ATOMS:
+    if type(value) in ATOMS:
         return (ending.VALUE, pickle.dumps(value, pickle.HIGHEST_PROTOCOL))
     try:
         return (ending.VALUE, _dumps(value, portable))

@@ -33,30 +33,38 @@ class _Look(NamedTuple):
     settings: Settings
     program: tuple[Any, ...]
     checks: list[Callable[[], bool]]
+    peeks: list[Callable[[], Any]]  # of the table's settings, which are compared at once with `seen`
+    seen: list[Any]
+
+    def is_unchanged(self) -> bool:
+        try:
+            return [peek() for peek in self.peeks] == self.seen and all(check() for check in self.checks)
+        except Exception:
+            return False
 
 
-_last = [_Look((), (), [])]
+_last = [_Look((), (), [], [], [])]
 
 
 def current() -> Settings:
     """Return the program's settings; the same object as before if none has changed."""
     look, program = _last[0], in_text.progress()
-    if look.program == program:
-        for check in look.checks:
-            if not check():
-                break
-        else:
-            return look.settings
+    if look.program == program and look.is_unchanged():
+        return look.settings
     written = [place for place in in_text.places() if place not in _IN_TABLE]
     places = [*written, *(place for place, _ in TABLE if place[0] in sys.modules), _REDUCERS, ENVIRONMENT]
     glanced = [place for place in places if place[-1] != statements.KIND]
-    checks = [Glance(place, None).is_same for place in (*glanced, *in_text.accessor_lists())]
+    glances = [Glance(place, None) for place in (*glanced, *in_text.accessor_lists())]
+    quick = [one for one in glances if one.place not in written and one.is_readable()]
+    checks = [one.is_same for one in glances if one not in quick]
     found = tuple((place, value) for place in places for value in read(place))
     # Their functions and objects may change in place.
     deep = [value for place, value in found if place in written and type(value) not in ATOMS]
     deep += [value for place, value in found if place == _REDUCERS and value]
     checks += [Reach(tuple(deep)).watch.is_unchanged] if deep else []
-    _last[0] = _Look(found, in_text.progress(), checks)
+    _last[0] = _Look(
+        found, in_text.progress(), checks, [one.peek for one in quick], [one.seen for one in quick]
+    )
     return found
 
 

@@ -49,7 +49,7 @@ class CodeBundle:
     that it requires. asked: the versions that the program asked for, "" if the source determines them.
     large: data files that are sent beside it. sends_installed: see Modules. stored: large data that the
     function refers to. speaks_of: modules and packages that its pickle names or that it imports when it is
-    called. program: what was pickled. settings: those that count for its key.
+    called. function, program: what was pickled. settings: those that count for its key.
     for_settings: what the program's settings import, by package.
     without_arguments: the function's own bundle, if this one also has large arguments (shared_arguments.py).
     """
@@ -66,14 +66,15 @@ class CodeBundle:
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
-    program: Program | None = field(default=None, repr=False, compare=False)
-    settings: Settings = field(default=(), repr=False, compare=False)
+    function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
     for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
+    program: Program | None = field(default=None, repr=False, compare=False)
+    settings: Settings = field(default=(), repr=False, compare=False)
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the objects of the program."""
-        return {**vars(self), "program": None, "settings": ()}
+        return {**vars(self), "function": None, "program": None, "settings": ()}
 
     @cached_property
     def key(self) -> bytes:
@@ -293,6 +294,7 @@ def pickled(
         sends_installed=sends_installed,
         stored=stored,
         speaks_of=packages,
+        function=function,
         program=program,
         settings=matter,
         for_settings=packed.imports,

@@ -51,29 +51,8 @@ def add_commands(actions: Any) -> None:
     )
     signing.add_argument("--unsigned", action="store_true", help="volunteers also run unsigned tasks")
     create.add_argument("--no-accounts", action="store_true", help="only the owner's key attaches")
-    server = _command(actions, "serve", "serve it until Ctrl-C", "serve")
-    _add_listening(server)
-    server.add_argument(
-        "--log",
-        metavar="FILE",
-        type=user_path,
-        help="write the log to this file; one file per day is kept for 30 days",
-    )
-    browsers = server.add_mutually_exclusive_group()
-    browsers.add_argument(
-        "--browser", action="store_true", help="build only what web browsers need, and print their address"
-    )
-    browsers.add_argument(
-        "--no-browsers",
-        dest="browsers",
-        action="store_false",
-        help="don't let web browsers run tasks",
-    )
-    server.add_argument("--no-build", dest="build", action="store_false", help="don't build app versions")
+    _add_serve(actions)
     _add_moves(actions)
-    server.add_argument(
-        "--files", action="store_true", help="serve only its files, in addition to another `serve`"
-    )
     status = _command(actions, "status", "show its workunits, results and computers", "status")
     status.add_argument("--computers", action="store_true", help="list all computers, not only the last 20")
     status.add_argument("--json", action="store_true", help="print it as JSON")
@@ -101,6 +80,31 @@ def add_commands(actions: Any) -> None:
         target.add_argument("--computer", metavar="N", type=int, help="number, as `status` lists them")
     text = "print a systemd unit that starts its server at boot"
     _add_listening(_command(actions, "systemd", text, "systemd"))
+
+
+def _add_serve(actions: Any) -> None:
+    server = _command(actions, "serve", "serve it until Ctrl-C", "serve")
+    _add_listening(server)
+    server.add_argument(
+        "--log",
+        metavar="FILE",
+        type=user_path,
+        help="write the log to this file; one file per day is kept for 30 days",
+    )
+    browsers = server.add_mutually_exclusive_group()
+    browsers.add_argument(
+        "--browser", action="store_true", help="build only what web browsers need, and print their address"
+    )
+    browsers.add_argument(
+        "--no-browsers",
+        dest="browsers",
+        action="store_false",
+        help="don't let web browsers run tasks",
+    )
+    server.add_argument("--no-build", dest="build", action="store_false", help="don't build app versions")
+    server.add_argument(
+        "--files", action="store_true", help="serve only its files, in addition to another `serve`"
+    )
 
 
 def _add_listening(server: argparse.ArgumentParser) -> None:

@@ -255,9 +255,8 @@ def pickled(
     modules: names, paths or modules that cannot be found, such as those imported by a computed name.
     files: data files for the task's current folder: paths, or a mapping from their names there to paths.
     python: that version; if it is not this program's, the text of functions is sent.
-    sends_installed: see Modules. settings: the program's, for the task. roots: what the arguments of its
-    calls need. known: what earlier bundles have read of the program, to use it as it was then.
-    Raises FunctionError.
+    sends_installed: see Modules. settings: the program's. roots: what the arguments of its calls need.
+    known: what earlier bundles have read of the program, to use it as it was then. Raises FunctionError.
     """
     needed, audience = Modules(sends_installed), audience or Audience()
     named = frozenset([needed.add(module) for module in modules])

@@ -174,7 +174,6 @@ class Options:
     dep_funcs: tuple[Callable[..., Any], ...] = _option((), _functions)
     files: tuple[tuple[str, str], ...] = _option((), _files)
     outputs: tuple[str, ...] = _option((), _outputs)
-    in_place: bool = _option(False, checks.flag)
     fresh: bool = _option(False, checks.flag)
     live_output: bool = _option(False, checks.flag)
     network: bool = _option(False, checks.flag)
@@ -191,6 +190,7 @@ class Options:
     runtime: str = _option("", _runtime)
     packages: tuple[str, ...] = _option((), _packages)
     environment: str | bool | None = _option(None, _environment)
+    in_place: bool = _option(False, checks.flag)
 
     def __post_init__(self) -> None:
         for name, check in _CHECKS.items():

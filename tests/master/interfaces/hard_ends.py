@@ -39,6 +39,16 @@ class HardEnds:
     returns_code = True  # values may be functions of the program
     many = 300  # tasks that are done within a few seconds
 
+    @pytest.fixture(autouse=True)
+    def _only_what_is_promised(self, request: pytest.FixtureRequest) -> None:
+        """Apply the mark `needs` in other projects' subclasses, which lack tests/bench/selection.py."""
+        self.needs(*(flag for mark in request.node.iter_markers("needs") for flag in mark.args))
+
+    def needs(self, *flags: str) -> None:
+        """Skip a test if the interface does not promise what it is about."""
+        if missing := [flag for flag in flags if not getattr(self, flag)]:
+            pytest.skip(f"this interface does not promise it: {missing[0]}")
+
     # Death.
 
     @pytest.mark.parametrize(

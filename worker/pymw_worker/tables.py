@@ -45,9 +45,7 @@ def _dtype(dtype):
 
 
 def _timestamp(moment):
-    zone = None if moment.tzinfo is None else _zone_name(moment.tzinfo)
-    if zone == "":
-        return moment.__reduce__()
+    zone = None if moment.tzinfo is None else _zone(moment.tzinfo)
     return timestamp, (int(moment.asm8.astype("i8")), getattr(moment, "unit", "ns"), zone)
 
 
@@ -55,15 +53,19 @@ def _timedelta(delta):
     return timedelta, (int(delta.asm8.astype("i8")), getattr(delta, "unit", "ns"))
 
 
-def _zone_name(zone):
-    """Return the text by which pandas finds this time zone; "" if it has none."""
+def _zone(zone):
+    """Return the text by which pandas finds this time zone, or else the zone itself."""
     if type(zone).__name__ == "_FixedOffset":  # of pytz, which pandas 1 uses for "+02:00"
         minutes = int(zone.utcoffset(None).total_seconds()) // 60
         return "UTC%s%02d:%02d" % ((minutes < 0 and "-" or "+",) + divmod(abs(minutes), 60))
     try:
-        return str(_pandas().DatetimeTZDtype("ns", str(zone)).tz) == str(zone) and str(zone) or ""
+        found = _pandas().DatetimeTZDtype("ns", str(zone)).tz
+        # datetime.astimezone() names a fixed offset "CET", but the zone of that name has summer time.
+        if (str(found), found.utcoffset(None)) == (str(zone), zone.utcoffset(None)):
+            return str(zone)
     except Exception:
-        return ""
+        pass
+    return zone
 
 
 def _or_as_it_is(reduce):
@@ -196,13 +198,8 @@ def _column_of(array, dtype):
         codes = pandas.Series(array.codes).astype("i8").to_numpy()
         return "category", codes, pandas.Index(dtype.categories), bool(dtype.ordered)
     if isinstance(dtype, pandas.DatetimeTZDtype):
-        if not _zone_name(dtype.tz):
-            raise _Unknown("tz")
-        return (
-            "zone",
-            pandas.Series(array).dt.tz_convert("UTC").dt.tz_localize(None).to_numpy(),
-            _zone_name(dtype.tz),
-        )
+        in_utc = pandas.Series(array).dt.tz_convert("UTC").dt.tz_localize(None)
+        return "zone", in_utc.to_numpy(), _zone(dtype.tz)
     if isinstance(dtype, _numpy().dtype) or type(array).__name__ == "NumpyExtensionArray":
         return _numpy().asarray(array)  # a Series would convert objects that happen to be text
     if name in MASKED:

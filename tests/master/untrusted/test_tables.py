@@ -1,10 +1,12 @@
 """Tables and masked arrays from volunteers, and what a stranger might make of their forms."""
 
+import datetime
 import pickle
 
 import numpy as np
 import pandas as pd
 import pytest
+from dateutil import tz
 from dateutil.relativedelta import MO
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -175,6 +177,18 @@ ATTACKS = {
 def test_a_form_of_nonsense_is_refused(name):
     with pytest.raises(UntrustedResult):
         read_untrusted(ATTACKS[name])
+
+
+HOUR = datetime.timedelta(hours=1)
+ZONES = [*(datetime.timezone(HOUR, name) for name in ("CET", "lab")), tz.gettz("Europe/Paris"), tz.tzutc()]
+
+
+@pytest.mark.parametrize("zone", ZONES)
+def test_times_keep_a_zone_that_its_name_does_not_find(zone):
+    days = DAYS.tz_localize(zone)
+    index, moment, column = read_untrusted(values.dumps([days, days[1], pd.Series(days)]))
+    for found in (index[1], moment, column[1]):
+        assert (found.isoformat(), found.tzinfo) == (days[1].isoformat(), zone)
 
 
 def nested(depth):

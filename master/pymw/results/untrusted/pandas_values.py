@@ -106,7 +106,8 @@ def _check_column(parts: Any) -> None:
 
 
 def _check_zone(zone: Any) -> None:
-    _need(type(zone) is str and (zone in zones() or _OFFSET.fullmatch(zone) is not None), "time zone")
+    is_name = type(zone) is str and (zone in zones() or _OFFSET.fullmatch(zone) is not None)
+    _need(is_name or issubclass(type(zone), datetime.tzinfo), "time zone")  # only descriptions build these
 
 
 def _check_index(value: Any) -> None:

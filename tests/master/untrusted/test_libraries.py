@@ -129,6 +129,20 @@ def with_state(value, change):
     return values.dumps(made)
 
 
+@pytest.mark.parametrize("fit", [interpolate.make_interp_spline, interpolate.CubicSpline])
+def test_a_spline_along_another_axis_is_whole(fit):
+    spline = fit(X, np.array([X, X**2]), axis=1)
+    assert (read_untrusted(values.dumps(spline))([2.5]) == spline([2.5])).all()
+
+
+def test_a_spline_cannot_hide_missing_coefficients_behind_its_axis():
+    def turn(made):
+        made.c, made.axis = made.c.T.copy(), 1
+
+    with pytest.raises(UntrustedResult, match="inconsistent"):
+        read_untrusted(with_state(interpolate.make_interp_spline(X, np.array([X, X]).T), turn))
+
+
 def test_places_beyond_an_array_are_refused():
     def beyond(made):
         made.indices[0] = 1 << 30

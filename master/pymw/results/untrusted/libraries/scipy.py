@@ -89,14 +89,15 @@ def _hull(made: Any, state: Any) -> None:
 
 
 def _spline(made: Any, state: Any) -> None:
+    """Check the coefficients as compiled code reads them: along their first axis, whatever `axis` says."""
     set_attributes(made, state)
-    interpolate.BSpline(made.t, made.c, made.k, axis=made.axis)  # raises ValueError
+    interpolate.BSpline(made.t, made.c, made.k)  # raises ValueError
 
 
 def _pieces(made: Any, state: Any) -> None:
     set_attributes(made, state)
     kind = interpolate.BPoly if isinstance(made, interpolate.BPoly) else interpolate.PPoly
-    kind(made.c, made.x, axis=made.axis)  # raises ValueError
+    kind(made.c, made.x)  # raises ValueError
 
 
 def _fitted(made: Any, state: Any) -> None:

@@ -132,7 +132,7 @@ class Future(concurrent.futures.Future[T]):
                 self.__made_callbacks = []
             return self.__made_callbacks
 
-    # What one asks a task.
+    # Questions about the task.
 
     @property
     def stdout(self) -> str:

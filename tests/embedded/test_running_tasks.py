@@ -84,7 +84,7 @@ def test_what_others_say_and_what_is_no_message_is_dropped(
 
 
 def test_a_task_can_fill_no_disk(project: Project, client: Played, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(messages, "_MOST", 30)
+    monkeypatch.setattr(messages, "_MAX_MESSAGES", 30)
     for number in range(1, 15):
         client.ask(0, message("wu_0", TaskMessages(number / 100, records(number, size=90_000), b"out")))
     kept = heard(project)
@@ -105,7 +105,7 @@ def test_a_result_replaces_what_its_task_has_said(project: Project, client: Play
     assert heard(project) == []
 
 
-def test_nothing_is_kept_of_who_continues_with_a_job_that_has_ended(
+def test_messages_about_a_job_that_has_ended_are_dropped(
     project: Project, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)

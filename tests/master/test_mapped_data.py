@@ -184,7 +184,7 @@ def _maps_data_of(folder, master):
         return False
 
 
-@pytest.mark.parametrize(("count", "size"), [(stored_data._MOST + 20, SIZE), (1500, 4000)])
+@pytest.mark.parametrize(("count", "size"), [(stored_data._MAX_OPEN_FILES + 20, SIZE), (1500, 4000)])
 def test_many_arrays_share_a_file_and_are_stored_once(count, size):
     store = Store(str)
     arrays = [np.full(size, number) for number in range(count)]
@@ -195,12 +195,12 @@ def test_many_arrays_share_a_file_and_are_stored_once(count, size):
         files.append({one.file.number for one in data.stored})
         assert len(data) < 2 * LEAST
         assert [int(one[-1]) for one in pickle.loads(data)] == list(range(count))
-    assert files[0] == files[1] and len(files[0]) <= stored_data._MOST // 2 + 1
+    assert files[0] == files[1] and len(files[0]) <= stored_data._MAX_OPEN_FILES // 2 + 1
 
 
 def test_arrays_that_were_used_once_make_room_for_others():
     store = Store(str)
-    arrays = [np.full(SIZE, number) for number in range(stored_data._MOST + 20)]
+    arrays = [np.full(SIZE, number) for number in range(stored_data._MAX_OPEN_FILES + 20)]
     for array in arrays:
         with storing(store):
             assert len(pickling.dumps(array)[0]) < LEAST

@@ -22,7 +22,7 @@ from typing import IO, Any
 from pymw.programs.written_pages import Watch
 
 LEAST = 1 << 20  # bytes of data that get a file of their own
-_MOST = 100  # files at once: each needs two descriptors
+_MAX_OPEN_FILES = 100  # files at once: each needs two descriptors
 _BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
 _MOST_WRITTEN = 1 << 30  # bytes at once, as systems take no more than 2 GB
 _ALIGNMENT = 64
@@ -192,16 +192,16 @@ class Store:
 
     def _file_for(self, size: int, task: Submission) -> File:
         """Return the file for new data: a table may have thousands of columns. Raises OSError."""
-        if task.file is not None and (size < LEAST or len(self._files) >= _MOST // 2):
+        if task.file is not None and (size < LEAST or len(self._files) >= _MAX_OPEN_FILES // 2):
             return task.file
         for number in list(self._kept):
-            if len(self._files) >= _MOST // 2 and task.seen.isdisjoint(self._kept.get(number, ())):
+            if len(self._files) >= _MAX_OPEN_FILES // 2 and task.seen.isdisjoint(self._kept.get(number, ())):
                 self._kept.pop(number, None)
-        if len(self._files) >= _MOST:
+        if len(self._files) >= _MAX_OPEN_FILES:
             raise OSError("too many files")
         file = File(self._folder)
         self._files.add(file)
-        if size < LEAST or len(self._files) >= _MOST // 2:
+        if size < LEAST or len(self._files) >= _MAX_OPEN_FILES // 2:
             task.file = file
         return file
 

@@ -19,10 +19,10 @@ from typing import Any
 
 from pymw_worker import raised
 
-_MOST = 1_000_000  # the longest range that is written as a list
+_MAX_RANGE = 1_000_000  # the longest range that is written as a list
 _MICROSECONDS = {"s": 10**6, "ms": 1000, "us": 1, "ns": 0.001}
 
-MOST = 20_000_000  # parts of a value: a small pickle can represent an endless value
+MAX_PARTS = 20_000_000  # parts of a value: a small pickle can represent an endless value
 _TEXT = 16  # characters that count as one part, beyond those of the pickle
 _DEEPEST = 200  # nested values
 _LONGEST_INTEGER = 10_000  # bits: Python refuses to write longer ones in decimal
@@ -71,7 +71,7 @@ class _Range(Column):
         self._range = range(start, stop, step)
 
     def tolist(self) -> list[Any]:
-        return list(self._range) if len(self._range) < _MOST else [str(self._range)]
+        return list(self._range) if len(self._range) < _MAX_RANGE else [str(self._range)]
 
 
 class Table:
@@ -227,7 +227,7 @@ class Writer:
 
     def __init__(self, size: int = 0) -> None:
         self.plain = True
-        self._left = MOST + size
+        self._left = MAX_PARTS + size
 
     def json(self, value: Any, depth: int = 0) -> Any:
         """Return the value for json.dumps. Raises NotPlain."""

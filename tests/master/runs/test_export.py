@@ -167,7 +167,7 @@ def test_nothing_that_a_pickle_names_is_run(
 
 
 def test_a_value_that_contains_itself_or_explodes_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(json_values, "MOST", 100_000)
+    monkeypatch.setattr(json_values, "MAX_PARTS", 100_000)
     endless: list[Any] = []
     endless.append(endless)
     huge: list[Any] = [0]
@@ -179,7 +179,7 @@ def test_a_value_that_contains_itself_or_explodes_is_refused(monkeypatch: pytest
 
 
 def test_what_takes_far_more_room_than_its_pickle_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(json_values, "MOST", 100_000)
+    monkeypatch.setattr(json_values, "MAX_PARTS", 100_000)
     for part in ("x" * 100_000, b"x" * 100_000):
         for value in ([part] * 10_000, [{part: 1}] * 10_000):
             with pytest.raises(json_values.NotPlain):

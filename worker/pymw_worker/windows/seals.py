@@ -12,7 +12,7 @@ from pymw_worker.windows.functions import BOOL, DWORD, HANDLE, declare
 
 _crypt32 = ctypes.windll.crypt32
 _NEVER_ASK = 1  # CRYPTPROTECT_UI_FORBIDDEN
-_MOST = 1 << 16  # bytes of a note
+_MAX_NOTE_BYTES = 1 << 16  # bytes of a note
 
 
 class _Blob(ctypes.Structure):
@@ -41,7 +41,7 @@ def write(path, text):
 
 def read(path):
     """Return the text of a note; None if it is not one. Raises EnvironmentError if it cannot be read."""
-    note = _converted(_unprotect, durable.read_bytes(path, _MOST))
+    note = _converted(_unprotect, durable.read_bytes(path, _MAX_NOTE_BYTES))
     try:
         return note and note.decode("ascii") or None
     except UnicodeError:

@@ -14,7 +14,7 @@ from pymw.programs.own_modules.imported import own_modules
 from pymw.programs.own_modules.module_origin import is_own
 
 _SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
-_FIRST, _MOST = 100, 300  # elements of a container, and parts of a value, that are looked at
+_MAX_ELEMENTS, _MAX_PARTS = 100, 300  # elements of a container, and parts of a value, that are looked at
 
 
 def variables() -> dict[tuple[str, str], dict[str, Any]]:
@@ -65,7 +65,7 @@ def parts(value: Any) -> list[Any]:
         if kind is SimpleNamespace or (is_own(str(kind.__module__)) and not isinstance(one, type)):
             found += getattr(one, "__dict__", {}).values()
         elif kind in (list, tuple, dict):
-            found += islice(one.values() if kind is dict else one, _FIRST)
-        if len(found) > _MOST:
+            found += islice(one.values() if kind is dict else one, _MAX_ELEMENTS)
+        if len(found) > _MAX_PARTS:
             break
     return found

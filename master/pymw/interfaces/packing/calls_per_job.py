@@ -24,7 +24,7 @@ _START = 3.0  # seconds that the start of a job may take
 _UNMEASURED = 1.0  # assumed seconds of a job with an unknown run time
 _SHORTEST = 0.01  # seconds
 _PARTS = 2  # jobs for each processor that the remaining calls are divided into
-_MOST = 100_000
+_MAX_CALLS = 100_000
 _REMEMBERED = 16  # jobs
 
 # Jobs without a computer, for each processor plus for new ones: so every computer that asks gets work.
@@ -60,7 +60,7 @@ class Sizes:
         self._may_stop = may_stop
         self._ended: deque[_FinishedJob] = deque(maxlen=_REMEMBERED)
         self._largest = 0  # in the largest finished job
-        self._most = _MOST
+        self._most = _MAX_CALLS
 
     def next(self, seconds: float, size_limit: int, waiting: int, processors: int) -> int:
         """Return the number of calls for the next job.
@@ -96,7 +96,7 @@ class Sizes:
         """Record a job that returned a value of `size` bytes."""
         self._ended.append(_FinishedJob(calls, max(_SHORTEST, seconds or _UNMEASURED), size))
         self._largest = max(self._largest, calls)
-        self._most = min(_MOST, max(self._most, 2 * calls))
+        self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
 
     def note_failure(self, calls: int) -> None:
         """Record that a job with this many calls has failed: if more fail, the next ones get fewer calls."""

@@ -20,7 +20,7 @@ from pymw.future import Future
 
 _TASK = "task"
 
-_MOST = 10_000  # functions that are remembered
+_MAX_FUNCTIONS = 10_000  # functions that are remembered
 _files: dict[str, str] = {}  # absolute paths by the names that the task has used
 _watched: set[str] = set()  # functions whose first task has been watched
 _states = {"watches": False, "is installed": False}
@@ -123,7 +123,7 @@ def watch(function: str) -> None:
     """Watch the task that is starting, in its current folder, if it is the first of its function here."""
     if function in _watched:
         return
-    if len(_watched) >= _MOST:
+    if len(_watched) >= _MAX_FUNCTIONS:
         _watched.clear()
     _watched.add(function)
     _files.clear()

@@ -23,7 +23,7 @@ _SINCE = """
 SELECT message.*, workunit.name FROM message JOIN workunit ON workunit.id = message.workunit
 WHERE message.id > ? AND message.id <= ? AND substr(workunit.name, 1, length(?)) = ?
 ORDER BY message.id LIMIT ?"""
-_MOST = 10_000  # messages with reports that are kept of a result
+_MAX_MESSAGES = 10_000  # messages with reports that are kept of a result
 _AT_ONCE = 500
 
 
@@ -46,7 +46,7 @@ def take(db: sqlite3.Connection, host: int, messages: Iterable[tuple[str, TaskMe
         if message.suspended:
             db.execute("INSERT INTO suspension VALUES (?, ?)", (row["id"], now - message.suspended))
         count, size, again = db.execute(_KNOWN, (message.records, row["id"])).fetchone()
-        is_too_much = count >= _MOST or size + len(message.records) > reports.MOST
+        is_too_much = count >= _MAX_MESSAGES or size + len(message.records) > reports.MOST
         records = b"" if again or is_too_much else message.records
         for statement in _REPLACE:
             db.execute(statement, (row["id"],))

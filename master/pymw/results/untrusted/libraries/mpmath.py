@@ -8,14 +8,14 @@ import mpmath
 from pymw.results.untrusted.libraries import rebuilds
 
 _DIGITS = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
-_MOST = 1 << 24  # exponent: a number is shown with that many digits
+_MAX_EXPONENT = 1 << 24  # exponent: a number is shown with that many digits
 
 
 def _checked(parts: Any) -> tuple[Any, ...]:
     sign, digits, exponent, bits = parts
     if type(digits) is str and _DIGITS.fullmatch(digits):
         digits = int(digits, 16)
-    if not {int}.issuperset(map(type, (sign, digits, exponent, bits))) or abs(exponent) > _MOST:
+    if not {int}.issuperset(map(type, (sign, digits, exponent, bits))) or abs(exponent) > _MAX_EXPONENT:
         raise ValueError("invalid number")
     if (
         sign not in (0, 1) or digits < 0 or (digits and bits != digits.bit_length())

@@ -10,7 +10,7 @@ from pymw.results.untrusted.classes import named
 from pymw.results.untrusted.libraries import rebuilds
 
 _BITS = 128  # of a whole number in a generator's state
-_MOST = {"pos": 624, "buffer_pos": 4, "has_uint32": 1, "has_gauss": 1, "uinteger": (1 << 32) - 1}
+_MAX_BY_FIELD = {"pos": 624, "buffer_pos": 4, "has_uint32": 1, "has_gauss": 1, "uinteger": (1 << 32) - 1}
 _LONGEST_SEED = 1 << 16  # bits of a number, or numbers
 
 
@@ -55,7 +55,7 @@ def _check_like(model: Any, given: Any, name: str = "") -> None:
     elif type(model) is numpy.ndarray:
         if (given.dtype, given.shape) != (model.dtype, model.shape):
             raise ValueError("invalid state of a generator")
-    elif type(model) is int and not 0 <= given <= _MOST.get(name, (1 << _BITS) - 1):
+    elif type(model) is int and not 0 <= given <= _MAX_BY_FIELD.get(name, (1 << _BITS) - 1):
         raise ValueError("invalid state of a generator")
     elif type(model) is str and given != model:
         raise ValueError("the state of another generator")

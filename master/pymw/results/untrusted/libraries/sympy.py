@@ -29,7 +29,7 @@ from pymw.results.untrusted.placeholders import refusal
 from pymw.results.untrusted.program_classes import static
 
 _HEXADECIMAL = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
-_MOST = 1 << 24  # exponent and precision of a number, which is shown with that many digits
+_MAX_EXPONENT = 1 << 24  # exponent and precision of a number, which is shown with that many digits
 _MOST_BITS, _MOST_DIMENSIONS = 20_000, 64
 _HIGHEST_DEGREE = 10_000  # of a polynomial, which is a list with an entry for each power
 
@@ -145,10 +145,13 @@ def _float(cls: Any, parts: Any, precision: Any) -> Any:
     sign, digits, exponent, bits = parts
     if type(digits) is not str or not _HEXADECIMAL.fullmatch(digits) or sign not in (0, 1):
         raise TypeError("invalid number")
-    if not {int}.issuperset(map(type, (sign, exponent, bits, precision))) or not 0 < precision < _MOST:
+    if (
+        not {int}.issuperset(map(type, (sign, exponent, bits, precision)))
+        or not 0 < precision < _MAX_EXPONENT
+    ):
         raise TypeError("invalid number")
     # With a wrong count of bits mpmath rounds the number to zero, and then looks for its last 1 forever.
-    if abs(exponent) > _MOST or bits != int(digits, 16).bit_length():
+    if abs(exponent) > _MAX_EXPONENT or bits != int(digits, 16).bit_length():
         raise ValueError("invalid number")
     return cls.__new__(cls, (sign, digits, exponent, bits), precision=precision)
 

@@ -12,14 +12,17 @@ INTRODUCTION = """\
 # Where tasks have run
 
 The systems on which PyMW's programs for volunteers were run, and when. `make reach` does it again and writes
-this page. What is not here was not tried: no Mac, no Windows but Wine, and ARM processors as QEMU plays them.
+this page. What is not here was not tried: no Mac, no Windows but Wine, and ARM processors only in QEMU.
+
+The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. For 2.5, which can no longer be installed,
+only its syntax and the modules that it imports are checked. 3.0 to 3.5 were not tried.
 """
 CLIENTS = """\
 Unmodified clients of Debian's, each on the release of Debian that it comes from, attached to `pymw project`
 and ran a task. The Python is that system's own, *found* there, or the one that `pymw-package` embeds.
 """
 PAYLOADS = """\
-On a system without a Python, launcher and worker ran a task with the embedded one. The client was played.
+On a system without a Python, launcher and worker ran a task with the embedded one. The client was a fake.
 """
 PACKAGES = """\
 `pymw-package --package numpy scipy pandas`, or what of them there is, built an app version, and a task used

@@ -54,7 +54,8 @@ def die(way: str) -> None:
     print("last words", file=sys.stderr)
     if way == "exit":
         os._exit(3)
-    os.kill(os.getpid(), getattr(signal, way))
+    # Not getattr: it could reach use_helper, and through that every module of the tests.
+    os.kill(os.getpid(), signal.Signals[way])
     time.sleep(SOON)
 
 

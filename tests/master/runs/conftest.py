@@ -1,6 +1,5 @@
 """Fixtures for tests of runs."""
 
-import warnings
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -11,12 +10,6 @@ from pymw import Master
 from tests.master.runs.threads import Threads
 
 MakeMaster = Callable[..., Master]
-
-
-@pytest.fixture(autouse=True)
-def _tasks_run_here() -> None:
-    """The tasks of these tests use variables of work.py that cannot be sent, on purpose."""
-    warnings.filterwarnings("ignore", r"tests\.master\.runs\.work\.\w+ cannot be sent")
 
 
 @pytest.fixture

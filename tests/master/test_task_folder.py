@@ -1,10 +1,12 @@
 """A task in another folder finds and leaves files by its program's paths, or one hint says how it would."""
 
 import logging
+import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pymw
 import pytest
@@ -110,6 +112,12 @@ def test_outputs_arrive_in_place_unless_two_differ_or_a_link_is_in_the_way(maste
     assert read("figures/old/0.png", "a/x.txt", "figures/half.png") == ["new", "a/x.txt", "half"]
 
 
+def test_outputs_may_be_named_by_absolute_paths_in_the_program_s_folder(home):
+    assert Options().changed(outputs=[home / "figures", home / "*.csv"]).outputs == ("figures", "*.csv")
+    with pytest.raises(ValueError, match="in the task's folder"):
+        Options().changed(outputs=home.parent / "up")
+
+
 def test_a_stranger_can_write_only_what_outputs_names(home):
     files = OutputFiles(home / "pymw_files")
     task = Future(None, None, None, Options().changed(outputs=["*.csv", "*/config"], in_place=True), Owner())
@@ -143,6 +151,18 @@ def test_the_hint_has_the_whole_line(generic, caplog):
         future = generic.submit(count, "data")
         assert (future.result(60), future.stderr) == (0, "")
     assert caplog.text.count("send it with files=['data/']") == 1
+
+
+@pytest.mark.parametrize(("name", "lines"), [("a/x.txt", ["files", "outputs"]), ("a/new.txt", ["outputs"])])
+def test_a_path_that_a_volunteer_s_sandbox_refuses_gives_the_hint(home, name, lines, caplog):
+    Path("sandbox").write_text("only a word of the message")
+    error = pymw.LoadError(
+        f"its sandbox does not allow: {PermissionError(13, 'Permission denied', str(home / name))}"
+    )
+    task = Future(SimpleNamespace(name="read", function=read), None, None, Options(), Owner())
+    OutputFiles(home / "pymw_files").explain(task, ending.Ending(ending.LOST), error, may_be_here=False)
+    said = "".join(getattr(error, "__notes__", ())) + caplog.text
+    assert re.findall(r"(\w+)=\['a/'\]", said) == lines
 
 
 @pytest.mark.parametrize(

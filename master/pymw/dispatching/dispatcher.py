@@ -332,7 +332,7 @@ class Dispatcher(Settler):
             if task.options.outputs:
                 end = self._files.keep(task, end)  # noqa: PLW2901
             value, error = results.value_of(end, read)
-            if end.stderr or end.status == ending.EXCEPTION:
+            if end.stderr or error is not None:
                 self._files.explain(task, end, error, self._interface.in_place or self._interface.in_process)
             if error is None or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))

@@ -18,7 +18,7 @@ from pymw_worker import outputs, text
 from pymw_worker.places import MISSED
 
 from pymw import terminal
-from pymw.errors import CommandFailed
+from pymw.errors import CommandFailed, LoadError
 from pymw.programs.task_folder import is_hidden
 from pymw.tasks.ending import Ending
 from pymw.tasks.file_names import relative_name
@@ -70,9 +70,10 @@ def explain(
         written = [name for name in map(_writable, named) if name]
         if not (writes and written):
             hint = _for_inputs([path for name in named + missed for path in _here(name)], options, as_flags)
-        if written and not hint and (writes or type(error) is CommandFailed):
-            hint = "The task runs in another folder than the program. If it writes there, set "
-            hint += outputs_line(written, options, as_flags)
+        # A LoadError has no traceback, so a file that exists may be an old output, too.
+        if written and (type(error) is LoadError or (not hint and (writes or type(error) is CommandFailed))):
+            hint += "\n" if hint else "The task runs in another folder than the program. "
+            hint += f"If it writes there, set {outputs_line(written, options, as_flags)}"
         if hint and error is not None and sys.version_info >= (3, 11):
             BaseException.add_note(error, hint)
             return ""
@@ -104,6 +105,7 @@ def _named_by(error: BaseException | None) -> list[str]:
     lines = [] if error is None else text.message_of(error)[-2000:].split("\n")
     if type(error) is CommandFailed:  # each line begins with the program's name
         lines = [re.sub(r"^(.* exit status \d+: )?\S+: ", "", line) for line in lines]
+    lines = [line.rpartition("[Errno ")[2] for line in lines]  # a word before it may be a folder's name, too
     words = [word for line in lines if _NOT_FOUND.search(line) for word in _WORDS.findall(line)]
     return [quoted or plain.rstrip(".") for quoted, plain in words if quoted or plain.rstrip(".")][:100]
 

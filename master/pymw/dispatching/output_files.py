@@ -25,7 +25,7 @@ from pymw_worker import outcome, outputs
 
 from pymw import terminal
 from pymw.dispatching import file_hints
-from pymw.errors import InterfaceError
+from pymw.errors import InterfaceError, LoadError
 from pymw.future import Future
 from pymw.programs.command import Command
 from pymw.programs.task_folder import is_hidden
@@ -216,7 +216,8 @@ class OutputFiles:
         if task.done() or (may_be_here and not (options.files or options.outputs)):
             return
         missed = file_hints.take_missed(end)
-        raised = error if end.status == ending.EXCEPTION else None
+        # If a volunteer's sandbox refuses a path, that is no result, as another computer may allow it.
+        raised = error if end.status == ending.EXCEPTION or isinstance(error, LoadError) else None
         if raised is not None or (missed and (task.work.name, "files") not in self._warned):
             hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task))
             if hint and self._is_first(task, "files"):

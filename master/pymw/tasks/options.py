@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from os import PathLike, fspath
+from pathlib import Path
 from types import ModuleType
 from typing import Any, TypedDict
 
@@ -67,6 +68,8 @@ def _outputs(name: str, value: Any) -> tuple[str, ...]:
     patterns = []
     for item in _several(name, value, 'names in the task\'s folder, such as "*.csv"', str, PathLike):
         typed = fspath(item).replace("\\", "/")
+        if Path(typed).is_absolute():  # as the program has it, such as Path("figures").resolve()
+            typed = file_names.relative_name(typed) or typed
         parts = [part for part in typed.split("/") if part not in ("", ".")]
         if not typed or typed.startswith("/") or ":" in typed or ".." in parts or not typed.isprintable():
             raise ValueError(f"{name} holds {item!r}: it must be the name of a file in the task's folder")

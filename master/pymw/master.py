@@ -168,9 +168,12 @@ class Master(concurrent.futures.Executor):
         self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
     ) -> Future[Any]:
         """Return a task that is not submitted yet. Raises FunctionError."""
+        keyed = None
         if isinstance(fn, Command) and not self._interface.in_process:
             if self._interface.in_place and not (options.outputs or options.files):
                 fn = fn.in_place
+            elif fn.is_from_shell and options.in_place:  # it has versions, as its tasks change their files
+                keyed = tuple(map(str, args)), {name: str(value) for name, value in kwargs.items()}
             args, kwargs, large = fn.sendable(args, kwargs)
             options = options.changed(files=(*options.files, *large.items())) if large else options
         if options.outputs and self._interface.in_process:
@@ -186,7 +189,7 @@ class Master(concurrent.futures.Executor):
         work = self._functions.get(fn, options)
         bundle, call = self._interface.prepare(work, args, kwargs)
         task = self._task_class(work, bundle, call, options, self._dispatcher)
-        self._dispatcher.identify(task, args, kwargs)
+        self._dispatcher.identify(task, *keyed or (args, kwargs))
         return task
 
     def _add(self, task: Future[Any]) -> None:

@@ -183,6 +183,22 @@ def test_a_run_repeats_a_task_only_if_the_user_has_changed_its_files(here: Path)
     assert "a and 1 more changed while the run's tasks ran" in done.stderr
 
 
+def test_outputs_that_are_put_in_place_are_no_new_input_for_the_run(here: Path) -> None:
+    for name in "ab":
+        (here / name).write_text("b")
+    command = ["map", "-n", 1, "--run", "r", "--in-place", "--outputs", "?", "sed", "-i", "s/b/bb/"]
+    pymw(here, *command, ":::", *"ab")
+    (here / "b").write_text("new b")
+    pymw(here, *command, ":::", *"ab")
+    assert [(here / name).read_text() for name in "ab"] == ["bb", "new bb"]
+
+
+def test_no_hint_asks_for_a_file_that_was_sent_as_an_argument(here: Path) -> None:
+    (here / "a").write_text("b")
+    done = pymw(here, "map", "-i", "generic", "--raw", "--files", "sim", "cat", ":::", "a")
+    assert (done.stdout, done.stderr) == ("b", "")
+
+
 def test_programs_and_folders_among_the_arguments_are_sent(here: Path) -> None:
     (here / "samples" / "a").mkdir(parents=True)
     (here / "samples" / "a" / "reads.txt").write_text("ACGT")

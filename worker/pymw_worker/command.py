@@ -65,10 +65,11 @@ class Command(object):
         """Run it in a task's folder; write its output to the task's own as well. See `run`."""
         files = []
         # Text is only a part of the task's key; None is a large file, which has come with the code bundle.
+        # These files are looked up with lexists, which places.py does not count as the task's own search.
         for name, content in kwargs.pop("pymw_files", {}).items():
             if content is None and os.path.islink(name):
                 _copy_link(name)
-            elif isinstance(content, text.BYTES) and not os.path.exists(name):  # or it is the user's own
+            elif isinstance(content, text.BYTES) and not os.path.lexists(name):  # or it is the user's own
                 _write(name, content)
                 files.append((name, content))
         for name in self.runnable:
@@ -79,7 +80,7 @@ class Command(object):
             return self.run(args, kwargs, True)
         finally:
             for name, content in files:  # otherwise they would count as output files
-                if _has(name, content):
+                if os.path.lexists(name) and _has(name, content):
                     os.remove(name)
 
     def run(self, args, kwargs, to_repeat=False):

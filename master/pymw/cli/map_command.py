@@ -140,7 +140,7 @@ class _Tasks:
         self._program, self._options, self._printer = program, options, printer
         self._width = interface.chunk_width or interface.width
         self._sends_files = not interface.in_place or bool(options.outputs or options.files)
-        self._inputs = inputs if options.run and not self._sends_files else None
+        self._inputs = inputs if options.run and (options.in_place or not self._sends_files) else None
         self._events: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._asked = threading.Semaphore(0)
         self._open: dict[int, tuple[Call, int]] = {}  # with the bytes of its arguments, by number
@@ -154,7 +154,8 @@ class _Tasks:
             if self._open:  # after --halt
                 self._master.cancel()
         finally:
-            if self._inputs is not None:  # also after Ctrl-C: a finished task must not be repeated
+            # Also after Ctrl-C: a task that has changed its files here must not be repeated.
+            if self._inputs is not None and not self._sends_files:
                 self._master.cancel()
             while not self._events.empty():
                 if isinstance(event := self._events.get(), tuple):
@@ -251,7 +252,10 @@ def _master(options: argparse.Namespace, interface: Interface) -> Master:
 
 def _combinations(sources: list[Iterable[str]]) -> Iterator[Call]:
     if not sources:
-        raise ArgumentError("arguments are missing: add ::: VALUE ... after the command, or --from TABLE")
+        raise ArgumentError(
+            "arguments are missing: add ::: VALUE ... after the command, :::: - for the lines of standard "
+            "input, or --from TABLE"
+        )
     fields = [str(number) for number in range(1, len(sources) + 1)]
     return (dict(zip(fields, values, strict=True)) for values in map_arguments.combinations(sources))
 

@@ -1,8 +1,8 @@
 """Tells a run of `pymw map` whether the files that its arguments name have changed.
 
-Tasks in the user's own folder may change or remove their input, as `sed -i` and `gzip` do. That must not
-count as new input. So the key of a task has a version of each file, which changes only if the file differs
-from what the tasks have left.
+Tasks in the user's own folder, or with --in-place, may change or remove their input, as `sed -i` and `gzip`
+do. That must not count as new input. So the key of a task has a version of each file, which changes only if
+the file differs from what the tasks have left.
 """
 
 from __future__ import annotations

@@ -121,7 +121,7 @@ class Command:
         Raises TypeError or ValueError for wrong arguments, FunctionError for a file that cannot be read.
         """
         kwargs = dict(kwargs)
-        files: dict[str, bytes | str | Path] = kwargs.pop("pymw_files", {})
+        files: dict[str, bytes | str | Path] = dict(kwargs.pop("pymw_files", {}))
         args = tuple(self._plain(value, files) for value in args)
         kwargs = {name: self._plain(value, files) for name, value in kwargs.items()}
         self._here.line(args, kwargs)

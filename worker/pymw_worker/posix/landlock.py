@@ -78,8 +78,11 @@ def enter(slot, readable, network, scratch):
     if rules < 0:
         return 0
     try:
-        for path in _READABLE + _settings() + list(readable):
+        for path in _READABLE + list(readable):
             _allow(rules, path, _READ)
+        for path in _settings():
+            for part, rights in _public(os.path.realpath(path)):
+                _allow(rules, part, rights)
         for path in _DEVICES + _graphics():
             _allow(rules, path, everything & ~_EXECUTE)
         for path in network and _RESOLVERS or ():
@@ -150,6 +153,26 @@ def _settings():
     for before, _, after in [pattern.partition("*") for pattern in _SETTINGS if "*" in pattern]:
         paths += ["/etc/" + name for name in names if name.startswith(before) and name.endswith(after)]
     return paths
+
+
+def _public(path):
+    """Return paths and rights that cover what every user may read of a file or a folder.
+
+    Keys lie among the settings (/etc/ssl/private), and a client may run as root, as in a container.
+    """
+    try:
+        mode = os.lstat(path).st_mode
+    except EnvironmentError:
+        return []
+    if not mode & stat.S_IROTH:
+        return []
+    if stat.S_ISDIR(mode):
+        paths = [path + "/" + name for name in _names_in(path)]
+        parts = [part for each in paths for part in _public(each)]
+        if parts != [(each, _READ) for each in paths]:
+            # A rule for a link would open its target.
+            return [(path, _READ_FOLDER)] + [part for part in parts if not os.path.islink(part[0])]
+    return [(path, _READ)]
 
 
 def _graphics():

@@ -28,13 +28,15 @@ code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *rule) for rule
 prctl = ctypes.CDLL(None).prctl
 assert prctl(38, 1, 0, 0, 0) == prctl(22, 2, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
 """
-# The same, in a namespace of the worker's own. The checkout may be in /tmp, so its files stay.
-READ_ONLY_TMP = """
+# The same for mounts, in a namespace of the worker's own.
+MOUNTS = """
 import ctypes, subprocess
 assert ctypes.CDLL(None).unshare(0x20000) == 0
-for arguments in ("--make-rprivate /", "--rbind /tmp /tmp", "-o remount,bind,ro /tmp"):
+for arguments in ["--make-rprivate /"] + %r:
     subprocess.check_call(["mount", *arguments.split()])
 """
+# The checkout may be in /tmp, so its files stay.
+READ_ONLY_TMP = MOUNTS % ["--rbind /tmp /tmp", "-o remount,bind,ro /tmp"]
 UNSHARE = 272 if os.uname().machine == "x86_64" else 97
 
 
@@ -107,6 +109,7 @@ def task():
     os.chmod("solver", 0o755)
     subprocess.call("./solver")
 """
+HANDLED = "def task():\n    try:\n        %s\n    except Exception as error:\n        %s\n"
 
 
 @pytest.mark.parametrize(
@@ -115,8 +118,10 @@ def task():
         (LOADER, "needs another C library"),
         ("def task():\n    open('/etc/hostname')\n", "outside of their folder: "),
         ('def task():\n    raise RuntimeError("can\'t start new thread")\n', "this computer refused"),
+        ("import pwd\ndef task():\n    pwd.getpwuid(987654)\n", "this computer refused"),
+        (HANDLED % ("open('/etc/hostname')", "raise ValueError('no settings')"), "outside of their folder: "),
     ],
-    ids=["loader", "sandbox", "threads"],
+    ids=["loader", "sandbox", "threads", "user", "reworded"],
 )
 def test_what_a_computer_refuses_goes_to_another_one(jobs: Jobs, source: str, reason: str) -> None:
     job = jobs(source)
@@ -128,6 +133,49 @@ def test_what_a_computer_refuses_goes_to_another_one(jobs: Jobs, source: str, re
 def test_what_is_missing_everywhere_is_the_program_s_exception(jobs: Jobs, call: str) -> None:
     job = jobs(f"def task():\n    {call}\n")
     assert job.run() == 0 and job.outcome().type == "FileNotFoundError"
+
+
+def test_a_missing_package_is_found_behind_a_library_s_own_words(jobs: Jobs) -> None:
+    job = jobs(HANDLED % ("import no_such_module", "raise ImportError('install it') from error"))
+    assert job.run() == 206 and "no_such_module" in job.outcome().message
+
+
+@pytest.mark.parametrize("fallback", ["int('x')", "__import__('fractions').Fraction('x')"])
+def test_an_error_in_a_fallback_is_the_program_s_exception(jobs: Jobs, fallback: str) -> None:
+    job = jobs(HANDLED % ("import no_such_module", fallback))
+    assert job.run() == 0 and job.outcome().type == "ValueError"
+
+
+def test_a_slot_that_runs_no_programs_is_the_computer_s_fault(jobs: Jobs) -> None:
+    job = jobs(
+        "import shutil, subprocess\ndef task():\n    subprocess.call(shutil.copy('/bin/true', './a'))\n"
+    )
+    before = MOUNTS % ["--bind . .", "-o remount,bind,noexec ../0"] + "import os\nos.chdir('../0')\n"
+    job.start("--retry", boot=before + BOOT)
+    assert job.wait() == 206 and "runs no programs" in job.outcome().message
+
+
+KEYS = """
+import os
+def task():
+    found = []
+    for name in ("openssl.cnf", "link", "key", "private/key", "certs/a", "certs/key"):
+        try:
+            found.append(open("/etc/ssl/" + name).read().strip())
+        except PermissionError:
+            pass
+    return found, sorted(os.listdir("/etc/ssl/certs"))
+"""
+
+
+def test_a_task_reads_no_key_among_the_settings(jobs: Jobs) -> None:
+    fill = (
+        "cd /etc/ssl; umask 22; mkdir certs; mkdir -m 710 private; ln -s key link;"
+        "for name in openssl.cnf key private/key certs/a certs/key; do echo $name > $name; done;"
+        "chmod 640 key certs/key"
+    )
+    before = MOUNTS % ["-t tmpfs none /etc/ssl"] + f"subprocess.check_call({fill!r}, shell=True)"
+    assert value(jobs(KEYS), before) == (["openssl.cnf", "certs/a"], ["a", "key"])
 
 
 def test_the_client_can_remove_all_that_a_task_leaves(jobs: Jobs) -> None:

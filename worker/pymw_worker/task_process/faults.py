@@ -8,6 +8,7 @@ computer may succeed.
 import errno
 import os
 import re
+import stat
 import sys
 
 from pymw_worker import durable, text
@@ -20,6 +21,9 @@ _BROKEN = [
     for name in ("EIO", "ENOSPC", "EROFS", "EDQUOT", "ENFILE", "ESTALE")
     if hasattr(errno, name)
 ]
+# Refusals without an errno: no more threads; the client's user is in no table, as with `docker run --user`.
+_REFUSALS = ((RuntimeError, "start new thread"), (KeyError, "getpwuid(): "), (KeyError, "getgrgid(): "))
+_MOST_CAUSES = 10  # they may form a circle
 # The files of the innermost frame if a module's file cannot be used.
 _IMPORT_SYSTEM = ("<frozen importlib._bootstrap_external>", "<frozen zipimport>")
 _LIBRARY = os.path.dirname(os.__file__) + os.sep
@@ -42,9 +46,51 @@ def of_computer(error, frames, slot, folder):
     Without a client, no other computer can run the task: the exception is the result. frames: its traceback.
     folder: the absolute path of the task's folder, which has the program's modules.
     """
-    kind = type(error)  # isinstance would call the exception's own code
-    if not issubclass(kind, Exception) or not os.path.exists(os.path.join(slot, init_data.NAME)):
+    if not os.path.exists(os.path.join(slot, init_data.NAME)):
         return None
+    for _ in range(_MOST_CAUSES):
+        if not issubclass(type(error), Exception):  # isinstance would call the exception's own code
+            break
+        fault = _fault(error, frames, slot, folder)
+        if fault:
+            return fault
+        error = _cause(error, frames)
+        frames = _field(error, "__traceback__")
+    return None
+
+
+def _cause(error, frames):
+    """Return the exception that a library has reworded as this one, or None.
+
+    That is the one after `from`, or the one whose own handler has raised it. A function that the handler has
+    called is a fallback, and its errors are its own.
+    """
+    cause, handled = _field(error, "__cause__"), _field(error, "__context__")
+    if cause is not None or _field(error, "__suppress_context__"):
+        return cause
+    while frames is not None and frames.tb_next is not None:
+        frames = frames.tb_next
+    handler = _field(handled, "__traceback__")
+    if frames is None or handler is None or handler.tb_frame is not frames.tb_frame:
+        return None
+    import opcode
+
+    # An operation that fails in a handler is no rewording.
+    if frames.tb_frame.f_code.co_code[frames.tb_lasti] != opcode.opmap["RAISE_VARARGS"]:
+        return None
+    return handled
+
+
+def _field(error, name):
+    """Return what Python 3 has noted in an exception, without calling the exception's code; or None."""
+    if error is None or not hasattr(BaseException, name):
+        return None
+    return getattr(BaseException, name).__get__(error)
+
+
+def _fault(error, frames, slot, folder):
+    """Return an Unloadable if the computer caused this very exception, otherwise None."""
+    kind = type(error)
     # Before the imports: another Python would be refused the same, and then hide this reason with its own.
     refusal = _refusal(kind, error, slot)
     if refusal:
@@ -59,7 +105,8 @@ def of_computer(error, frames, slot, folder):
 def _refusal(kind, error, slot):
     """Return a sentence with %s for the message, if an error is this computer's refusal; otherwise None."""
     number = issubclass(kind, EnvironmentError) and error.errno
-    if number in _BROKEN or (kind is RuntimeError and "start new thread" in text.message_of(error)):
+    is_named = [words for each, words in _REFUSALS if kind is each and words in text.message_of(error)]
+    if number in _BROKEN or is_named:
         return "this computer refused what the task needs: %s"
     path = number and error.filename
     if type(path) is not str:
@@ -67,6 +114,8 @@ def _refusal(kind, error, slot):
     # For a program whose loader is missing, the system says that the program itself is (execve(2)).
     if number in (errno.ENOENT, errno.ENOEXEC) and _is_foreign_program(path, number):
         return "this computer cannot run a program, which needs another C library or processor: %s"
+    if number == errno.EACCES and _is_forbidden_program(path):
+        return "this computer runs no programs from that disk: %s"
     own = [os.path.realpath(folder) for folder in (slot, os.environ.get("TMPDIR", slot))]
     if number == errno.EACCES and not [folder for folder in own if _is_own(os.path.realpath(path), folder)]:
         return "this computer or its sandbox does not let tasks use a file outside of their folder: %s"
@@ -84,6 +133,11 @@ def _is_foreign_program(name, number):
             is_refused = number == errno.ENOEXEC or (loader and not os.path.exists(loader.group(1)))
             return head.startswith("\x7fELF") and bool(is_refused)
     return False
+
+
+def _is_forbidden_program(path):
+    """Return whether the system refuses to run a file whose mode allows it, as on a disk mounted noexec."""
+    return os.path.isfile(path) and os.stat(path).st_mode & stat.S_IXUSR and not os.access(path, os.X_OK)
 
 
 def is_of_program(error):

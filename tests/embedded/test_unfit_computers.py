@@ -9,7 +9,7 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
 from pymw.boinc.embedded.records.job_queries import Failure, Success
-from pymw.boinc.embedded.validation import deadlines
+from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol.jobs import Workunit
 
 from tests.embedded.played import Played
@@ -51,6 +51,20 @@ def test_the_task_waits_for_an_active_computer_and_the_reason_is_known(
     fit.ask(0)
     assert isinstance(project.finished(["wu"])[0].outcome, Success)
     assert sorted(host.errors for host in project.hosts()) == [0, 1], "only now is it the computer's fault"
+
+
+@pytest.mark.parametrize(("unfit", "ends"), [(3, False), (4, True)])
+def test_unfit_computers_do_not_use_up_the_attempts_unless_they_are_very_many(
+    project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch, unfit: int, ends: bool
+) -> None:
+    monkeypatch.setattr(transitions, "UNFIT_EXCUSED", 3)
+    fit = play()
+    fit.ask(0)
+    submit(max_total_results=1)
+    for _ in range(unfit):
+        give_back(play())
+    fit.ask()
+    assert (bool(project.finished(["wu"])), bool(fit.tasks)) == (ends, not ends)
 
 
 def test_the_task_fails_when_the_other_computer_is_silent(

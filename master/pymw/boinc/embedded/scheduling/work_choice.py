@@ -26,6 +26,7 @@ from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload, lacki
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 
@@ -67,7 +68,9 @@ FROM (
     ORDER BY deadline LIMIT {_EXAMINED}
 ) AS held JOIN host ON host.id = held.host JOIN workunit ON workunit.id = held.workunit
 WHERE NOT {_HEARD_OF} AND canonical IS NULL AND error_mask = 0
-AND results < max_total_results
+AND results < max_total_results + (
+    SELECT min(count(*), {transitions.UNFIT_EXCUSED}) FROM result
+    WHERE workunit = held.workunit AND fault = {Fault.UNFIT:d})
 AND NOT EXISTS (
     SELECT 1 FROM result
     WHERE workunit = held.workunit AND (host = :host OR account = :account) AND {deadlines.COUNT})

@@ -25,6 +25,9 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 PER_OPERATION = 200 / (86_400 * 1e9)
 LIMIT = 1e6  # for one result
+# Up to this many computers that were unfit for a workunit do not count towards its max_total_results. Without
+# a limit, a program that loads nowhere would visit every computer of a large project.
+UNFIT_EXCUSED = 100
 _CLAIMS = """
 SELECT result.id, result.host, result.account, result.credit, result.elapsed, host.fpops,
     result.received - result.sent AS away
@@ -65,8 +68,8 @@ class WorkunitFacts:
     """The facts that count about a workunit.
 
     target_nresults: results that are made at first. min_quorum: how many must agree. max_error_results: task
-    errors that are tolerated. max_total_results: results that are ever made. canonical: id of the canonical
-    result. error_mask: why it failed.
+    errors that are tolerated. max_total_results: results that are ever made, besides UNFIT_EXCUSED.
+    canonical: id of the canonical result. error_mask: why it failed.
     """
 
     target_nresults: int = 1
@@ -133,7 +136,8 @@ def _ask_for_more(
     if successes >= workunit.min_quorum:  # they do not agree: more of the same kind may decide it
         wanted = workunit.min_quorum - agreeing
     needed = max(0, wanted - pending)
-    allowed = workunit.max_total_results - len(results)
+    excused = min(UNFIT_EXCUSED, sum(each.fault == Fault.UNFIT for each in results))
+    allowed = workunit.max_total_results + excused - len(results)
     if needed > 0 and allowed <= 0:
         # Those under way, or late, may still complete it.
         if pending + agreeing < workunit.min_quorum or pending == 0:

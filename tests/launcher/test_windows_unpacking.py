@@ -3,7 +3,6 @@
 import random
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -354,10 +353,8 @@ class TestManyFiles:
     @pytest.mark.timeout(3600)
     def test_they_do_not_exhaust_32_bits(self, windows: WindowsApplication, runtime: Path) -> None:
         embed(windows, runtime, {f"Lib/site-packages/p{n // 100}/module_{n}.py": b"" for n in range(100_000)})
-        for _ in ("unpacks", "finds it"):
-            argv = [windows.program(), "--python", "{}.{}".format(*sys.version_info)]
-            done = windows.wine.run(argv, windows.slot, windows.variables(), timeout=1500)
-            stderr = done.stderr + "".join(path.read_text() for path in windows.slot.glob("stderr.txt"))
-            assert windows.started() is not None and windows.runtime().is_dir(), stderr
-            (windows.slot / "started.txt").unlink()
-            print(stderr)
+        # In one session: Wine loses the registry, and the runtime's seal in it, with the last program.
+        starts = "result['starts'] = [subprocess.run(command, stderr=-1, check=True).stderr for _ in (1, 2)]"
+        first, second = windows.drive(runtime, starts, timeout=3000)["starts"]
+        assert b"unpacked" in first and b"unpacked" not in second
+        assert windows.started() is not None

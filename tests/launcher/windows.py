@@ -43,7 +43,7 @@ class WindowsApplication(Application):
         argv = [*before, self.program(), *arguments]
         return self.wine.run(argv, self.slot, self.variables(environment), timeout=120)
 
-    def drive(self, python: Path, code: str, *arguments: str) -> dict[str, Any]:
+    def drive(self, python: Path, code: str, *arguments: str, timeout: float = 120) -> dict[str, Any]:
         """Run code in a Windows Python, in the slot, and return what it puts into `result`.
 
         The code finds the launcher's command in `command`.
@@ -53,7 +53,7 @@ class WindowsApplication(Application):
         end = "\nopen('driven.txt', 'w', encoding='utf-8').write(ascii(result))\n"
         script.write_text(begin + code + end, encoding="utf-8")
         argv = [self.wine.path(python / "python.exe"), self.wine.path(script), self.program(), *arguments]
-        done = self.wine.run(argv, self.slot, self.variables(), timeout=120)
+        done = self.wine.run(argv, self.slot, self.variables(), timeout=timeout)
         assert done.returncode == 0, done.stderr
         found = eval((self.slot / "driven.txt").read_text(encoding="utf-8"), {"__builtins__": {}})
         assert isinstance(found, dict)

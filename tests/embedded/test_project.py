@@ -294,13 +294,13 @@ class TestTime:
         submit(delay_bound=0.5, rsc_fpops_est=1e8)
         client = play()
         client.ask()
-        client.fail("wu_0", 206)
+        client.fail("wu_0", -185)
         client.ask()
         assert project.wait_for_news(0, 10)
         (finished,) = project.finished_since(0)
         assert isinstance(finished.outcome, Failure)
         assert finished.outcome.mask == ErrorMask.COULDNT_SEND
-        assert [attempt.exit_status for attempt in finished.outcome.attempts] == [206]
+        assert [attempt.exit_status for attempt in finished.outcome.attempts] == [-185]
 
 
 class TestStrangers:

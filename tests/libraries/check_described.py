@@ -323,6 +323,7 @@ def of_sympy():
 
     x = sympy.Symbol("x", positive=True)
     yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
+    yield x + sympy.O(x**2)
     a, b = sympy.symbols("a b")
     yield from (sympy.CRootOf(x**5 - x + 1, 1), sympy.Dict({x: 1}), sympy.Equivalent(a, b), a ^ b)
     from sympy.physics import units, vector

@@ -59,7 +59,8 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)
     if issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp | sympy.MatrixExpr):
-        return cls._from_args(parts, all(part.is_commutative for part in parts))
+        # As in Add.flatten, the O(x) of a series does not count.
+        return cls._from_args(parts, all(part.is_commutative or part.is_Order for part in parts))
     made = sympy.Basic.__new__(cls, *parts)
     _complete(made, parts)
     check_set(made, "__new__")

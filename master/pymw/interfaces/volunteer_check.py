@@ -62,7 +62,7 @@ class StateComparison(states.Comparison):
             sys.modules["rdkit.Chem"].GetSymmSSSR(value := cls(value))
         try:
             itself, parts = super().instance(value)
-        except TypeError:  # such as a lock among the attributes
+        except Exception:  # such as a lock among the attributes, or a __getstate__ that fails
             return cls, {}
         left_out = {
             n for start, ns in EXCEPTIONS.items() for name in names if name.startswith(start) for n in ns

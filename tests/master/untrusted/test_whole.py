@@ -159,3 +159,12 @@ def test_generic_warns_once_of_each_difference_and_refusal(caplog):
     check.check(values.dumps({"a": 1}), {"a": 2})
     refusal, difference = caplog.messages
     assert "would fail" in refusal and difference.endswith("dict would differ from the real one in value.a")
+
+
+class Unpicklable:
+    def __getstate__(self):
+        raise RuntimeError("as a ring of sympy does")
+
+
+def test_a_part_that_cannot_be_pickled_is_no_difference():
+    assert StateComparison().where([Unpicklable()], [Unpicklable()]) is None

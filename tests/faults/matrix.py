@@ -14,14 +14,13 @@ PLACES = ("native", "32-bit", "Wine", "real client")
 INTRODUCTION = """\
 # The fault matrix
 
-Faults of volunteers' machines, and whether PyMW's launcher and worker withstand them. Made by
-`make fault-matrix` from a run of the tests that are marked `@pytest.mark.fault`. The names of the faults,
-and the reasons where there is no test, are in [catalogue.toml](../tests/faults/catalogue.toml);
-[testing.md](testing.md) says how to add one.
+The faults of volunteers' machines that launcher and worker withstand. `make fault-matrix` writes this page
+from a run of the tests; in each linked file, `@pytest.mark.fault` names the fault on the tests that provoke
+it. [catalogue.toml](../tests/faults/catalogue.toml) lists the faults; [testing.md](testing.md) says how to
+add one.
 
-*native*: 64-bit Linux. *32-bit*: a 32-bit Linux, or a root with nothing in it but our package. *Wine*:
-32-bit Windows, as far as Wine shows it. *real client*: an unmodified BOINC client; else one is played,
-message by message.
+*native*: 64-bit Linux. *32-bit*: a 32-bit Linux, or a root that has only our package. *Wine*: 32-bit
+Windows under Wine. *real client*: an unmodified BOINC client, where the others use a fake one.
 """
 
 
@@ -53,27 +52,27 @@ def render(catalogue: Catalogue, cases: Sequence[Case], folder: Path, machine: s
     held = sum(bool(found) and all(c.outcome == "passed" for c in found) for found in faults.values())
     lines = [INTRODUCTION, f"{machine}: {held} of {len(faults)} faults held, {len(cases)} test cases."]
     for heading, group in catalogue.groups.items():
-        lines += ["", f"## {heading}", "", "| fault | where | tests | outcome | repeats |"]
-        lines += ["|---|---|---|---|---|"]
+        lines += ["", f"## {heading}", "", "| fault | where | tests | outcome |", "|---|---|---|---|"]
         lines += [_row(catalogue, fault, faults[fault], folder) for fault in group]
     return "\n".join([*lines, ""])
 
 
 def _row(catalogue: Catalogue, fault: str, cases: Sequence[Case], folder: Path) -> str:
     if fault in catalogue.untested:
-        return f"| {fault} | | | no test: {catalogue.untested[fault]} | |"
+        return f"| {fault} | | | no test: {catalogue.untested[fault]} |"
     places = [place for place in PLACES if any(place in case.places for case in cases)]
     if fault in catalogue.windows:
         places.append(f"on Windows: {catalogue.windows[fault]}")
-    cells = [fault, ", ".join(places), "; ".join(_links(cases, folder)), _outcome(cases), shown(total(cases))]
+    outcome = ": ".join(filter(None, [_outcome(cases), shown(total(cases))]))
+    cells = [fault, ", ".join(places), ", ".join(_links(cases, folder)), outcome]
     return "| " + " | ".join(cells) + " |"
 
 
 def _links(cases: Sequence[Case], folder: Path) -> Iterator[str]:
-    for (path, name), number in Counter((case.path, case.name) for case in cases).items():
+    for path, number in Counter(case.path for case in cases).items():
         times = f" ×{number}" if number > 1 else ""
-        words = name.removeprefix("test_").replace("_", " ")
-        yield f"[{words}]({Path(os.path.relpath(path, folder)).as_posix()}){times}"
+        link = Path(os.path.relpath(path, folder)).as_posix()
+        yield f"[{link.removeprefix('../tests/')}]({link}){times}"
 
 
 def _outcome(cases: Sequence[Case]) -> str:

@@ -49,15 +49,14 @@ def test_the_page_tells_where_by_which_tests_and_how_often(
     done = pytester.runpytest("--fault-matrix", "page.md")
     done.stdout.fnmatch_lines(["held: 20 aborts", "written: page.md"])
     page = (pytester.path / "page.md").read_text()
-    links = "[good one](test_it.py) ×2; [bad one](test_it.py)"
-    assert f"| aborted | native, Wine | {links} | 2 passed, 1 failed | 20 aborts |" in page
-    assert "| prints 100 MB | Wine | [bad one](test_it.py) | 1 failed |  |" in page
+    assert "| aborted | native, Wine | [test_it.py](test_it.py) ×3 | 2 passed, 1 failed: 20 aborts |" in page
+    assert "| prints 100 MB | Wine | [test_it.py](test_it.py) | 1 failed |" in page
 
 
 def test_a_fault_without_a_test_stands_there_with_its_reason() -> None:
     known = catalogue.Catalogue({"All": ("one", "two")}, {"one": "too dear"}, {"two": "no such thing"})
     case = Case(Path("/a/tests/test_x.py"), "test_x", ("two",), ("native",), "passed")
     page = matrix.render(known, [case], Path("/a/docs"), "Here")
-    assert "| one | | | no test: too dear | |" in page
-    assert "| two | native, on Windows: no such thing | [x](../tests/test_x.py) | held |  |" in page
+    assert "| one | | | no test: too dear |" in page
+    assert "| two | native, on Windows: no such thing | [test_x.py](../tests/test_x.py) | held |" in page
     assert "Here: 1 of 2 faults held, 1 test cases." in page

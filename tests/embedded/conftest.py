@@ -26,7 +26,7 @@ from pymw_packager.client_process import free_port
 
 from tests.bench.packages import Packages
 from tests.embedded import filled
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 from tests.embedded.site import Site
 
@@ -161,10 +161,10 @@ def http(project: Project, packages: Packages) -> Iterator[httpx.Client]:
 
 
 @pytest.fixture
-def play(project: Project, http: httpx.Client) -> Callable[..., Played]:
+def play(project: Project, http: httpx.Client) -> Callable[..., FakeVolunteer]:
     """Creates simulated clients, each with its own identity."""
     count = itertools.count()
-    return lambda **options: Played(http, project.volunteer_key(), f"{next(count):032x}", **options)
+    return lambda **options: FakeVolunteer(http, project.volunteer_key(), f"{next(count):032x}", **options)
 
 
 @pytest.fixture

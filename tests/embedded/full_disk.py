@@ -13,7 +13,7 @@ from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import ProjectError
 
 from tests.embedded.conftest import served
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 
 
 def fill(path: Path) -> None:
@@ -37,13 +37,13 @@ def main(folder: Path, version: Path) -> None:
             served(project) as port,
             httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=30, trust_env=False) as http,
         ):
-            worker = Played(http, project.volunteer_key(), "f" * 32)
+            worker = FakeVolunteer(http, project.volunteer_key(), "f" * 32)
             worker.ask(1)
             (name,) = worker.tasks
             (file, (certificate, limit)) = next(iter(worker.tasks[name].outputs.items()))
             filler = folder / "filler"
             fill(filler)
-            refused = Played(http, project.volunteer_key(), "e" * 32)
+            refused = FakeVolunteer(http, project.volunteer_key(), "e" * 32)
             assert http.post("/pymw/cgi", content=refused.request()).status_code == 503
             assert worker.upload(file, b"value", certificate, limit) == "1"  # later
             try:

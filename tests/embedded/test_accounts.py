@@ -7,7 +7,7 @@ import pytest
 from pymw.boinc.embedded.http import app
 from pymw.boinc.embedded.project import Project
 
-from tests.embedded.played import Played, Reply
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
 PASSWORD = hashlib.md5(b"secretv@example.org", usedforsecurity=False).hexdigest()
 WRONG = hashlib.md5(b"other", usedforsecurity=False).hexdigest()
@@ -59,14 +59,14 @@ def test_what_cannot_be_is_an_error_of_the_protocol(
 
 def test_a_key_and_its_weak_form_attach_and_no_other(project: Project, http: httpx.Client) -> None:
     key = create(http).value("authenticator")
-    client = Played(http, key, "c0")
+    client = FakeVolunteer(http, key, "c0")
     reply = client.ask(0)
     assert (reply.value("hostid"), reply.value("user_name")) == ("1", "V &amp; &lt;co&gt;")
     with project._reading() as db:
         password = db.execute("SELECT password FROM account WHERE id = 3").fetchone()[0]
     weak = hashlib.md5((key + password).encode(), usedforsecurity=False).hexdigest()
     for cpid, (is_valid, text) in enumerate([(True, f"3_{weak}"), (False, f"2_{weak}"), (False, f"3_{key}")]):
-        reply = Played(http, text, f"d{cpid}").ask(0)
+        reply = FakeVolunteer(http, text, f"d{cpid}").ask(0)
         assert (reply.value("hostid") != "") == is_valid
 
 

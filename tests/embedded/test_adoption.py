@@ -15,7 +15,7 @@ from pymw.programs.user_function import UserFunction
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 
 BATCH = "pymw_0123456789ab"  # of the program that was killed
 
@@ -47,7 +47,7 @@ def no_news(backend: EmbeddedBackend, seconds: float) -> list[object]:
 
 def test_jobs_are_found_again_as_they_are(
     project: Project,
-    play: Callable[..., Played],
+    play: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

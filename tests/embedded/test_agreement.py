@@ -22,11 +22,11 @@ from pymw.interfaces.boinc import BOINCInterface
 
 from tests.bench.packages import Packages
 from tests.embedded import books
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.embedded.volunteering import work
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 
 
 def third() -> dict[str, object]:
@@ -101,7 +101,7 @@ def test_alike_sends_replicas_to_computers_of_one_kind(
     master.options(agreement="alike").submit(third)
     wait_for(lambda: project.counts().results_unsent == 2, 30, "the task", str)
 
-    def asks(features: str) -> Played:
+    def asks(features: str) -> FakeVolunteer:
         """A new client, since the others pause for some minutes after they were refused work."""
         client = play()
         client.features = features

@@ -16,7 +16,7 @@ from pymw.boinc.embedded.http import connections, request_limits
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.master.interfaces.tasks import eventually
 
 DATA = Path(__file__).parent / "data"
@@ -74,7 +74,7 @@ def test_the_master_page_names_the_scheduler_on_a_short_line(project: Project, h
 
 
 def test_a_body_that_is_too_large_is_refused_and_others_are_served(
-    http: httpx.Client, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(request_limits, "SCHEDULER_LONGEST", 10_000_000)
     assert http.post(SCHEDULER, content=b"x" * 10_000_001).status_code == 413
@@ -89,7 +89,7 @@ def test_a_body_that_is_too_large_is_refused_and_others_are_served(
 
 
 def test_all_tasks_are_reported_that_failed_and_printed_much(
-    project: Project, http: httpx.Client, play: Callable[..., Played], submit: Callable[..., object]
+    project: Project, http: httpx.Client, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
 ) -> None:
     """A client reports everything at once, again and again until it is acknowledged."""
     names = [f"wu{number}" for number in range(200)]
@@ -110,7 +110,7 @@ def test_all_tasks_are_reported_that_failed_and_printed_much(
 
 
 def test_a_body_that_stays_away_is_given_up(
-    http: httpx.Client, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "HEAD_SECONDS", 0.5)
     with raw(http) as connection:
@@ -120,7 +120,7 @@ def test_a_body_that_stays_away_is_given_up(
 
 
 def test_a_connection_that_says_nothing_is_closed(
-    http: httpx.Client, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "HEAD_SECONDS", 0.5)
     with raw(http) as silent, raw(http) as slow:
@@ -129,7 +129,9 @@ def test_a_connection_that_says_nothing_is_closed(
         assert closed(silent) and closed(slow)
 
 
-def test_a_head_that_has_no_end_takes_no_memory(http: httpx.Client, play: Callable[..., Played]) -> None:
+def test_a_head_that_has_no_end_takes_no_memory(
+    http: httpx.Client, play: Callable[..., FakeVolunteer]
+) -> None:
     with raw(http) as connection:
         connection.sendall(b"GET /pymw/ HTTP/1.1\r\nHost: x\r\nX-Long: ")
         sent = 0
@@ -143,7 +145,7 @@ def test_a_head_that_has_no_end_takes_no_memory(http: httpx.Client, play: Callab
 
 
 def test_requests_that_do_not_wait_for_replies_end_the_connection(
-    http: httpx.Client, play: Callable[..., Played]
+    http: httpx.Client, play: Callable[..., FakeVolunteer]
 ) -> None:
     with raw(http) as connection:
         connection.sendall(b"GET /pymw/ HTTP/1.1\r\nHost: x\r\n\r\n" * 1000)
@@ -152,7 +154,7 @@ def test_requests_that_do_not_wait_for_replies_end_the_connection(
 
 
 def test_of_too_much_that_arrives_at_once_the_oldest_is_dropped(
-    http: httpx.Client, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "ALL_BYTES", 1_000_000)
     half = b"POST /pymw/cgi HTTP/1.1\r\nHost: x\r\nContent-Length: 900000\r\n\r\n" + b"x" * 600_000
@@ -186,7 +188,7 @@ def test_a_reply_that_nobody_reads_is_given_up(
 
 
 def test_many_reports_are_taken_in_portions_and_once(
-    project: Project, play: Callable[..., Played], submit: Callable[..., Workunit]
+    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     for number in range(90):
         submit(f"wu{number}", max_error_results=0)
@@ -212,7 +214,7 @@ def test_who_asks_too_often_is_told_to_wait(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def test_one_client_s_garbage_stops_no_other(
-    project: Project, http: httpx.Client, play: Callable[..., Played], submit: Callable[..., Workunit]
+    project: Project, http: httpx.Client, play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     submit()
     for body in (b"\0" * 1000, b"<scheduler_request>" * 1000, CAPTURED[0][:-100]):

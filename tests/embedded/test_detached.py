@@ -17,7 +17,7 @@ from pymw.boinc.embedded.project import Project
 from pymw.runs import run_status
 from pymw_worker import outcome, values
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 
 pytestmark = pytest.mark.slow
 
@@ -56,7 +56,7 @@ def test_an_interrupted_program_leaves_its_jobs_and_finds_their_values_later(
     where: str,
     project: Project,
     run: Path,
-    play: Callable[..., Played],
+    play: Callable[..., FakeVolunteer],
     tmp_path: Path,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -79,7 +79,7 @@ def test_an_interrupted_program_leaves_its_jobs_and_finds_their_values_later(
     assert project.counts().workunits == 0, "unwanted tasks are removed"
 
 
-def compute(client: Played, folder: Path, tasks: int) -> None:
+def compute(client: FakeVolunteer, folder: Path, tasks: int) -> None:
     """Run this many tasks, as a volunteer does."""
     while tasks:
         client.ask(1)
@@ -92,7 +92,7 @@ def compute(client: Played, folder: Path, tasks: int) -> None:
 
 
 def test_breaking_off_a_map_withdraws_its_jobs(
-    project: Project, run: Path, play: Callable[..., Played], tmp_path: Path
+    project: Project, run: Path, play: Callable[..., FakeVolunteer], tmp_path: Path
 ) -> None:
     with pymw.Master("boinc", project.folder, run=run) as master:
         read = submit(master, project, chunksize=1)

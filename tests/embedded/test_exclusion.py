@@ -16,11 +16,11 @@ from pymw.errors import ProjectError
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served
-from tests.embedded.played import Played, md5
+from tests.embedded.fake_volunteer import FakeVolunteer, md5
 from tests.embedded.server import wait_for
 from tests.embedded.test_project_cli import run
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., object]
 YEAR = 366 * 86_400.0
 
@@ -50,7 +50,7 @@ def test_a_banned_computer_s_tasks_go_to_another_one(project: Project, play: Pla
 def test_accounts_are_listed_banned_and_removed(project: Project, http: httpx.Client, submit: Submit) -> None:
     submit("one")
     submit("two")
-    eve = Played(http, account(http, "Eve@example.org"), "e" * 32)
+    eve = FakeVolunteer(http, account(http, "Eve@example.org"), "e" * 32)
     eve.ask(1)
     eve.finish("one_0")
     eve.ask(1)
@@ -121,7 +121,7 @@ def test_old_batches_and_computers_are_removed(
         def submit(name: str) -> None:
             project.submit([Workunit(name=name, inputs=inputs, batch=f"batch_of_{name}")])
 
-        client = Played(http, project.volunteer_key(), "e" * 32)
+        client = FakeVolunteer(http, project.volunteer_key(), "e" * 32)
         account(http, "never@example.org")
         for name in ("old", "unfinished", "new"):
             if name == "new":

@@ -13,7 +13,7 @@ from pymw_packager.client_process import free_port
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 
 
@@ -36,7 +36,7 @@ def test_files_go_through_it_and_tasks_succeed(packages: Packages, tmp_path: Pat
             stack.callback(server.kill)
             server.start()
             files = stack.enter_context(httpx.Client(trust_env=False))
-            client = Played(main, project.volunteer_key(), "c")
+            client = FakeVolunteer(main, project.volunteer_key(), "c")
             reply = client.ask()
             assert files.get(f"{files_url}download/{bundle}").content == b"code"
             urls = reply.values("url")

@@ -21,7 +21,7 @@ from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol.jobs import Output, Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
-from tests.embedded.played import Reply
+from tests.embedded.fake_volunteer import Reply
 
 pytestmark = pytest.mark.slow
 

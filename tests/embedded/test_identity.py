@@ -9,18 +9,18 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records.job_queries import Success
 from pymw.boinc.protocol.jobs import Workunit
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
 @pytest.fixture
-def move(http: httpx.Client) -> Iterator[Callable[[Played, str], None]]:
+def move(http: httpx.Client) -> Iterator[Callable[[FakeVolunteer, str], None]]:
     """Gives a client another address, as a proxy on this computer tells it."""
     with ExitStack() as stack:
 
-        def moved(client: Played, address: str) -> None:
+        def moved(client: FakeVolunteer, address: str) -> None:
             headers = {"X-Forwarded-For": address}
             client.http = stack.enter_context(
                 httpx.Client(base_url=http.base_url, headers=headers, timeout=30, trust_env=False)
@@ -72,7 +72,7 @@ def test_containers_with_the_same_cpid_are_two(project: Project, play: Play, sub
 
 
 def test_a_folder_that_was_set_back_keeps_its_task_at_a_new_address(
-    project: Project, play: Play, submit: Submit, move: Callable[[Played, str], None]
+    project: Project, play: Play, submit: Submit, move: Callable[[FakeVolunteer, str], None]
 ) -> None:
     submit()
     client = play()

@@ -20,7 +20,7 @@ from pymw.boinc.protocol.job_defaults import DEFAULT_DEADLINE
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Input, Workunit
 from pymw_worker import log
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_histories import empty_project
 
 DAY = 86_400.0
@@ -165,7 +165,7 @@ def test_every_estimate_can_be_sent(
 
 
 def test_the_next_tasks_of_a_function_carry_what_its_first_needed(
-    project: Project, play: Callable[..., Played], tmp_path: Path
+    project: Project, play: Callable[..., FakeVolunteer], tmp_path: Path
 ) -> None:
     bundle = project.stage(b"code", "bundle")
     inputs = (Input(bundle, "pymw_bundle", sticky=True),)

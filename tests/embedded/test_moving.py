@@ -19,7 +19,7 @@ from pymw_packager.client_process import dies_with_us, free_port
 from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab, served
 from tests.embedded.control import executing
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server, wait_for
 from tests.embedded.test_project_cli import run
 
@@ -63,7 +63,7 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
 
 
 def test_a_backup_has_everything_and_no_number_comes_twice(
-    project: Project, play: Callable[..., Played], submit: Callable[..., object], tmp_path: Path
+    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
 ) -> None:
     submit("done")
     submit("waiting")
@@ -90,7 +90,7 @@ def test_a_backup_has_everything_and_no_number_comes_twice(
         assert isinstance(finished.outcome, Success)
         assert finished.outcome.files["pymw_result"].read_bytes() == b"value"
         with served(copy) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
-            other = Played(http, copy.volunteer_key(), "e" * 32)
+            other = FakeVolunteer(http, copy.volunteer_key(), "e" * 32)
             other.path = "/x/"
             other.ask()
             assert list(other.tasks) == ["waiting_0"]
@@ -98,7 +98,7 @@ def test_a_backup_has_everything_and_no_number_comes_twice(
 
 
 def test_a_copy_does_not_wait_for_the_first_project_s_computers(
-    project: Project, play: Callable[..., Played], submit: Callable[..., object], tmp_path: Path
+    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
 ) -> None:
     submit()
     first = play()
@@ -112,7 +112,7 @@ def test_a_copy_does_not_wait_for_the_first_project_s_computers(
         httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http,
     ):
         assert copy.hosts() == []
-        other = Played(http, copy.volunteer_key(), "e" * 32)
+        other = FakeVolunteer(http, copy.volunteer_key(), "e" * 32)
         other.ask()
         assert list(other.tasks) == ["wu_1"]
     first.finish("wu_0")

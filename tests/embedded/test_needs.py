@@ -7,11 +7,11 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.scheduling import workload
 from pymw.boinc.protocol.jobs import Workunit
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running, why
 
 __all__ = ["running"]
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 

@@ -16,7 +16,7 @@ from pymw_packager.client_process import ClientProcess
 
 from tests.bench.soak import only_soaking
 from tests.embedded.conftest import Lab
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 
 SHARED = "<resource_share_fraction>0.500000</resource_share_fraction>\n"
@@ -81,7 +81,7 @@ def volunteer(lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject) -
 
 
 def test_only_a_client_with_other_projects_gets_long_pauses(
-    play: Callable[..., Played], submit: Callable[..., Workunit]
+    play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     submit()
     alone, shared = play().ask(0), play().ask(0, extra=SHARED)

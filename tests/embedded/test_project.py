@@ -23,9 +23,9 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ProjectConflict, ProjectError
 
 from tests.bench.packages import Packages
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -321,7 +321,7 @@ class TestStrangers:
         assert [client.ask().names("result") for client in (client, same)] == [["wu_0"], []]
         credentials = {"email_addr": "v@example.org", "passwd_hash": "0" * 32}
         key = http.get("/pymw/create_account.php", params=credentials).text.split("authenticator>")[1][:32]
-        assert Played(http, key, "other").ask().names("result") == ["wu_1"]
+        assert FakeVolunteer(http, key, "other").ask().names("result") == ["wu_1"]
 
 
 def test_a_computer_with_too_little_memory_does_not_get_a_task(play: Play, submit: Submit) -> None:

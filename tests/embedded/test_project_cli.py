@@ -25,7 +25,7 @@ from pymw_packager.client_process import free_port
 
 from tests.bench.packages import Packages
 from tests.embedded import filled
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 
 pytestmark = pytest.mark.slow
@@ -110,7 +110,7 @@ def test_keys_are_printed_and_the_owner_s_replaced(tmp_path: Path) -> None:
 
 
 def test_status_shows_strangers_names_as_they_are(
-    project: Project, play: Callable[..., Played], submit: Callable[..., object]
+    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
 ) -> None:
     submit()
     client = play(platforms=("x86_64-pc-linux-gnu",))

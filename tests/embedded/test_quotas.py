@@ -16,7 +16,7 @@ from pymw.boinc.protocol.jobs import Workunit
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_histories import empty_project
 
 DAY = 86_400
@@ -59,7 +59,7 @@ def test_a_quota_is_for_a_day_grows_with_successes_and_shrinks_with_errors(db: s
 
 
 def test_a_computer_that_claims_thousands_of_processors_does_not_take_everything(
-    project: Project, play: Callable[..., Played]
+    project: Project, play: Callable[..., FakeVolunteer]
 ) -> None:
     project.submit(Workunit(name=f"wu{number}", inputs=()) for number in range(2000))
     greedy = play(ncpus=4096)
@@ -71,7 +71,7 @@ def test_a_computer_that_claims_thousands_of_processors_does_not_take_everything
 
 
 def test_a_computer_that_works_never_hears_of_its_quota(
-    project: Project, play: Callable[..., Played]
+    project: Project, play: Callable[..., FakeVolunteer]
 ) -> None:
     project.submit(Workunit(name=f"wu{number}", inputs=()) for number in range(200))
     client, seen = play(), 0
@@ -90,18 +90,18 @@ def test_an_account_attaches_so_many_computers_in_a_day(packages: Packages, tmp_
             served(project) as port,
             httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http,
         ):
-            clients = [Played(http, project.volunteer_key(), f"{number:032x}") for number in range(4)]
+            clients = [FakeVolunteer(http, project.volunteer_key(), f"{number:032x}") for number in range(4)]
             replies = [client.ask(0) for client in clients]
             assert [reply.value("hostid") for reply in replies] == ["1", "2", "3", ""]
             assert (
                 "too many computers today" in replies[3].text and replies[3].value("request_delay") == "3600"
             )
             assert "too many" not in clients[0].ask(0).text
-            assert Played(http, project.owner_key(), "other").ask(0).value("hostid") == "4"
+            assert FakeVolunteer(http, project.owner_key(), "other").ask(0).value("hostid") == "4"
         with closing(database.connect(Layout(project.folder).database)) as db:
             db.execute("UPDATE host SET created = created - 90000 WHERE id = 1")  # yesterday
         with (
             served(project) as port,
             httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http,
         ):
-            assert Played(http, project.volunteer_key(), "new").ask(0).value("hostid") == "5"
+            assert FakeVolunteer(http, project.volunteer_key(), "new").ask(0).value("hostid") == "5"

@@ -9,7 +9,7 @@ import httpx
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
 
-from tests.embedded.played import Played, upload_request
+from tests.embedded.fake_volunteer import FakeVolunteer, upload_request
 
 # As client 7.20.5 sends them.
 CLIENT = (
@@ -21,7 +21,7 @@ FORM = b"Content-Type: application/x-www-form-urlencoded\r\n"
 
 def test_a_request_may_come_in_pieces_and_slowly(
     http: httpx.Client,
-    play: Callable[..., Played],
+    play: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],
     project: Project,
 ) -> None:

@@ -21,7 +21,7 @@ from pymw.tasks.options import Options
 from pymw_worker import reports
 from pymw_worker.supervisor import live
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_adoption import BATCH, Heard
 from tests.master.interfaces.tasks import eventually
 
@@ -43,7 +43,7 @@ def heard(project: Project) -> list[TaskMessages]:
 
 
 @pytest.fixture
-def client(play: Callable[..., Played], submit: Callable[..., Workunit]) -> Played:
+def client(play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]) -> FakeVolunteer:
     """A computer that has the task wu_0."""
     submit()
     client = play()
@@ -52,7 +52,9 @@ def client(play: Callable[..., Played], submit: Callable[..., Workunit]) -> Play
     return client
 
 
-def test_messages_come_in_the_order_in_which_they_were_written(project: Project, client: Played) -> None:
+def test_messages_come_in_the_order_in_which_they_were_written(
+    project: Project, client: FakeVolunteer
+) -> None:
     later, earlier = TaskMessages(0.5, records(3, 4), b"new"), TaskMessages(0.25, records(1, 2), b"old")
     extra = message("wu_0", later, time=120) + message("wu_0", earlier, time=60)
     assert "<message_ack/>" in client.ask(0, extra).text
@@ -68,9 +70,9 @@ def test_messages_come_in_the_order_in_which_they_were_written(project: Project,
 
 
 def test_what_others_say_and_what_is_no_message_is_dropped(
-    project: Project, client: Played, play: Callable[..., Played]
+    project: Project, client: FakeVolunteer, play: Callable[..., FakeVolunteer]
 ) -> None:
-    other = Played(client.http, project.owner_key(), "f" * 32)
+    other = FakeVolunteer(client.http, project.owner_key(), "f" * 32)
     for asking, extra in (
         (other, message("wu_0", TaskMessages(0.5))),
         (client, message("wu_1", TaskMessages(0.5))),
@@ -83,7 +85,9 @@ def test_what_others_say_and_what_is_no_message_is_dropped(
         assert heard(project) == []
 
 
-def test_a_task_can_fill_no_disk(project: Project, client: Played, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_task_can_fill_no_disk(
+    project: Project, client: FakeVolunteer, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(messages, "_MAX_MESSAGES", 30)
     for number in range(1, 15):
         client.ask(0, message("wu_0", TaskMessages(number / 100, records(number, size=90_000), b"out")))
@@ -98,7 +102,7 @@ def test_a_task_can_fill_no_disk(project: Project, client: Played, monkeypatch: 
     assert heard(project)[-1] == TaskMessages(0.3)
 
 
-def test_a_result_replaces_what_its_task_has_said(project: Project, client: Played) -> None:
+def test_a_result_replaces_what_its_task_has_said(project: Project, client: FakeVolunteer) -> None:
     client.ask(0, message("wu_0", TaskMessages(0.5, records(1))))
     client.finish("wu_0")
     client.ask(0, message("wu_0", TaskMessages(0.6, records(2))))
@@ -106,7 +110,7 @@ def test_a_result_replaces_what_its_task_has_said(project: Project, client: Play
 
 
 def test_messages_about_a_job_that_has_ended_are_dropped(
-    project: Project, play: Callable[..., Played], monkeypatch: pytest.MonkeyPatch
+    project: Project, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)
     monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.05)
@@ -127,7 +131,7 @@ def test_messages_about_a_job_that_has_ended_are_dropped(
 
 def test_a_program_that_is_started_again_hears_everything(
     project: Project,
-    play: Callable[..., Played],
+    play: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

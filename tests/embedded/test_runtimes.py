@@ -13,9 +13,9 @@ from pymw.boinc.embedded.records.app_versions import AppFile, Prepared
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 
-from tests.embedded.played import PLATFORM, Played, Reply
+from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 WINDOWS = "windows_intelx86"
 

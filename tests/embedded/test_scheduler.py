@@ -11,10 +11,10 @@ from pymw.boinc.embedded.records.job_queries import Failure, Success
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 
-from tests.embedded.played import Played, Reply, Task
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 
 DATA = Path(__file__).parent / "data"
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 

@@ -20,11 +20,11 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw.tasks.options import Options
 
 from tests.embedded import books
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.embedded.volunteering import work_on_all
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 
 PROGRAM = """
 import sys

@@ -18,7 +18,7 @@ from pymw.boinc.embedded.scheduling.workload import share
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, Input, Workunit
 
-from tests.embedded.played import Reply
+from tests.embedded.fake_volunteer import Reply
 from tests.embedded.test_histories import empty_project
 
 pytestmark = pytest.mark.slow

@@ -16,17 +16,17 @@ from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Workunit
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.embedded.played import Played, Reply
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.volunteering import work
 from tests.master.interfaces.tasks import eventually
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 HOUR = 3600.0
 HOURS = 3600e9  # operations, for clients that do 1e9 a second
 
 
-def ask(project: Project, client: Played) -> Reply:
+def ask(project: Project, client: FakeVolunteer) -> Reply:
     """Wait for an unsent task, and return the scheduler's reply to the client."""
     eventually(lambda: project.counts().results_unsent)
     return client.ask()

@@ -11,7 +11,7 @@ from pymw.boinc.embedded.records import database, schema, tallies
 from pymw.boinc.embedded.web import figures, listings
 
 from tests.embedded import filled
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 
 pytestmark = pytest.mark.slow
 
@@ -64,7 +64,7 @@ def recounted(db: sqlite3.Connection) -> tallies.Tally:
 
 
 def test_running_counts_are_right_whatever_happens(
-    project: Project, play: Callable[..., Played], submit: Callable[..., object]
+    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
 ) -> None:
     db = database_of(project)
     for number in range(8):

@@ -13,14 +13,14 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.system import files
 
-from tests.embedded.played import Played, Reply, upload_request
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply, upload_request
 
 UPLOAD = "/pymw/file_upload_handler"
 LARGE = random.Random(1).randbytes(1_000_000)
 
 
 @pytest.fixture
-def ticket(play: Callable[..., Played], submit: Callable[..., Workunit]) -> tuple[str, str, int]:
+def ticket(play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]) -> tuple[str, str, int]:
     """The data that a client needs to upload a file: its name, the certificate, and the size limit."""
     submit(max_nbytes=2_000_000)
     client = play()

@@ -12,16 +12,16 @@ from pymw.boinc.embedded.records.job_queries import Failure, Success
 from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol.jobs import Workunit
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running
 
 __all__ = ["running"]
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 STDERR = "2026-12-18 13:15:39 (42): no numpy\npymw unloadable: module\npymw exit status: 206"
 
 
-def give_back(client: Played) -> None:
+def give_back(client: FakeVolunteer) -> None:
     """The client takes all tasks that it gets, and cannot load them."""
     client.ask()
     assert client.tasks

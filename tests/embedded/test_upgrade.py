@@ -20,7 +20,7 @@ from pymw.boinc.embedded.records import database
 from pymw.errors import ProjectError
 
 from tests.embedded.conftest import served
-from tests.embedded.played import Played, Reply
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
 OWNER, WHOLE = "74ef585b1aae2e24dc773a0ef7b80c09", "2953e16b10dbedeb454f9b828d1008bd"
 WEAK = "2_9a2e707beee4bb4d3b776a1754a44420"
@@ -51,7 +51,7 @@ def test_all_its_keys_work_and_none_can_be_read_in_the_database(earlier: Path) -
         assert in_clear(earlier) == []
         assert project.owner_key() == OWNER
         for number, key in enumerate((OWNER, WHOLE, WEAK)):
-            client = Played(http, key, f"{number:032x}")
+            client = FakeVolunteer(http, key, f"{number:032x}")
             client.hostid, client.seqno = number + 1, 1
             reply = client.ask(0)
             assert "account key" not in reply.text and reply.value("hostid") == ""  # it keeps its number
@@ -63,8 +63,11 @@ def test_all_its_keys_work_and_none_can_be_read_in_the_database(earlier: Path) -
         )
         assert key == again != WHOLE
         for valid_key in (key, WHOLE, project.volunteer_key()):
-            assert Played(http, valid_key, "new").ask(0).value("hostid") != ""
-        assert Played(http, project.volunteer_key().replace("_", "_0"), "new").ask(0).value("hostid") == ""
+            assert FakeVolunteer(http, valid_key, "new").ask(0).value("hostid") != ""
+        assert (
+            FakeVolunteer(http, project.volunteer_key().replace("_", "_0"), "new").ask(0).value("hostid")
+            == ""
+        )
 
 
 def test_it_can_be_used_before_its_server_is_restarted(earlier: Path) -> None:
@@ -102,12 +105,12 @@ def test_an_upgrade_that_fails_changes_nothing(earlier: Path, monkeypatch: pytes
 def test_a_new_owner_s_key_leaves_the_old_one_to_volunteers(project: Project) -> None:
     old = project.owner_key()
     with served(project) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
-        Played(http, old, "c").ask(0)
+        FakeVolunteer(http, old, "c").ask(0)
         assert ["owner's key" in sentence for sentence in project.weaknesses()] == [True]
         new = project.new_owner_key()
     assert project.weaknesses() == [] and project.owner_key() == new != old
     with served(project) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
-        client = Played(http, old, "c")
+        client = FakeVolunteer(http, old, "c")
         assert client.ask(0).value("hostid") == "1"
         for key, success in ((old, False), (new, True)):
             request = f"<query_batches><authenticator>{key}</authenticator></query_batches>"

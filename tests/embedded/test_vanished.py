@@ -10,10 +10,10 @@ from pymw.boinc.embedded.scheduling import work_choice
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_platforms import BROWSER
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import change
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -29,7 +29,7 @@ def up_for(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
     monkeypatch.setattr(work_choice.SilentHosts, "_started", started, raising=False)
 
 
-def silence(project: Project, client: Played) -> None:
+def silence(project: Project, client: FakeVolunteer) -> None:
     change(project, "UPDATE host SET last_rpc = ? WHERE id = ?", time.time() - 3600, client.hostid)
 
 

@@ -18,14 +18,14 @@ from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli import main as commands
 
 from tests.embedded.conftest import served
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.embedded.site import OWNER, Site, read
 from tests.embedded.test_running_tasks import message
 
 pytestmark = pytest.mark.slow
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 

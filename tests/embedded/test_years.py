@@ -29,10 +29,10 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.errors import ProjectError
 from pymw_worker import outcome
 
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import change
 
-Play = Callable[..., Played]
+Play = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 DAY = 86_400.0
 

@@ -11,18 +11,18 @@ from pathlib import Path
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 
-from tests.embedded.played import Played, Reply
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.server import wait_for
 from tests.worker.job import BOOT, ROOT
 
 
-def work(project: Project, client: Played, folder: Path, rounds_to: float) -> None:
+def work(project: Project, client: FakeVolunteer, folder: Path, rounds_to: float) -> None:
     """A client takes a task, runs the worker, and reports the result."""
     wait_for(lambda: project.counts().results_unsent, 30, "a task", str)
     assert work_on_all(project, client, folder, rounds_to) == 1
 
 
-def work_on_all(project: Project, client: Played, folder: Path, rounds_to: float) -> int:
+def work_on_all(project: Project, client: FakeVolunteer, folder: Path, rounds_to: float) -> int:
     """Do the same with all tasks for this client; return their number."""
     reply = client.ask()
     files = dict[str, list[tuple[str, str]]]()

@@ -22,7 +22,7 @@ from pymw_packager import task_keys
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
 from tests.embedded.conftest import Lab, http, opened, play, project  # noqa: F401
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.layers.index import BALLAST, Index, as_only_index
 
@@ -139,7 +139,7 @@ def test_pymw_map_gives_a_command_its_packages_and_the_run_records_them(
 def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_lost(
     project: Project,  # noqa: F811
     packages: Packages,
-    play: Callable[..., Played],  # noqa: F811
+    play: Callable[..., FakeVolunteer],  # noqa: F811
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(Layout, "is_served", lambda self: True)

@@ -15,7 +15,7 @@ import httpx
 from pymw_worker import names
 
 from tests.bench.slot import Slot
-from tests.embedded.played import Played, Reply
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
 _PAUSE = 0.05  # seconds between requests
 _PATIENCE = 20.0  # seconds that the worker has to stop a task
@@ -23,7 +23,7 @@ _WORKUNIT = re.compile(r"<workunit>\n(.*?)</workunit>", re.DOTALL)
 _REFERENCE = re.compile(r"<file_name>(.*?)</file_name>\s*<open_name>(.*?)</open_name>")
 
 
-class Worker(Played):
+class Worker(FakeVolunteer):
     """A volunteer with one processor."""
 
     def __init__(self, http: httpx.Client, key: str, number: int, folder: Path) -> None:

@@ -41,7 +41,7 @@ PLAYS = {
 }
 
 
-class Played:
+class FakeVolunteer:
     """The observations from each scenario."""
 
     def __init__(self, windows: Windows) -> None:
@@ -62,13 +62,13 @@ class Played:
 
 
 @pytest.fixture(scope="module")
-def windows(chroot: Chroot, windows_python: Path, packages: Packages) -> Iterator[Played]:
+def windows(chroot: Chroot, windows_python: Path, packages: Packages) -> Iterator[FakeVolunteer]:
     with chroot.folder() as folder:
         made = Windows(
             Wine.create(chroot, folder / "windows"), windows_python, packages.get("windows_intelx86")
         )
         made.install_python(made.wine.c / "Python25")
-        yield Played(made)
+        yield FakeVolunteer(made)
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def windows(chroot: Chroot, windows_python: Path, packages: Packages) -> Iterato
     ],
 )
 def test_a_task_that_dies_is_an_error_that_explains_itself(
-    windows: Played, name: str, code: int, words: str
+    windows: FakeVolunteer, name: str, code: int, words: str
 ) -> None:
     assert windows.seen(name) == {"exit": 0}, windows.stderr(name)
     assert true_status(0, windows.stderr(name)) == code
@@ -101,29 +101,29 @@ def test_a_task_that_dies_is_an_error_that_explains_itself(
         pytest.param("half", 42, marks=pytest.mark.fault("init_data.xml is truncated")),
     ],
 )
-def test_a_task_that_does_what_it_likes_returns(windows: Played, name: str, value: object) -> None:
+def test_a_task_that_does_what_it_likes_returns(windows: FakeVolunteer, name: str, value: object) -> None:
     assert windows.seen(name) == {"exit": 0}, windows.stderr(name)
     assert value_in(windows.folder(name) / "pymw_result") == value
 
 
 @pytest.mark.fault("prints 100 MB")
-def test_of_100_mb_the_end_is_kept(windows: Played) -> None:
+def test_of_100_mb_the_end_is_kept(windows: FakeVolunteer) -> None:
     assert int(log_facts(windows.folder("shout") / "pymw_log")["stdout-cut"]) == 100_000_000 - (1 << 20)
 
 
-def test_the_log_says_what_protected_the_computer(windows: Played) -> None:
+def test_the_log_says_what_protected_the_computer(windows: FakeVolunteer) -> None:
     """Wine has no labels for files: there a task does not get low integrity."""
     assert log_facts(windows.folder("shout") / "pymw_log")["sandbox"] == "no privileges, network"
 
 
 @pytest.mark.fault("returns what cannot be pickled")
-def test_what_cannot_be_pickled_is_said(windows: Played) -> None:
+def test_what_cannot_be_pickled_is_said(windows: FakeVolunteer) -> None:
     assert windows.seen("lambda") == {"exit": 0}, windows.stderr("lambda")
     assert outcome.read(str(windows.folder("lambda") / "pymw_result")).status == outcome.UNRETURNABLE
 
 
 @pytest.mark.fault("a stale finish file")
-def test_a_stale_finish_file_ends_it_at_once(windows: Played) -> None:
+def test_a_stale_finish_file_ends_it_at_once(windows: FakeVolunteer) -> None:
     assert windows.seen("finished") == {"exit": 0}
     assert not (windows.folder("finished") / "pymw_result").exists()
 
@@ -135,14 +135,14 @@ def test_a_stale_finish_file_ends_it_at_once(windows: Played) -> None:
         pytest.param("kill task", marks=pytest.mark.fault("kill -9 of the task")),
     ],
 )
-def test_what_is_killed_ends_with_all_its_processes(windows: Played, name: str) -> None:
+def test_what_is_killed_ends_with_all_its_processes(windows: FakeVolunteer, name: str) -> None:
     expected = 9 if name == "kill worker" else 0
     assert expected or true_status(0, windows.stderr(name)) == 195
     assert windows.seen(name) == {"exit": expected, "left": []}, windows.stderr(name)
 
 
 @pytest.mark.fault("suspended and resumed each second for 60 s")
-def test_a_task_that_is_throttled_ends(windows: Played) -> None:
+def test_a_task_that_is_throttled_ends(windows: FakeVolunteer) -> None:
     seen = windows.seen("throttle")
     assert seen["exit"] == 0, windows.stderr("throttle")
     assert seen["slowest"] < 1
@@ -150,12 +150,12 @@ def test_a_task_that_is_throttled_ends(windows: Played) -> None:
 
 
 @pytest.mark.fault("quit while the task is suspended")
-def test_a_suspended_task_quits(windows: Played) -> None:
+def test_a_suspended_task_quits(windows: FakeVolunteer) -> None:
     assert windows.seen("quit") == {"exit": 0, "left": []}, windows.stderr("quit")
 
 
 @pytest.mark.fault("suspended and resumed")
-def test_suspend_and_resume_reach_the_task(windows: Played) -> None:
+def test_suspend_and_resume_reach_the_task(windows: FakeVolunteer) -> None:
     seen = windows.seen("suspend")
     assert seen["obeyed"] < 1
     assert seen["silent"]
@@ -165,7 +165,7 @@ def test_suspend_and_resume_reach_the_task(windows: Played) -> None:
 
 
 @pytest.mark.fault("quit, and resumed from a checkpoint", "quit while the task runs")
-def test_a_task_that_quit_continues_from_its_checkpoint(windows: Played) -> None:
+def test_a_task_that_quit_continues_from_its_checkpoint(windows: FakeVolunteer) -> None:
     seen = windows.seen("checkpoint")
     assert seen == {"quit": 0, "finish file": "", "exit": 0}, windows.stderr("checkpoint")
     done, starts = value_in(windows.folder("checkpoint") / "pymw_result")
@@ -174,12 +174,12 @@ def test_a_task_that_quit_continues_from_its_checkpoint(windows: Played) -> None
 
 
 @pytest.mark.fault("aborted")
-def test_an_aborted_task_ends_with_all_its_processes(windows: Played) -> None:
+def test_an_aborted_task_ends_with_all_its_processes(windows: FakeVolunteer) -> None:
     assert windows.seen("abort") == {"exit": 194, "left": []}
 
 
 @pytest.mark.fault("kill -9 of the launcher")
-def test_no_process_outlives_a_launcher_that_is_killed(windows: Played) -> None:
+def test_no_process_outlives_a_launcher_that_is_killed(windows: FakeVolunteer) -> None:
     seen = windows.seen("kill launcher")
     assert len(seen["running"]) >= 2, "the worker's two processes"
     assert seen["left"] == []

@@ -10,13 +10,13 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw_packager.client_folder import Job
 
-from tests.embedded.played import Played, Reply
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.windows.volunteer import Windows
 
 _REFERENCE = re.compile(r"<file_name>(.*?)</file_name>\s*<open_name>(.*?)</open_name>")
 
 
-def work_on_all(project: Project, client: Played, computer: Callable[[str], Windows]) -> int:
+def work_on_all(project: Project, client: FakeVolunteer, computer: Callable[[str], Windows]) -> int:
     """Run all tasks for a client, and report them; return their number.
 
     computer: makes one with the app version of a plan class.

@@ -30,7 +30,7 @@ pytestmark = pytest.mark.slow
 REST = 0.02  # seconds of a slow call
 
 
-class Played(Interface):
+class FakeVolunteer(Interface):
     """Volunteers that compute when the test says so, and say that a call lasts `seconds`.
 
     sent: the uncomputed jobs. sizes: the number of calls in each returned job. lost: whether a job
@@ -123,7 +123,7 @@ def fail_at_tens(x: int) -> int:
 
 
 def test_jobs_grow_until_they_last_as_long_as_they_should() -> None:
-    interface = Played(seconds=1)
+    interface = FakeVolunteer(seconds=1)
     with pymw.Master(interface) as master:
         mapped = master.map(square, range(20_000))
         interface.finish(master)
@@ -136,7 +136,7 @@ def test_jobs_grow_until_they_last_as_long_as_they_should() -> None:
 
 def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.TRIAL", 0.05)
-    interface = Played(seconds=10)
+    interface = FakeVolunteer(seconds=10)
     with pymw.Master(interface) as master:
         mapped = master.map(slow_square, range(1000))
         until(lambda: interface.sent)
@@ -150,7 +150,7 @@ def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.Mo
 
 
 def test_results_that_are_compared_have_all_calls() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     interface.compares_results = lambda: True  # type: ignore[method-assign]
     with pymw.Master(interface) as master:
         master.map(square, range(1000))
@@ -163,7 +163,7 @@ def test_results_that_are_compared_have_all_calls() -> None:
 
 
 def test_a_small_map_takes_three_jobs_with_one_volunteer() -> None:
-    interface = Played(seconds=0.005)
+    interface = FakeVolunteer(seconds=0.005)
     interface.start_seconds = 2
     with pymw.Master(interface) as master:
         master.map(square, range(24))
@@ -173,7 +173,7 @@ def test_a_small_map_takes_three_jobs_with_one_volunteer() -> None:
 
 def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._LONG_CALLS", 0)
-    interface = Played()
+    interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(square, range(24))
         until(lambda: interface.sent)
@@ -183,7 +183,7 @@ def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest
 
 
 def test_few_calls_are_shared_out() -> None:
-    interface = Played(seconds=5)
+    interface = FakeVolunteer(seconds=5)
     with pymw.Master(interface) as master:
         master.map(square, range(300))
         interface.finish(master)
@@ -192,7 +192,7 @@ def test_few_calls_are_shared_out() -> None:
 
 
 def test_a_call_that_raises_fails_alone() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(fail_at_tens, range(1000))
         interface.finish(master)
@@ -202,7 +202,7 @@ def test_a_call_that_raises_fails_alone() -> None:
 
 
 def test_a_call_that_ends_its_process_is_found() -> None:
-    interface = Played(lost=lambda given: (777,) in given)
+    interface = FakeVolunteer(lost=lambda given: (777,) in given)
     with pymw.Master(interface) as master:
         mapped = master.map(square, range(1000))
         interface.finish(master)
@@ -212,7 +212,7 @@ def test_a_call_that_ends_its_process_is_found() -> None:
 
 
 def test_values_that_are_too_large_together_come_in_several_jobs() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     interface.limit = 20_000
     with pymw.Master(interface) as master:
         master.map(bytes, [1] * 500 + [5000] * 100)
@@ -221,7 +221,7 @@ def test_values_that_are_too_large_together_come_in_several_jobs() -> None:
 
 
 def test_tasks_that_are_submitted_alone_are_jobs_of_their_own() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         for _ in range(50):
             master.submit(square, 3)
@@ -235,7 +235,7 @@ def test_tasks_that_are_submitted_alone_are_jobs_of_their_own() -> None:
 
 
 def test_an_interface_gets_no_more_jobs_than_it_has_room_for() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     interface.most = 2
     with pymw.Master(interface) as master:
         mapped = master.map(square, range(1000))
@@ -246,7 +246,7 @@ def test_an_interface_gets_no_more_jobs_than_it_has_room_for() -> None:
 
 
 def test_what_waits_fails_with_its_interface() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(square, range(1000))
         until(lambda: interface.sent)
@@ -259,7 +259,7 @@ def test_what_waits_fails_with_its_interface() -> None:
 
 
 def test_leaving_a_map_takes_back_what_nobody_has_begun() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         mapped = master.map(square, range(10_000))
         until(lambda: interface.sent)
@@ -271,7 +271,7 @@ def test_leaving_a_map_takes_back_what_nobody_has_begun() -> None:
 
 
 def test_portable_functions_share_jobs() -> None:
-    interface = Played()
+    interface = FakeVolunteer()
     with pymw.Master(interface, portable=True) as master:
         mapped = master.map(square, range(1000))
         interface.finish(master)
@@ -279,7 +279,7 @@ def test_portable_functions_share_jobs() -> None:
     assert max(interface.sizes) > 10
 
 
-class Lasting(Played):
+class Lasting(FakeVolunteer):
     """Goes on when the program has been killed, and knows its jobs by their names."""
 
     def __init__(self, left: dict[str, Task]) -> None:
@@ -313,7 +313,7 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
         second.finish(again)
         assert list(mapped) == [x * x for x in range(500)]
     assert sum(first.sizes) + sum(second.sizes) == 500, "nothing is computed again"
-    with pymw.Master(Played(), run=tmp_path / "run") as third:
+    with pymw.Master(FakeVolunteer(), run=tmp_path / "run") as third:
         assert list(third.map(square, range(500))) == [x * x for x in range(500)]
         assert third.status()["submitted"] == 500
     master.cancel()

@@ -17,7 +17,7 @@ from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
 from tests.bench.wine import Wine
 from tests.embedded.conftest import Lab, opened
-from tests.embedded.played import Played
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.wasi.tasks import programs
 from tests.windows.volunteer import Windows
 from tests.windows.volunteering import work_on_all
@@ -86,7 +86,7 @@ def test_a_quorum_over_linux_and_windows_agrees_at_once_and_native_pythons_never
         with httpx.Client(
             base_url=f"http://127.0.0.1:{lab.server.port}", timeout=30, trust_env=False
         ) as http:
-            client = Played(http, lab.project.volunteer_key(), "0" * 32, [WINDOWS], ncpus=2)
+            client = FakeVolunteer(http, lab.project.volunteer_key(), "0" * 32, [WINDOWS], ncpus=2)
             assert work_on_all(lab.project, client, computer) == 2
         expect_one_agreement(*futures)
         assert {host.platform for host in lab.project.hosts()} == {LINUX, WINDOWS}

@@ -30,7 +30,7 @@ from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 
-_FIRST, _MOST = 8, 64  # results that are read together: at first, as most requests need few, and later
+_FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
 _MOST_EXAMINED = 2000  # results in one request
 # Tasks of unknown run time for each processor: a client never learns the run time afterwards.
 _UNKNOWN = 4
@@ -131,7 +131,7 @@ class ResultQueue:
         kind = homogeneous.kind_of(request, versions[""].id if "" in versions else 0)
         for retry in (1, 0):
             position = self._position(host.id, retry)
-            window = _FIRST
+            window = _FIRST_WINDOW
             later: int | None = None  # the position before the first result that is for later
             while examined < _MOST_EXAMINED:
                 rows = db.execute(_QUEUE, (retry, position, window)).fetchall()
@@ -166,7 +166,7 @@ class ResultQueue:
                     cores += workunit.cores
                 if len(rows) < window:
                     break
-                window = min(2 * window, _MOST)
+                window = min(2 * window, _MAX_WINDOW)
             self._positions[host.id, retry] = position if later is None else later
         return taken
 

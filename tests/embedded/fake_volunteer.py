@@ -56,7 +56,7 @@ class Reply:
         return tasks
 
 
-class Played:
+class FakeVolunteer:
     """A client. http: to the project's server. path: of the master URL."""
 
     def __init__(

@@ -151,7 +151,8 @@ class Places(object):
             self._replace(subprocess.Popen, "__init__", _starting(subprocess.Popen.__init__))
 
     def _replace(self, holder, name, ours):
-        self._replaced.append((holder, name, getattr(holder, name), ours))
+        # As it is stored: getattr would take a function out of its staticmethod.
+        self._replaced.append((holder, name, vars(holder).get(name) or getattr(holder, name), ours))
         setattr(holder, name, ours)
 
     def find(self, given):

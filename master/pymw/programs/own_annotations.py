@@ -8,6 +8,8 @@ from types import FunctionType
 from typing import Any, ForwardRef
 
 IS_LATE = sys.version_info >= (3, 14)
+# Where modules and classes keep them, and the code that evaluates them. Only the result of `of` is sent.
+NAMES = ("__annotations__", "__annotations_cache__", "__annotate__", "__annotate_func__")
 
 
 def of(obj: Any) -> dict[str, Any]:

@@ -7,6 +7,7 @@ without looking into the parts.
 
 from __future__ import annotations
 
+import builtins
 import copyreg
 import functools
 import inspect
@@ -27,6 +28,7 @@ CACHED = type(functools.lru_cache(lambda: None))
 _DISPATCHER = functools.singledispatch(lambda one: None).__code__  # type: ignore[attr-defined]
 _OWN_STATE = {"__getstate__", "__reduce__", "__reduce_ex__", "__getnewargs__", "__getnewargs_ex__"}
 _PARAMETERS = [getattr(typing, name) for name in ("ParamSpec", "TypeVarTuple") if hasattr(typing, name)]
+_PARAMETERS += [vars(builtins)["sentinel"]] if sys.version_info >= (3, 15) else []  # also made from a name
 
 
 def of_cached(function: Any) -> Any:

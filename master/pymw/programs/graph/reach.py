@@ -7,9 +7,11 @@ program's other modules they are all variables, however code may get at them.
 from __future__ import annotations
 
 import sys
+import types
 from abc import ABCMeta
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from functools import partial
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
@@ -30,9 +32,8 @@ from pymw.programs.synchronizers import contents
 
 Path = tuple[str | int, ...]
 # What Python adds to modules and classes while they are used.
-_BOOKKEEPING = frozenset(
-    ("__annotations__", "__annotations_cache__", "__slotnames__", "__warningregistry__", "_abc_impl")
-)
+_BOOKKEEPING = frozenset((*own_annotations.NAMES, "__slotnames__", "__warningregistry__", "_abc_impl"))
+_LAZY = getattr(types, "LazyImportType", None)  # what `lazy import` assigns until a name is used: PEP 810
 _INNER = ("__wrapped__", "__func__", "func", "fget", "fset", "fdel")  # of descriptors and decorators
 _STANDARD = sys.stdlib_module_names  # its decorators keep nothing of the program but the function
 _FINDS_NAMES = frozenset(("eval", "exec", "globals", "vars", "getattr", "__dict__", "__globals__"))
@@ -259,6 +260,7 @@ class Reach:
             name: value
             for name, value in values.items()
             if name not in _BOOKKEEPING and sys.modules.get(f"{home}.{name}", self) is not value
+            if type(value) is not _LAZY  # the worker's import makes the same
         }
         self.listings[home, path, ""] = repr(list(found)).encode()
         return list(found.items())
@@ -381,6 +383,9 @@ class Reach:
         if not self._is_new((home, code)):
             return
         names, values = names_of(code), vars(sys.modules[home])
+        for name in sorted(names.globals) if _LAZY and is_by_value(home) else ():
+            with suppress(Exception):  # it stays a variable that cannot be sent
+                getattr(sys.modules[home], name)  # ends a lazy import, as the call would
         if self._is_using:
             self.names |= {*names.all, code.co_name}
             self.stored |= names.stored | names.set
@@ -415,8 +420,17 @@ class Reach:
         found = [name for name in self._objects if name in sys.modules and not is_by_value(name)]
         for package in found:  # the list grows meanwhile
             if "__path__" in vars(sys.modules[package]):
-                found += [f"{package}.{name}" for name in self.names if sys.modules.get(f"{package}.{name}")]
+                names = [name for name in self.names if _has_module(package, name)]
+                found += [f"{package}.{name}" for name in names]
         return {name for name in found if not is_by_value(name)} - self._objects
+
+
+def _has_module(package: str, name: str) -> bool:
+    """Return whether the program has imported a module of a package, even if lazily."""
+    if _LAZY and any(f"{one}.".startswith(f"{package}.{name}.") for one in vars(sys)["lazy_modules"].copy()):
+        with suppress(Exception):
+            getattr(sys.modules[package], name)
+    return bool(sys.modules.get(f"{package}.{name}"))
 
 
 def _home(value: Any) -> Any:

@@ -344,10 +344,11 @@ def test_what_shares_so_much_that_it_would_explode_has_a_key() -> None:
     assert fingerprint.of_call((EXPLODING,), {}) != fingerprint.of_call((EXPLODING[0],), {})
 
 
-def test_a_set_that_contains_itself_has_a_key() -> None:
+def test_a_set_that_contains_itself_has_a_key_that_does_not_last() -> None:
     node = Plain(None)
     node.x = {node}
-    assert fingerprint.of_call((node,), {})
+    with pytest.warns(Warning, match="cannot recognize an argument again"):
+        assert fingerprint.of_call((node,), {})
 
 
 @pytest.mark.parametrize("value", [(i for i in [1]), hashlib.sha256()])

@@ -75,6 +75,7 @@ def of_value(value: Any) -> bytes:
         with suppress(Exception):
             return _hashed(value, make)
     # A set that contains itself: the pickle is a key, though not a lasting one.
+    _warn_of_key("an argument")
     return hashlib.sha256(b"pickle" + pickling.dumps(value)[0]).digest()
 
 

@@ -99,13 +99,13 @@ PROGRAMS = {
             assert [master.submit(f).result() for f in (sim.cached, sim.count)] == [1, 2]
     """,
     "variables and files": """
-        import collections, contextvars, pathlib
+        import collections, contextvars, dataclasses, pathlib
         def halve():
             global U
             U /= 2
             return U
         for U in 1, 2, 1: assert master.submit(halve).result() == U / 2
-        for text in "ab":
+        for text in "ab":  # since Python 3.14, the second also needs glob's static methods as they were
             pathlib.Path("p.txt").write_text(text)
             assert master.options(files=["p.txt"]).submit(pathlib.Path("p.txt").read_text).result() == text
         class Model:
@@ -122,10 +122,19 @@ PROGRAMS = {
         for _ in range(40): tree = tree, tree
         check(functools.partial(len, tree))
         Point = collections.namedtuple("Point", "x y")
-        def own(): return collections.namedtuple("Point", "y x")(1, 2)
-        assert not is_local or master.submit(own).result().x == 2
+        def own(fields): return collections.namedtuple("Point", fields)(1, 2)
+        assert master.submit(own, "x y").result().x == 1
+        other = master.submit(own, "y x")
+        assert other.result().x == 2 if is_local else "Point(y, x)" in str(other.exception())
+        @dataclasses.dataclass
+        class Node:
+            size: int = 1  # since Python 3.14, a function that has the class's variables evaluates it
+        check(lambda: Node())
+        if sys.version_info >= (3, 15):
+            exec("lazy import xml.dom.minidom; lazy from statistics import mean; NONE = sentinel('NONE')")
+            check(lambda given: (xml.dom.minidom.parseString("<a/>").toxml(), mean([1]), given is NONE), NONE)
         os.environ["PYMW_TEST"] = "2"
-        check(os.getenv, "PYMW_TEST")
+        if is_local: check(os.getenv, "PYMW_TEST")  # volunteers do not get it
     """,
     "what is said": """
         import itertools, sqlite3

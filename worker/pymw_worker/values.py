@@ -232,7 +232,25 @@ def _define_by_name(obj):
             return
     name = obj.__name__
     if getattr(obj, "__qualname__", name) == name and "<" not in name and not hasattr(module, name):
+        # In a task's __main__ all that was sent has its name. So the task has made this one, and the program
+        # may have another of that name.
+        if hasattr(module, "_pymw_path") and hasattr(obj, "__qualname__"):
+            name = obj.__qualname__ = name_with_fields(name, vars(obj))
         setattr(module, name, obj)
+
+
+def name_with_fields(name, attributes):
+    """Return a name such as Point(x, y) for a record or an enumeration, from its class's own attributes."""
+    for key in ("_fields", "__dataclass_fields__", "_member_map_"):
+        fields = attributes.get(key)
+        if type(fields) is tuple or isinstance(fields, dict):
+            names = [field for field in fields if type(field) is str]
+            if key == "_member_map_":
+                pairs = [(field, vars(fields[field]).get("_value_")) for field in names]
+                names = [type(pair[1]) in (int, str) and "%s=%r" % pair or pair[0] for pair in pairs]
+            # In a pickle, dots divide a name and a line's end ends it.
+            return "%s(%s)" % (name, ", ".join(names).replace(".", " ").replace("\n", " "))
+    return name
 
 
 def _create_module(name):

@@ -25,6 +25,8 @@ from types import (
 )
 from typing import Any
 
+from pymw_worker.values import name_with_fields
+
 from pymw.programs.own_modules.module_origin import Owner, origin_of
 from pymw.results.untrusted import libraries
 
@@ -85,7 +87,8 @@ def all_own() -> dict[Key, type]:
     """Return the program's classes by the names that they say they have, which takes some milliseconds.
 
     Those of Point = namedtuple("Pt", "x y") and of dataclasses.make_dataclass are not in a module by that
-    name; and under a profiler __main__ is another module than the program.
+    name; and under a profiler __main__ is another module than the program. A task names a class that it has
+    made with its fields, so that only one with the same fields takes its place.
     """
     found: dict[Key, type] = {}
     waiting: list[type] = [object]
@@ -98,7 +101,8 @@ def all_own() -> dict[Key, type]:
                 waiting.append(cls)
                 module: Any = members_of(cls).get("__module__")
                 if _is_own(module):
-                    found[module, _qualname_of(cls)] = cls
+                    name = _qualname_of(cls)
+                    found[module, name] = found[module, name_with_fields(name, members_of(cls))] = cls
     return found
 
 

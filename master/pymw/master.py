@@ -107,6 +107,7 @@ class Master(concurrent.futures.Executor):
         self._interface.trusted = checks.flag("trusted", trusted)
         self._task_class = self.task_class or self._interface.task_class
         audience = Audience(not self._interface.has_runtimes, run is not None, self._interface.in_process)
+        audience.gets_environment = not self._interface.on_volunteers
         self._functions = UserFunctions(audience=audience)
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)

@@ -134,7 +134,7 @@ PROGRAMS = {
             exec("lazy import xml.dom.minidom; lazy from statistics import mean; NONE = sentinel('NONE')")
             check(lambda given: (xml.dom.minidom.parseString("<a/>").toxml(), mean([1]), given is NONE), NONE)
         os.environ["PYMW_TEST"] = "2"
-        if is_local: check(os.getenv, "PYMW_TEST")  # volunteers do not get it
+        check(os.getenv, "PYMW_TEST")
     """,
     "what is said": """
         import itertools, sqlite3

@@ -27,12 +27,14 @@ class Audience:
         is_local: Whether they are the user's own processes, which run many tasks, and not volunteers.
         is_stored: Whether a run keeps the bundles. They need keys then, and may reach volunteers later.
         is_program: Whether tasks run in the program's own process, where nothing differs.
+        gets_environment: Whether they follow the program's changes of environment variables.
         environment: The environment variables that local workers start with. changed: those to send.
     """
 
     is_local: bool = False
     is_stored: bool = True
     is_program: bool = False
+    gets_environment: bool = False
     environment: dict[str, str] = field(default_factory=lambda: dict(os.environ))
     changed: set[str] = field(default_factory=set)
     _said: set[str] = field(default_factory=set)

@@ -130,7 +130,7 @@ class Packed:
         if place == ENVIRONMENT:
             first = audience.environment
             audience.changed.update(key for key in {*first, *value} if first.get(key) != value.get(key))
-            names = sorted(audience.changed) if audience.is_local else []
+            names = sorted(audience.changed) if audience.gets_environment else []
             value = {key: value.get(key) for key in names if self._may_have(key, f"os.environ[{key!r}]")}
             return [value] if value else []
         if place == _REDUCERS and not value:

@@ -106,7 +106,8 @@ class Master(concurrent.futures.Executor):
         self._interface.allow += tuple(allow)
         self._interface.trusted = checks.flag("trusted", trusted)
         self._task_class = self.task_class or self._interface.task_class
-        audience = Audience(not self._interface.has_runtimes, run is not None, self._interface.in_process)
+        is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
+        audience = Audience(is_local, run is not None, self._interface.in_process)
         audience.gets_environment = not self._interface.on_volunteers
         self._functions = UserFunctions(audience=audience)
         self._maps: set[Map] = set()  # those that have more to submit

@@ -91,7 +91,7 @@ class Interface(OriginalMethods, ABC):
     """Whether tasks may run outside a Python process (the option runtime)."""
 
     on_volunteers: bool = False
-    """Whether tasks run on other people's computers, which don't get the program's environment variables."""
+    """Whether tasks run on other people's computers, which get no secrets and no environment variables."""
 
     shares_arguments: bool = False
     """Whether large arguments that several calls have are moved into task.bundle, to be sent once."""

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from pymw import errors, interfaces, pymw
+from pymw.boinc.embedded.project import Project
 
 from tests.master.interfaces.tasks import SOON, eventually
 from tests.master.original.conftest import Make
@@ -52,6 +53,12 @@ def test_what_it_overrides_is_called_and_may_call_ours(make_master: Make, base: 
     workers = {worker for _, worker in executed}
     assert len(workers) == 2
     assert {entry for entry in interface.log if not isinstance(entry, tuple)} == workers
+
+
+def test_a_subclass_of_the_boinc_interface_still_withholds_secrets(make_master: Make, tmp_path: Path) -> None:
+    Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/lab/", unsigned=True).close()
+    audience = make_master(noted(interfaces.BOINCInterface)(tmp_path / "lab"))._functions.audience
+    assert not audience.is_private and not audience.gets_environment
 
 
 def test_tasks_are_stopped_and_their_worker_continues(make_master: Make) -> None:

@@ -42,6 +42,7 @@ class DerivedInterface(OriginalInterface):
         """given: the instance of the subclass."""
         super().__init__(given)
         self.any_python, self.allow = given.any_python, given.allow
+        self.on_volunteers = given.on_volunteers
 
     def open(self, listener: Listener) -> None:
         super().open(listener)

@@ -47,7 +47,7 @@ class Packer(Interface):
         self._to_keep = to_keep
         self.must_start_early = interface.must_start_early
         self.origin = interface.origin
-        self.has_runtimes, self.on_volunteers = interface.has_runtimes, interface.on_volunteers
+        self.has_runtimes = interface.has_runtimes
         # A map may be garbage-collected by a thread that holds the lock, and then cancels its calls.
         self._lock = threading.RLock()
         # By function, and the digest of its bundle.

@@ -94,6 +94,7 @@ def test_a_person_sees_the_key_for_volunteers_and_not_the_owner_s(
 ) -> None:
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     options = {"folder": tmp_path / "lab", "url": "http://192.0.2.7/", "name": "", "key": None}
+    options["description"] = ""
     project_commands.create(argparse.Namespace(**options, unsigned=False, no_accounts=False))
     output = capsys.readouterr().out
     with Project.open(tmp_path / "lab") as project:

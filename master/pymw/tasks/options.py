@@ -250,7 +250,6 @@ class TaskOptions(TypedDict, total=False):
     dep_funcs: Callable[..., Any] | Iterable[Callable[..., Any]]
     files: str | PathLike[str] | Files
     outputs: str | PathLike[str] | Iterable[str | PathLike[str]]
-    in_place: bool
     fresh: bool
     live_output: bool
     network: bool
@@ -265,6 +264,7 @@ class TaskOptions(TypedDict, total=False):
     runtime: str
     packages: str | Iterable[str]
     environment: str | PathLike[str] | bool | None
+    in_place: bool
 
 
 _CHECKS: dict[str, Callable[[str, Any], Any]] = {

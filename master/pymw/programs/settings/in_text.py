@@ -32,7 +32,7 @@ Dotted = tuple[str, ...]  # a module and the path to one of its objects: ("matpl
 Place = tuple[str, ...]
 Imports = tuple[tuple[str, Dotted], ...]
 # These settings mean nothing on another computer, or are in the table.
-_LEFT_OUT = {"os", "sys", "tempfile", "decimal", "copyreg"}
+_LEFT_OUT = {"os", "sys", "tempfile", "linecache", "decimal", "copyreg"}
 _IN_TABLE = {top_of(place[0]) for place, _ in TABLE}
 _CONTAINERS = (list, set, MutableMapping)
 _CHANGING = {"update", "setdefault", "pop", "clear", "append", "extend", "insert", "remove", "add", "discard"}

@@ -120,7 +120,13 @@ def test_the_program_s_own_handlers_get_what_tasks_log(tmp_path):
     assert (tmp_path / "log").read_text() == "INFO task 0\nINFO task 1\nINFO task 2\n"
 
 
+class Leaving:
+    def __reduce__(self):
+        sys.exit("no")
+
+
 lock = queue = value = None
+bystander = [Leaving()]  # a fork looks at all variables, to see which ones its initializer changes
 
 
 def begin(*shared):

@@ -10,7 +10,7 @@ from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from pymw.programs.changes import immutable
-from pymw.programs.own_modules.imported import own_modules
+from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.module_origin import is_own
 
 _SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
@@ -29,7 +29,7 @@ def variables() -> dict[tuple[str, str], dict[str, Any]]:
 
 def _own_variables() -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:
     """Yield those of the program's modules and classes."""
-    for name, module in {**dict(own_modules()), "__main__": sys.modules["__main__"]}.items():
+    for name, module in {**dict(imported.own_modules()), "__main__": sys.modules["__main__"]}.items():
         names = vars(module).copy() if type(module) is ModuleType else {}
         yield (name, ""), names
         for value in names.values():

@@ -20,7 +20,7 @@ from typing import Any
 import cloudpickle
 
 from pymw.programs.changes import immutable
-from pymw.programs.own_modules.imported import own_modules
+from pymw.programs.own_modules import imported
 
 Name = tuple[str, str]  # a module, and one of its classes or functions; "" for the module itself
 Owner = tuple[Name, Any]  # what has variables: a dictionary of globals, a class or a function
@@ -65,7 +65,7 @@ def _digest(value: Any) -> bytes | None:
     digest = hashlib.sha256()
     try:
         cloudpickle.dump(value, SimpleNamespace(write=lambda data: digest.update(PickleBuffer(data).raw())))
-    except Exception:
+    except (Exception, SystemExit):  # a value's own code may call sys.exit()
         return None
     return digest.digest()
 
@@ -150,7 +150,7 @@ def _loaded(name: Name) -> Any:
 
 def _imported() -> Iterator[Owner]:
     """Yield the program's loaded modules, and their own classes and functions."""
-    for module, _ in own_modules():
+    for module, _ in imported.own_modules():
         if module != "__main__" and (names := _loaded((module, ""))) is not None:
             yield (module, ""), names
             for value in list(names.values()):

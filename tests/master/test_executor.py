@@ -363,6 +363,7 @@ def test_a_task_may_end_before_submit_returns(monkeypatch):
                 eventually(lambda: pool.status()["finished"])
 
     with pymw.Executor(1) as pool:
+        gc.collect()  # the finalizers of earlier tests' masters need the real `delayed`
         with monkeypatch.context() as patch:
             patch.setattr(interrupts, "delayed", Late())
             future = pool.submit(abs, -1)

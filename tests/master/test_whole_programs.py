@@ -146,7 +146,8 @@ PROGRAMS = {
         else:
             with warnings.catch_warnings(record=True) as found:
                 future = master.submit(login.look)
-            assert {str(one.message).split()[0] for one in found} == {"login.API_TOKEN", "login.HEADERS"}
+            withheld = {"login.API_TOKEN", "login.HEADERS", "os.environ['SERVICE_TOKEN']"}
+            assert {str(one.message).split()[0] for one in found} == withheld
             assert b"0123456789" not in future.bundle.data and future.result()[2] == "de"
         db = sqlite3.connect(":memory:")
         db.execute("PRAGMA case_sensitive_like=ON")

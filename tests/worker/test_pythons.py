@@ -9,9 +9,10 @@ import pytest
 
 from tests.bench.fake_client import wait_for
 from tests.worker.job import Job, Jobs
-from tests.worker.test_interpreters import VERSIONS
 
 pytestmark = pytest.mark.slow
+
+VERSIONS = ("2.7", "3.6", "3.13")
 
 STEPS = """
 import time, pymw_worker

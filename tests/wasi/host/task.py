@@ -117,7 +117,7 @@ class Bench:
     def run(self, *steps: str, options: Sequence[str] = ()) -> list[str]:
         """Return what these steps print; they must end well."""
         status, lines, complaints = self.start(*steps, options=options).end()
-        assert (status, complaints) == (0, "")
+        assert (status, complaints) == (0, ""), (status, complaints)
         return lines
 
     def stop(self, *steps: str) -> None:

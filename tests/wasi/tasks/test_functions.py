@@ -57,15 +57,16 @@ def test_what_needs_compiled_parts_is_known_by_its_imports(module: str, expected
     assert needs_compiled(module) == expected
 
 
-def digest(value: object) -> str:
-    import joblib  # which uses numpy if it is there
+def is_about_one(value: float) -> bool:
+    from pytest import approx  # which uses numpy if it is there
 
-    return str(joblib.hash(value))
+    return value == approx(1)
 
 
 def test_numpy_is_not_needed_if_a_package_can_do_without() -> None:
-    bundle = code_bundle.pickled(digest, python=PYTHON, sends_installed=True)
-    assert "joblib.numpy_pickle" in bundle.modules
+    bundle = code_bundle.pickled(is_about_one, python=PYTHON, sends_installed=True)
+    assert b"import numpy" in Path(sys.modules["_pytest.approx"].__file__).read_bytes()
+    assert "_pytest.approx" in bundle.modules
     assert runtime_limits.packages(bundle) == ()
 
 

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ import pymw
 import pytest
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records.job_queries import Failure
+from pymw.boinc.embedded.records import database
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import task_keys
 from pymw_packager.client_process import free_port
@@ -298,10 +299,12 @@ def test_a_task_that_nobody_has_signed_does_not_run(lab: Lab, browser: Browser) 
     forged = work.workunit(lab.project, "forged", jobs.total, [1], runtime="wasi", max_total_results=1)
     lab.project.submit([forged])
     join(browser, lab)
-    finished = work.outcome(lab.project, "forged", SECONDS, telling(lab, browser))
-    assert isinstance(finished.outcome, Failure)
-    (attempt,) = finished.outcome.attempts
-    assert "is not signed, and this application runs only signed code" in attempt.stderr
+    # The job itself waits for the computers of earlier tests, which still count as active.
+    query = "SELECT exit_status, stderr FROM result WHERE name = 'forged_0' AND received IS NOT NULL"
+    with closing(database.connect(Layout(lab.project.folder).database)) as db:
+        wait_for(lambda: db.execute(query).fetchall(), SECONDS, "the attempt", telling(lab, browser))
+        ((status, stderr),) = db.execute(query).fetchall()
+    assert status == 206 and "is not signed, and this application runs only signed code" in stderr
 
 
 @pytest.mark.soak

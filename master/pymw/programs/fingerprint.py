@@ -37,7 +37,7 @@ from typing import Any, NamedTuple, TypeVar
 from pymw_worker.task_process.program_state import describe
 
 from pymw.errors import ArgumentError, warn
-from pymw.programs import cloudpickle_layout, pickling
+from pymw.programs import cloudpickle_layout, pickling, syntax
 from pymw.programs.by_value import is_by_value
 from pymw.programs.call_arguments import are_atoms, reason
 from pymw.programs.graph.program import Definitions, Program
@@ -131,7 +131,7 @@ def _warn_of_key(name: str) -> None:
 def of_module(source: bytes) -> bytes:
     """Return the key of a module's text, without its comments, docstrings and layout."""
     try:
-        tree = ast.parse(source)
+        tree = syntax.parse(source)
     except (SyntaxError, ValueError, RecursionError):
         return hashlib.sha256(source).digest()
     for node in ast.walk(tree) if b"__doc__" not in source else ():

@@ -17,7 +17,7 @@ from typing import Any, ClassVar
 from pymw_worker.task_process import other_python
 
 from pymw.errors import FunctionError
-from pymw.programs import cloudpickle_layout, own_annotations
+from pymw.programs import cloudpickle_layout, own_annotations, syntax
 from pymw.tasks.options import HERE
 
 HOME = other_python.__name__
@@ -73,7 +73,7 @@ def _is_order_unknown(text: str, line: int) -> bool:
         return False
     comprehensions = [
         node
-        for node in ast.walk(ast.parse(text))
+        for node in ast.walk(syntax.parse(text))
         if isinstance(node, ast.ListComp | ast.SetComp | ast.DictComp)
         and node.lineno <= line <= (node.end_lineno or 0)
     ]

@@ -15,6 +15,8 @@ from collections.abc import Iterator, Mapping
 
 import vermin
 
+from pymw.programs import syntax
+
 Version = tuple[int, int]
 
 _OLDEST: Version = (2, 5)  # the worker's
@@ -40,7 +42,8 @@ def versions(source: str, modules: Mapping[str, bytes]) -> str:
 def versions_of_script(text: bytes) -> str:
     """Return the versions that can run a separate program, written for any Python."""
     try:
-        python_2, python_3 = vermin.detect(text.decode())
+        with syntax.lock():
+            python_2, python_3 = vermin.detect(text.decode())
     except Exception:  # for example for syntax that Python 3 has dropped
         return "{}.{}-".format(*_OLDEST)
     return "{}.{}-".format(*(python_3 if python_2 is None else max(python_2, _OLDEST)))
@@ -49,9 +52,10 @@ def versions_of_script(text: bytes) -> str:
 def _oldest(source: str, is_adapted: bool) -> Version:
     """Return the oldest Python for a text. is_adapted: whether it gets the lines of older_workers.py."""
     try:
-        minimum: list[Version | None] = vermin.detect(source)
+        with syntax.lock():
+            minimum: list[Version | None] = vermin.detect(source)
         python_2, python_3 = minimum
-        tree = ast.parse(source)
+        tree = syntax.parse(source)
         spelt = max([_OLDEST, *_of_numbers(source)])
     except Exception:  # from vermin, for a text that needs Python 2 in one place and Python 3 in another
         return _FIRST_3

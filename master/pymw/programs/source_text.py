@@ -13,6 +13,7 @@ from types import FunctionType, ModuleType
 from typing import Any
 
 from pymw.errors import FunctionError
+from pymw.programs import syntax
 from pymw.programs.changes.names import names_of
 from pymw.programs.own_modules import module_origin, source_imports
 from pymw.programs.shipped_modules import Modules
@@ -64,7 +65,7 @@ def _text(item: Any) -> str:
 
 def _has_postponed_annotations(item: Any, text: str) -> bool:
     """Return whether it needs the import from __future__, which Python < 3.7 does not support."""
-    nodes = ast.walk(ast.parse(text))
+    nodes = ast.walk(syntax.parse(text))
     annotated = any(getattr(node, "annotation", None) or getattr(node, "returns", None) for node in nodes)
     return annotated and _namespace(item).get("annotations") is __future__.annotations
 
@@ -103,7 +104,7 @@ def _import_lines(name: str, item: Any, text: str, needed: Modules) -> list[str]
 def _parts_used(name: str, module: str, text: str) -> list[str]:
     """Return the submodules used through a package, as in xml.dom.minidom.parse after `import xml`."""
     modules = set()
-    for node in ast.walk(ast.parse(text)):
+    for node in ast.walk(syntax.parse(text)):
         first, *attributes = ast.unparse(node).split(".") if isinstance(node, ast.Attribute) else [""]
         if first == name:
             modules.update(module_origin.prefixes(".".join([module, *attributes]))[module.count(".") + 1 :])
@@ -119,7 +120,7 @@ def _imported_from(name: str, value: Any, item: Any) -> tuple[str | None, str]:
     home = sys.modules.get(item.__module__)
     try:
         text = inspect.getsource(home) if home else ""
-        tree = ast.parse(text)
+        tree = syntax.parse(text)
     except (OSError, TypeError, SyntaxError):
         return None, name
     package = str(getattr(home, "__package__", None) or "")

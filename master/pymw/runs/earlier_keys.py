@@ -20,7 +20,7 @@ from typing import Any, ClassVar
 from pymw_worker import bundle, container
 from pymw_worker.task_process.program_state import CALLED
 
-from pymw.programs import fingerprint
+from pymw.programs import fingerprint, syntax
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.pickled_call import PickledCall
 from pymw.programs.settings import in_text, statements, values
@@ -93,8 +93,10 @@ def _mattered(place: tuple[str, ...]) -> bool:
 
 def _is_in_program(place: tuple[str, ...]) -> bool:
     """Return whether the program still has the call that a stored registration makes."""
-    called = ast.unparse(next(node for node in ast.walk(ast.parse(place[2])) if isinstance(node, ast.Call)))
-    texts = [ast.unparse(ast.parse(text)) for text, _, module in in_text.texts() if module == place[1]]
+    called = ast.unparse(
+        next(node for node in ast.walk(syntax.parse(place[2])) if isinstance(node, ast.Call))
+    )
+    texts = [ast.unparse(syntax.parse(text)) for text, _, module in in_text.texts() if module == place[1]]
     return any(called in text or f"@{called.rpartition('(')[0]}" in text for text in texts)
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any
 
+from pymw.programs import syntax
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.own_modules.own_files import may_be_own
 
@@ -68,7 +69,7 @@ class Imported:
     def _conditional(self) -> set[str]:
         """Return the functions that are defined under `if` or the like: a worker's import may differ."""
         try:
-            blocks: list[Any] = ast.parse(self.source).body
+            blocks: list[Any] = syntax.parse(self.source).body
         except (SyntaxError, ValueError):
             return set()
         found = set()

@@ -11,6 +11,8 @@ from importlib.util import resolve_name
 from types import CodeType
 from typing import NamedTuple
 
+from pymw.programs import syntax
+
 _CALLED = re.compile(r"""(?:import_module|__import__)\(\s*[fF]?["']([\w.]+)""")
 _BLOCKS = ("body", "orelse", "handlers", "finalbody", "cases")
 _CALLS = {"import_module", "__import__"}
@@ -38,7 +40,7 @@ class Import(NamedTuple):
 
 def of_text(source: str | bytes, package: str) -> list[Import]:
     """Return the imports of a source text in a package ("" for none). Raises SyntaxError or ValueError."""
-    imports = list(_of_statements(ast.parse(source).body, package, True))
+    imports = list(_of_statements(syntax.parse(source).body, package, True))
     text = source if isinstance(source, str) else source.decode("latin-1")
     return imports + [_by_call(name, package) for name in _CALLED.findall(text)]
 

@@ -18,7 +18,7 @@ from typing import Any
 
 import cloudpickle
 
-from pymw.programs import notices
+from pymw.programs import notices, syntax
 from pymw.programs.changes.names import names_of
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.pickled_call import PickledCall
@@ -79,7 +79,7 @@ def is_used_by_program(value: Any, module: str, name: str, of_task: set[str]) ->
         return False
     for text, _, owner in in_text.texts():
         with suppress(SyntaxError, ValueError, RecursionError):
-            nodes: list[ast.AST] = [*ast.parse(text).body] if name.encode() in text else []
+            nodes: list[ast.AST] = [*syntax.parse(text).body] if name.encode() in text else []
             if owner == module != "__main__" and reduced(value) is None:  # each import runs the others
                 nodes = [node for node in nodes if isinstance(node, ast.FunctionDef | ast.ClassDef)]
             for node in nodes:  # the list grows meanwhile
@@ -155,7 +155,7 @@ def _all_outer(module: str) -> dict[str, ast.stmt]:
 def _outer(text: bytes) -> Iterator[ast.stmt]:
     """Yield a module's statements, with those in `if`, `try` and `with`, but not those of its functions."""
     try:
-        remaining: list[Any] = list(reversed(ast.parse(text).body))
+        remaining: list[Any] = list(reversed(syntax.parse(text).body))
     except (SyntaxError, ValueError, RecursionError):
         return
     while remaining:

@@ -20,7 +20,7 @@ from pymw_worker.task_process import library_settings
 from pymw_worker.task_process.library_settings import TABLE
 
 from pymw import errors
-from pymw.programs import notices
+from pymw.programs import notices, syntax
 from pymw.programs.by_value import is_by_value
 from pymw.programs.changes.names import names_of
 from pymw.programs.own_modules import imported, source_imports
@@ -116,9 +116,9 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
     package: its package, "" for none. before: what earlier cells of a notebook have imported.
     """
     try:
-        tree = ast.parse(text)
+        tree = syntax.parse(text)
     except (SyntaxError, ValueError, RecursionError):
-        tree = ast.parse("")
+        tree = syntax.parse("")
     nodes = list(ast.walk(tree))
     meanings = {**dict(before), **dict(_imported(nodes, package))}
     for node in nodes:  # other names for the same, as in `options = library.options`

@@ -17,6 +17,7 @@ from functools import lru_cache
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from pymw.programs import syntax
 from pymw.programs.own_modules import imported
 
 KIND = "registration"
@@ -124,7 +125,7 @@ def _function(called: ast.expr) -> ast.expr:
 
 def as_function(*statements: ast.stmt) -> str:
     """Return the text of a function that executes these statements of a module."""
-    function = ast.parse("def again(): pass")
+    function = syntax.parse("def again(): pass")
     function.body[0].body = [*statements]  # type: ignore[attr-defined]
     return ast.unparse(ast.fix_missing_locations(function))
 

@@ -1,0 +1,26 @@
+"""Parses Python source, one thread at a time.
+
+Some releases of CPython 3.11 and 3.12 count the depth of the tree in a variable that all threads share, and
+raise SystemError if two parse at once (CPython issue 106905). The dispatcher's thread parses, too.
+"""
+
+from __future__ import annotations
+
+import ast
+import os
+import threading
+
+_lock = [threading.RLock()]
+if hasattr(os, "register_at_fork"):  # the thread that held it does not exist in a fork
+    os.register_at_fork(after_in_child=lambda: _lock.__setitem__(0, threading.RLock()))
+
+
+def lock() -> threading.RLock:
+    """Return the lock to hold while a library parses."""
+    return _lock[0]
+
+
+def parse(source: str | bytes) -> ast.Module:
+    """Return the tree of a module's text. Raises as `ast.parse`."""
+    with lock():
+        return ast.parse(source)

@@ -14,6 +14,7 @@ from pymw_platforms import load
 
 from tests.bench.chroot import Chroot
 from tests.bench.require import require
+from tests.bench.soak import only_soaking
 from tests.bench.wine import Wine
 from tests.wasi.host.task import Bench, Program, compiled_guest
 
@@ -61,7 +62,11 @@ def on_windows(guest: Path, chroot: Chroot) -> Iterator[Program]:
 _numbers = itertools.count()
 
 
-@pytest.fixture(params=["linux", "windows"])
+# A known defect: about one start in thirty ends with SIGSEGV under Wine, after the guest's last output.
+_WINDOWS = pytest.param("windows", marks=only_soaking("the host sometimes crashes at its exit under Wine"))
+
+
+@pytest.fixture(params=["linux", _WINDOWS])
 def anywhere(request: pytest.FixtureRequest, tmp_path: Path) -> Bench:
     """A folder for a guest on each system."""
     if request.param == "linux":

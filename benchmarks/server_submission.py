@@ -27,8 +27,9 @@ from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.stock.backend import ServerBackend
 from pymw.boinc.stock.home import ServerHome
-from pymw.programs import code_bundle, task_keys
-from pymw.programs.task_keys import TaskKey
+from pymw.programs import code_bundle
+from pymw.tasks import task_keys
+from pymw.tasks.task_keys import TaskKey
 from pymw_packager.names import APP
 from rich.console import Console
 from rich.table import Table

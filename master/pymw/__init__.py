@@ -21,7 +21,7 @@ from pymw_packager.version import __version__ as __version__
 
 import pymw.executor as _executor
 import pymw.old_paths as _old_paths
-import pymw.programs.changes.import_hook as _import_hook
+import pymw.programs.own_modules.import_hook as _import_hook
 import pymw.system.interrupts as _interrupts
 from pymw.errors import ArgumentError as ArgumentError
 from pymw.errors import CommandFailed as CommandFailed

@@ -22,11 +22,10 @@ from pymw.interfaces import registry
 from pymw.maps.chunking import CallSource, Chunking
 from pymw.maps.map_piece import Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
-from pymw.programs import by_value
-from pymw.programs.changes import import_hook
+from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
 from pymw.programs.notices import Audience
-from pymw.programs.several_calls import SeveralCalls
+from pymw.programs.own_modules import by_value, import_hook
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
 from pymw.tasks import checks

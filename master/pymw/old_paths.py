@@ -15,15 +15,31 @@ MOVED = {
     "pymw.embedded": "pymw.boinc.embedded",
     "pymw.ending": "pymw.tasks.ending",
     "pymw.functions": "pymw.programs.code_bundle",
-    "pymw.key_files": "pymw.programs.task_keys",
-    "pymw.keys": "pymw.programs.fingerprint",
+    "pymw.key_files": "pymw.tasks.task_keys",
+    "pymw.keys": "pymw.programs.changes.fingerprint",
     "pymw.options": "pymw.tasks.options",
     "pymw.pool": "pymw.interfaces.pool",
     "pymw.project.project": "pymw.boinc.embedded.project",
     "pymw.project.volunteer": "pymw.boinc.embedded.volunteer",
     "pymw.server": "pymw.boinc.stock",  # like comparison
-    "pymw.signing": "pymw.programs.task_keys",
+    "pymw.signing": "pymw.tasks.task_keys",
     "pymw.stock": "pymw.boinc.stock",  # like comparison
+    "pymw.programs.changes.import_hook": "pymw.programs.own_modules.import_hook",
+    "pymw.programs.task_keys": "pymw.tasks.task_keys",
+}
+_OF_PROGRAMS = {  # by their folder in pymw.programs, which had them at its top
+    "bundles": "data_files older_workers oldest_python runtime_limits several_calls source_text task_folder",
+    "changes": "fingerprint hash_seed",
+    "graph": "call_arguments",
+    "large_data": "mapped_data shared_arguments stored_data written_pages",
+    "own_modules": "by_value code_files module_files shipped_modules",
+    "pickles": "for_other_python own_annotations pickling rebuilding synchronizers",
+    "settings": "handles",
+}
+MOVED |= {
+    f"pymw.programs.{name}": f"pymw.programs.{folder}.{name}"
+    for folder, names in _OF_PROGRAMS.items()
+    for name in names.split()
 }
 
 

@@ -260,7 +260,7 @@ def _arguments(input_data: Any) -> tuple[Any, ...]:
 
 def _versions(path: str) -> str:
     """Return the versions of Python that can run a script."""
-    from pymw.programs import oldest_python  # noqa: PLC0415  only needed for source, and imports much
+    from pymw.programs.bundles import oldest_python  # noqa: PLC0415  only needed for source, and imports much
 
     try:
         return oldest_python.versions_of_script(Path(path).read_bytes())

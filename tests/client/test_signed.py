@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pymw_platforms
 import pytest
-from pymw.programs import task_keys
-from pymw.programs.task_keys import TaskKey, sign
+from pymw.tasks import task_keys
+from pymw.tasks.task_keys import TaskKey, sign
 from pymw_packager import app_version
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_folder import Job

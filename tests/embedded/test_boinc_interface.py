@@ -19,8 +19,8 @@ import pytest
 from pymw import InterfaceError, errors
 from pymw.boinc.embedded.project import Project
 from pymw.interfaces.boinc import BOINCInterface
-from pymw.programs import task_keys
 from pymw.pymw import PyMW_Master, PyMW_Task
+from pymw.tasks import task_keys
 from pymw_worker import progress, report
 
 from tests.bench.packages import Packages

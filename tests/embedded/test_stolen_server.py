@@ -21,8 +21,9 @@ from pymw.boinc.embedded.scheduling import replies
 from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.protocol import jobs as boinc_jobs
 from pymw.boinc.protocol.jobs import Input, Workunit
-from pymw.programs import code_bundle, task_keys
-from pymw.programs.task_keys import TaskKey
+from pymw.programs import code_bundle
+from pymw.tasks import task_keys
+from pymw.tasks.task_keys import TaskKey
 from pymw_packager import app_version
 from pymw_packager import task_keys as public_keys
 from pymw_packager.app_version import Recipe

@@ -8,7 +8,7 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import InterfaceError
 from pymw.interfaces.boinc import BOINCInterface
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 from pymw_packager import task_keys as trusted_keys
 
 from tests.bench.packages import Packages

@@ -9,8 +9,8 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from pymw.programs.task_keys import TaskKey, sign
 from pymw.tasks.options import HERE
+from pymw.tasks.task_keys import TaskKey, sign
 from pymw_packager.layers import archives
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_worker import bundle, outcome

@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 from pymw.errors import ArgumentError, FunctionError
 from pymw.interfaces.multicore import MulticoreInterface
-from pymw.programs import code_bundle, fingerprint
+from pymw.programs import code_bundle
+from pymw.programs.changes import fingerprint
 from pymw_worker import bundle
 
 from tests.master.programs import run, run_files, write

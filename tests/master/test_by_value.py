@@ -8,7 +8,7 @@ from pathlib import Path
 
 import cloudpickle
 import pytest
-from pymw.programs import pickling
+from pymw.programs.pickles import pickling
 
 SWEEP = """
     import dataclasses, pymw

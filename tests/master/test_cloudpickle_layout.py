@@ -6,7 +6,7 @@ from typing import Any
 
 import cloudpickle
 import pytest
-from pymw.programs import cloudpickle_layout as layout
+from pymw.programs.pickles import cloudpickle_layout as layout
 from pymw_worker.task_process import loading
 
 SCALE = 2

@@ -3,7 +3,7 @@
 import linecache
 
 import pytest
-from pymw.programs import code_files
+from pymw.programs.own_modules import code_files
 
 
 def sample() -> float:

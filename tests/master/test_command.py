@@ -88,7 +88,7 @@ def test_the_shell_is_bash_and_runs_nothing_in_arithmetic(monkeypatch: pytest.Mo
 def test_a_large_argument_is_not_read_into_memory_and_the_task_has_its_own_copy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.programs.data_files.LARGE", 1000)
+    monkeypatch.setattr("pymw.programs.bundles.data_files.LARGE", 1000)
     (tmp_path / "large").write_bytes(b"x" * 100_000)
     program = pymw.command("echo >> {}; wc -c < {}", shell=True)
     assert list(program.sendable((tmp_path / "large",), {})[1]["pymw_files"].values()) == [None]

@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 from pymw.errors import ArgumentError
-from pymw.programs import code_bundle, fingerprint
+from pymw.programs import code_bundle
+from pymw.programs.changes import fingerprint
 
 from tests.master.programs import run_program, write
 

@@ -16,9 +16,10 @@ import numpy as np
 import pandas as pd
 import pymw
 import pytest
-from pymw.programs import mapped_data, pickling, stored_data, written_pages
-from pymw.programs.mapped_data import storing
-from pymw.programs.stored_data import LEAST, File, Store, Stored, Submission
+from pymw.programs.large_data import mapped_data, stored_data, written_pages
+from pymw.programs.large_data.mapped_data import storing
+from pymw.programs.large_data.stored_data import LEAST, File, Store, Stored, Submission
+from pymw.programs.pickles import pickling
 
 from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON, eventually

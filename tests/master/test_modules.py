@@ -296,7 +296,7 @@ def test_files_that_cannot_travel_do_not_keep_the_function_here(
     (tmp_path / "box" / "loop").symlink_to(tmp_path / "box")
     code = code_bundle.from_source(plain, modules=[tmp_path / "box"])
     assert sent(code) == {"box/__init__.py", "box/Data.csv", "box/sub/t.csv", "box/" + "y" * 200}
-    monkeypatch.setattr("pymw.programs.module_files.MAX_DATA", 2)
+    monkeypatch.setattr("pymw.programs.own_modules.module_files.MAX_DATA", 2)
     assert sent(code_bundle.from_source(plain, modules=[tmp_path / "box"])) == {"box/__init__.py"}
 
 

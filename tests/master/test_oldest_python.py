@@ -9,7 +9,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from pymw.programs import code_bundle, older_workers, oldest_python
+from pymw.programs import code_bundle
+from pymw.programs.bundles import older_workers, oldest_python
 from pymw.programs.code_bundle import CodeBundle
 from pymw_worker import bundle
 

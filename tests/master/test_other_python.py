@@ -42,7 +42,7 @@ def points():
 
 
 if __name__ == "__main__":
-    from pymw.programs import pickling
+    from pymw.programs.pickles import pickling
 
     packed = [pickling.dumps(function, as_text=True)[0] for function in (lambdas, points)]
     assert packed == [pickling.dumps(function, as_text=True)[0] for function in (lambdas, points)]

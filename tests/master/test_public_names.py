@@ -41,15 +41,16 @@ def test_engines_and_servers_are_not_imported_before_they_are_needed() -> None:
     assert done.stdout == "[]\n"
 
 
-@pytest.mark.parametrize("path", sorted(old_paths.MOVED))
-def test_a_module_that_has_moved_is_the_same_at_its_old_path(path: str) -> None:
-    new = old_paths.MOVED[path]
-    code = f"import sys, {path}, {new}; print(sys.modules[{path!r}] is sys.modules[{new!r}])"
+def test_a_module_that_has_moved_is_the_same_at_its_old_path() -> None:
+    code = "from importlib import import_module as load\n"
+    code += f"print([old for old, new in {[*old_paths.MOVED.items()]} if load(old) is not load(new)])"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout == "True\n"
+    assert done.stdout == "[]\n"
 
 
 def test_the_modules_inside_a_package_move_with_it() -> None:
-    code = "import pymw.code.pickling, pymw.programs.pickling as new; print(pymw.code.pickling is new)"
+    code = (
+        "import pymw.code.pickling, pymw.programs.pickles.pickling as new; print(pymw.code.pickling is new)"
+    )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout == "True\n"

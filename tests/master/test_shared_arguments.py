@@ -8,9 +8,10 @@ import weakref
 import numpy as np
 import pymw
 import pytest
-from pymw.programs import code_bundle, shared_arguments
-from pymw.programs.shared_arguments import SharedArguments
-from pymw.programs.stored_data import LEAST
+from pymw.programs import code_bundle
+from pymw.programs.large_data import shared_arguments
+from pymw.programs.large_data.shared_arguments import SharedArguments
+from pymw.programs.large_data.stored_data import LEAST
 from pymw_worker import bundle
 
 from tests.bench.soak import rounds

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw.programs.changes.names import names_of
+from pymw.programs.graph.names import names_of
 from pymw.programs.graph.reach import Reach
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options

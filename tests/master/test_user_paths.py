@@ -9,8 +9,8 @@ from pymw.boinc.stock.setup import cli as setup_cli
 from pymw.cli import main
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.original import mapreduce
-from pymw.programs import task_keys
 from pymw.runs import run_folder
+from pymw.tasks import task_keys
 from pymw_packager import cli as packager_cli
 from pymw_packager.user_path import user_path
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.stock.backend import ServerBackend
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 
 from tests.bench.mariadb import MariaDB
 from tests.stock.fake_job_file import JobFiles

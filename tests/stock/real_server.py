@@ -14,7 +14,7 @@ import pymw_platforms
 from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 
 from tests.embedded.server import wait_for
 

@@ -18,7 +18,7 @@ from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup.installation import Installation, read_installation
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 from pymw_packager.names import version_text
 
 from tests.stock import real_server

@@ -15,7 +15,7 @@ from pymw.boinc.stock import daemons
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 from pymw_packager import launcher_config
 from pymw_packager.launcher_config import LauncherConfig
 from pymw_packager.layers.targets import Target

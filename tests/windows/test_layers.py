@@ -8,8 +8,8 @@ import pymw_platforms
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.programs import code_bundle
-from pymw.programs.task_keys import TaskKey
 from pymw.tasks.options import HERE
+from pymw.tasks.task_keys import TaskKey
 from pymw_packager.client_folder import Job
 from pymw_packager.layers import archives, targets
 from pymw_packager.layers.plan import Environment, Plan

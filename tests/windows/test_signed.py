@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from pymw.programs.task_keys import TaskKey
+from pymw.tasks.task_keys import TaskKey
 
 from tests.bench.packages import Packages, value_in
 from tests.bench.wine import Wine

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pymw.programs.task_keys import TaskKey, sign
+from pymw.tasks.task_keys import TaskKey, sign
 from pymw_packager import version_xml
 from pymw_packager.client_folder import Job
 from pymw_packager.names import VERSION_XML

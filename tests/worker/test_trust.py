@@ -7,13 +7,13 @@ import pickle
 from pathlib import Path
 
 import pytest
-from pymw.programs.task_keys import sign
+from pymw.tasks.task_keys import sign
 from pymw_worker import arguments, bundle, container, ed25519, manifest
 
 pytest.importorskip("cryptography")
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
-from pymw.programs.task_keys import TaskKey
+from pymw.tasks.task_keys import TaskKey
 
 from tests.worker.job import Job, Jobs
 

@@ -12,7 +12,7 @@ from typing import Any
 from pymw_packager.user_path import user_path
 
 from pymw.errors import KeyFileError
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 
 DESCRIPTION = f"""\
 Volunteers run only tasks that are signed with your task key. Create it once, on your own computer; the server

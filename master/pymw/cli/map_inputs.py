@@ -17,7 +17,7 @@ from contextlib import suppress
 from pymw_packager.user_path import user_path
 
 from pymw.master import Master
-from pymw.programs import data_files
+from pymw.programs.bundles import data_files
 from pymw.programs.command import is_file, is_folder
 
 _MISSING = "missing"

@@ -15,7 +15,7 @@ from pymw.boinc.embedded.administration import Administration
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.errors import ProjectError
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 from pymw.terminal import typed
 
 _KEPT_DAYS = 365  # in new projects; earlier ones keep everything

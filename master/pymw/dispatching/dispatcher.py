@@ -40,7 +40,7 @@ from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.errors import InterfaceError, UntrustedResult
 from pymw.future import Owner, Reports
 from pymw.interfaces.base import Interface, Task
-from pymw.programs.task_folder import TaskFolders
+from pymw.programs.bundles.task_folder import TaskFolders
 from pymw.system import interrupts, program_end
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending

@@ -19,7 +19,7 @@ from pymw_worker.places import MISSED
 
 from pymw import terminal
 from pymw.errors import CommandFailed, LoadError
-from pymw.programs.task_folder import is_hidden
+from pymw.programs.bundles.task_folder import is_hidden
 from pymw.tasks.ending import Ending
 from pymw.tasks.file_names import relative_name
 from pymw.tasks.options import Options

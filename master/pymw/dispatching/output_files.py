@@ -27,8 +27,8 @@ from pymw import terminal
 from pymw.dispatching import file_hints
 from pymw.errors import InterfaceError, LoadError
 from pymw.future import Future
+from pymw.programs.bundles.task_folder import is_hidden
 from pymw.programs.command import Command
-from pymw.programs.task_folder import is_hidden
 from pymw.system import files
 from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import ending

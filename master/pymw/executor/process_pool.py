@@ -18,7 +18,7 @@ from pymw.interfaces import cores, registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.maps.mapping import Map
 from pymw.master import Master
-from pymw.programs.call_arguments import are_atoms
+from pymw.programs.graph.call_arguments import are_atoms
 from pymw.system import program_end
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending

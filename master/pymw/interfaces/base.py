@@ -12,7 +12,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.future import Future
 from pymw.interfaces.original.methods import OriginalMethods
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.shared_arguments import SharedArguments
+from pymw.programs.large_data.shared_arguments import SharedArguments
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options

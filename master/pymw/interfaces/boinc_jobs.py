@@ -23,11 +23,12 @@ from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMisma
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
-from pymw.programs import runtime_limits, task_keys
+from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
 from pymw.tasks import agreement as agreements
+from pymw.tasks import task_keys
 from pymw.tasks.agreement import Agreement, Function
 from pymw.tasks.options import Options
 

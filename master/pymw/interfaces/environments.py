@@ -19,9 +19,8 @@ from pymw_packager.layers.targets import Target
 from pymw_worker import bundle
 
 from pymw.errors import InterfaceError
-from pymw.programs import shipped_modules
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.own_modules import module_origin, source_imports
+from pymw.programs.own_modules import module_origin, shipped_modules, source_imports
 from pymw.programs.own_modules.module_origin import Owner
 from pymw.tasks.options import HERE, Options
 

@@ -27,7 +27,7 @@ from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
-from pymw.programs import runtime_limits
+from pymw.programs.bundles import runtime_limits
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
 from pymw.system.temporary_folder import TemporaryFolder

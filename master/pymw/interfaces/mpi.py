@@ -18,7 +18,7 @@ from pymw.interfaces.base import Listener, Task
 from pymw.interfaces.executor import ExecutorInterface
 from pymw.interfaces.multicore.launching import interpreter_options
 from pymw.interfaces.pool import lifeline
-from pymw.programs import hash_seed
+from pymw.programs.changes import hash_seed
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
 

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterable, Iterator, Sized
 from itertools import chain, count, cycle, islice, repeat
 from typing import Any
 
-from pymw.programs.call_arguments import are_atoms
 from pymw.programs.changes import immutable
 from pymw.programs.changes.watch import WaitingArguments
+from pymw.programs.graph.call_arguments import are_atoms
 
 Arguments = tuple[Any, ...]
 

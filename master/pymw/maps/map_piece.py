@@ -18,8 +18,8 @@ from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, Run
 from pymw.future import Future
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments
-from pymw.programs.several_calls import SeveralCalls
-from pymw.programs.stored_data import Stored
+from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall
 from pymw.results import Reader
 from pymw.tasks import ending

@@ -8,5 +8,6 @@ A task returns the program's value, or PyMW says that it may not. Five rules, ea
 4. settings/: settings of libraries are read as values.
 5. notices.py: what cannot be guaranteed is said.
 
-user_function.py puts them together for each call, and code_bundle.py makes the file that workers get.
+user_function.py applies them to each call, and code_bundle.py makes the file that workers get; command.py
+does both for external programs. They use pickles/, large_data/ and bundles/.
 """

@@ -18,19 +18,22 @@ from pymw_worker import arguments, bundle, container
 from pymw_worker.errors import FormatError
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.programs import call_arguments, data_files, fingerprint, older_workers, task_keys
-from pymw.programs.call_arguments import Call
-from pymw.programs.data_files import PATHS, Files, LargeFile
+from pymw.programs.bundles import data_files, older_workers
+from pymw.programs.bundles.data_files import PATHS, Files, LargeFile
+from pymw.programs.bundles.source_text import source_of
+from pymw.programs.changes import fingerprint
+from pymw.programs.graph import call_arguments
+from pymw.programs.graph.call_arguments import Call
 from pymw.programs.graph.program import Program
 from pymw.programs.graph.reach import Reach, Roots
+from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Audience
 from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.settings import values
 from pymw.programs.settings.values import Settings
-from pymw.programs.shipped_modules import Modules
-from pymw.programs.source_text import source_of
-from pymw.programs.stored_data import Stored
+from pymw.tasks import task_keys
 from pymw.tasks.options import HERE
 
 ModuleLike = str | PathLike[str] | ModuleType
@@ -373,7 +376,7 @@ def _bundle(
 
 def _versions(source: str, needed: Modules) -> str:
     """Return the versions of Python that support everything in a function's source and its modules."""
-    from pymw.programs import oldest_python  # noqa: PLC0415  only needed for source, and imports much
+    from pymw.programs.bundles import oldest_python  # noqa: PLC0415  only needed for source, and imports much
 
     return oldest_python.versions(source, needed.shipped)
 

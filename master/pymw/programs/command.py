@@ -22,9 +22,10 @@ from pymw_worker import command as worker
 from pymw_worker.errors import FormatError, ModuleMissing
 
 from pymw.errors import FunctionError, LoadError
-from pymw.programs import data_files, fingerprint
+from pymw.programs.bundles import data_files
+from pymw.programs.bundles.data_files import DataFiles
+from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.data_files import DataFiles
 from pymw.tasks.file_names import name_inside
 
 _MODULE = "pymw_command"  # the name of the worker's module in a bundle

@@ -17,18 +17,20 @@ from pymw_worker import container
 from pymw_worker.bundle import KIND
 
 from pymw.errors import FunctionError
-from pymw.programs import call_arguments, code_bundle, mapped_data, several_calls
-from pymw.programs.call_arguments import are_atoms
+from pymw.programs import code_bundle
+from pymw.programs.bundles import several_calls
+from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import watch
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file
-from pymw.programs.graph import program
+from pymw.programs.graph import call_arguments, program
+from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.graph.reach import Reach, Roots
+from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
 from pymw.programs.settings import values
 from pymw.programs.settings.values import Settings
-from pymw.programs.several_calls import SeveralCalls
 from pymw.tasks.options import HERE, Options
 
 _MANY = 128  # functions of a master whose bundles are kept; a program may create a lambda for each task

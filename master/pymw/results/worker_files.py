@@ -8,7 +8,7 @@ from pathlib import Path
 from pymw_worker import log, outcome, outputs
 from pymw_worker.errors import FormatError
 
-from pymw.programs import code_files
+from pymw.programs.own_modules import code_files
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 

@@ -20,9 +20,10 @@ from typing import Any, ClassVar
 from pymw_worker import bundle, container
 from pymw_worker.task_process.program_state import CALLED
 
-from pymw.programs import fingerprint, syntax
+from pymw.programs import syntax
+from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.pickled_call import PickledCall
+from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import in_text, statements, values
 
 _CALLS = f"{bundle.MODULES}pymw_calls.py"

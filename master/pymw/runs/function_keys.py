@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import logging
 
-from pymw.programs import fingerprint
+from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import earlier_keys
 from pymw.runs.store import Store

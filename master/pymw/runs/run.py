@@ -23,7 +23,7 @@ from pymw.dispatching.output_files import OutputFiles
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
-from pymw.programs import fingerprint
+from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import record, run_folder, store
 from pymw.runs.function_keys import FunctionKeys

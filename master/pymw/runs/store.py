@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.errors import RunError
-from pymw.programs import hash_seed
+from pymw.programs.changes import hash_seed
 from pymw.runs import run_folder
 from pymw.runs.run_folder import error_context
 from pymw.system.files import sqlite_address

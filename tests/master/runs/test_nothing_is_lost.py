@@ -16,7 +16,7 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw.errors import RunError
-from pymw.programs import fingerprint
+from pymw.programs.changes import fingerprint
 from pymw.runs import run_folder, store
 
 from tests.master.runs import work

@@ -8,13 +8,14 @@ import stat
 from pathlib import Path
 
 import pytest
-from pymw.programs.task_keys import sign
+from pymw.tasks.task_keys import sign
 
 pytest.importorskip("cryptography")
 from pymw.cli import keys
 from pymw.errors import KeyFileError
-from pymw.programs import code_bundle, task_keys
-from pymw.programs.task_keys import TaskKey
+from pymw.programs import code_bundle
+from pymw.tasks import task_keys
+from pymw.tasks.task_keys import TaskKey
 from pymw_worker import arguments, bundle, container, signatures
 
 

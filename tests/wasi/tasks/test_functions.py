@@ -9,8 +9,9 @@ from unittest import mock
 import numpy
 import pymw
 import pytest
-from pymw.programs import code_bundle, runtime_limits
-from pymw.programs.shipped_modules import needs_compiled
+from pymw.programs import code_bundle
+from pymw.programs.bundles import runtime_limits
+from pymw.programs.own_modules.shipped_modules import needs_compiled
 from pymw_packager.wasi.facts import PYTHON
 from pymw_worker import names, reporting
 

@@ -11,7 +11,7 @@ from pymw.boinc.embedded.records import app_versions, bans
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.bans import AccountSummary
 from pymw.errors import ProjectError
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 
 
 class Administration(Project):

@@ -25,7 +25,7 @@ from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 
 log = logging.getLogger(__name__)
 _LOOK_SECONDS = 60.0  # between checks for lost jobs

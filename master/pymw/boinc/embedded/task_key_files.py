@@ -7,8 +7,8 @@ from pathlib import Path
 
 from pymw.boinc.embedded.layout import Layout
 from pymw.errors import ProjectError
-from pymw.programs import task_keys
 from pymw.system import files
+from pymw.tasks import task_keys
 
 
 def make(path: Path, public: Path | None) -> None:

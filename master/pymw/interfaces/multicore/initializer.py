@@ -13,9 +13,11 @@ from typing import TYPE_CHECKING, Any
 from pymw.errors import ArgumentError
 from pymw.interfaces.multicore import shared_objects
 from pymw.interfaces.multicore.shared_objects import is_shared, is_shared_array
-from pymw.programs import code_bundle, fingerprint, pickling, synchronizers
+from pymw.programs import code_bundle
+from pymw.programs.changes import fingerprint
 from pymw.programs.graph.reach import Reach
 from pymw.programs.notices import Audience
+from pymw.programs.pickles import pickling, synchronizers
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 

@@ -23,9 +23,10 @@ from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.multicore.worker_pool import WorkerPool
-from pymw.programs import hash_seed, mapped_data
+from pymw.programs.changes import hash_seed
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.stored_data import Store
+from pymw.programs.large_data import mapped_data
+from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from pymw.interfaces.base import Task
-from pymw.programs import several_calls
+from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.options import Options
 

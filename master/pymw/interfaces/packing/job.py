@@ -15,8 +15,8 @@ from pymw_worker import values
 from pymw import results
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
+from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.several_calls import SeveralCalls
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 

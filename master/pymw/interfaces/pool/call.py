@@ -23,8 +23,8 @@ from pymw.interfaces.pool.live import Files, TaskFeedback
 from pymw.interfaces.pool.output_files import Wanted
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
-from pymw.programs import code_files
 from pymw.programs.changes.immutable import ATOMS
+from pymw.programs.own_modules import code_files
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 

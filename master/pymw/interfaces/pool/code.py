@@ -26,7 +26,7 @@ from pymw_worker.task_process.loading import Loader
 
 from pymw.interfaces.pool import user_modules, variables
 from pymw.interfaces.pool.variables import Owner
-from pymw.programs.data_files import PATHS
+from pymw.programs.bundles.data_files import PATHS
 
 if TYPE_CHECKING:
     from pymw.system.temporary_folder import TemporaryFolder

@@ -21,7 +21,7 @@ from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.shared import SharedState
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
-from pymw.programs.changes import import_hook
+from pymw.programs.own_modules import import_hook
 
 # Import only built-in modules before sys.path is the program's own: the current folder may contain an
 # unrelated random.py.

@@ -19,9 +19,9 @@ import cloudpickle
 
 from pymw import errors
 from pymw.programs.changes import immutable
-from pymw.programs.changes.names import names_of
 from pymw.programs.graph import references
-from pymw.programs.synchronizers import contents
+from pymw.programs.graph.names import names_of
+from pymw.programs.pickles.synchronizers import contents
 
 _SHAPE = attrgetter("__code__", "__defaults__", "__kwdefaults__", "__dict__")
 _UNDEFINED = object()

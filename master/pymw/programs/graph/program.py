@@ -16,17 +16,19 @@ from pymw_worker.task_process import program_state
 from pymw_worker.task_process.program_state import CALLED, describe
 
 from pymw.errors import FunctionError
-from pymw.programs import call_arguments, cloudpickle_layout, mapped_data, notices, pickling
-from pymw.programs.by_value import is_by_value
+from pymw.programs import notices
 from pymw.programs.changes import immutable, versions
-from pymw.programs.graph import references
+from pymw.programs.graph import call_arguments, references
 from pymw.programs.graph.reach import Reach, Reading, Roots
 from pymw.programs.graph.references import Pickler, Variable
+from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
 from pymw.programs.own_modules import imported
+from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.source_imports import Import
-from pymw.programs.pickled_call import PickledCall
+from pymw.programs.pickles import cloudpickle_layout, pickling
+from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import handles
 
 _MOST_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments

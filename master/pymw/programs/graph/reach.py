@@ -18,17 +18,18 @@ from typing import Any, NamedTuple
 
 from pymw_worker.task_process.program_state import CALLED, Deleted
 
-from pymw.programs import for_other_python, mapped_data, own_annotations, rebuilding
-from pymw.programs.by_value import is_by_value
-from pymw.programs.changes.names import NAME, names_of
 from pymw.programs.changes.watch import Watch
 from pymw.programs.graph import references
+from pymw.programs.graph.names import NAME, names_of
 from pymw.programs.graph.references import Pickler, Variable
+from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules import imported, module_origin, source_imports
+from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.own_modules.shipped_modules import imports_of
+from pymw.programs.pickles import for_other_python, own_annotations, rebuilding
+from pymw.programs.pickles.synchronizers import contents
 from pymw.programs.settings import handles
-from pymw.programs.shipped_modules import imports_of
-from pymw.programs.synchronizers import contents
 
 Path = tuple[str | int, ...]
 # What Python adds to modules and classes while they are used.

@@ -15,14 +15,14 @@ from typing import Any
 
 from pymw_worker.task_process import program_state
 
-from pymw.programs import cloudpickle_layout, own_annotations, pickling, rebuilding
-from pymw.programs.by_value import is_by_value, is_handmade
 from pymw.programs.changes import immutable
 from pymw.programs.own_modules import imported
+from pymw.programs.own_modules.by_value import is_by_value, is_handmade
 from pymw.programs.own_modules.module_origin import is_own
-from pymw.programs.pickled_call import PickledCall
+from pymw.programs.pickles import cloudpickle_layout, own_annotations, pickling, rebuilding
+from pymw.programs.pickles.pickled_call import PickledCall
+from pymw.programs.pickles.synchronizers import contents
 from pymw.programs.settings import handles
-from pymw.programs.synchronizers import contents
 
 Variable = tuple[str, tuple[str | int, ...], str]  # as in pymw_worker.task_process.program_state
 _ATTRIBUTES = ("__qualname__", "__module__", "__doc__")

@@ -19,9 +19,9 @@ from typing import Any
 import cloudpickle
 
 from pymw.programs import notices, syntax
-from pymw.programs.changes.names import names_of
+from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules.module_origin import top_of
-from pymw.programs.pickled_call import PickledCall
+from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import in_text, statements
 
 # Libraries whose objects remember what their methods have done, such as a PRAGMA or a temporary table.

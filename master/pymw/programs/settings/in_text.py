@@ -21,9 +21,9 @@ from pymw_worker.task_process.library_settings import TABLE
 
 from pymw import errors
 from pymw.programs import notices, syntax
-from pymw.programs.by_value import is_by_value
-from pymw.programs.changes.names import names_of
+from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import imported, source_imports
+from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, origin_of, top_of
 from pymw.programs.settings import statements
 from pymw.programs.settings.statements import Registration

@@ -10,13 +10,15 @@ from typing import Any, NamedTuple
 from pymw_worker.task_process import library_settings
 from pymw_worker.task_process.library_settings import ENVIRONMENT, TABLE, Glance
 
-from pymw.programs import call_arguments, notices, pickling
-from pymw.programs.by_value import is_by_value
+from pymw.programs import notices
 from pymw.programs.changes.immutable import ATOMS
+from pymw.programs.graph import call_arguments
 from pymw.programs.graph.reach import Reach
 from pymw.programs.notices import Audience
+from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.pickles import pickling
 from pymw.programs.settings import in_text, statements
 from pymw.programs.settings.in_text import Place
 

@@ -39,7 +39,7 @@ from pymw.boinc.protocol import jobs, markup
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts
 from pymw.boinc.protocol.statuses import State
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 from pymw.tasks.agreement import ALIKE, CLOSE, FUNCTION
 
 log = logging.getLogger(__name__)

@@ -20,7 +20,7 @@ from pymw.boinc.protocol.job_defaults import MOST_CORES
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup.installation import Installation
 from pymw.errors import ProjectError
-from pymw.programs import task_keys
+from pymw.tasks import task_keys
 
 DEFAULT_PLATFORMS = ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "windows_intelx86")
 MAX_QUORUM = 100

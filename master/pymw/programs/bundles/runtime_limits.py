@@ -13,7 +13,7 @@ from pymw.errors import ModuleMissing
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin
 from pymw.programs.own_modules.module_origin import Owner
-from pymw.programs.shipped_modules import imports_of
+from pymw.programs.own_modules.shipped_modules import imports_of
 
 
 def packages(bundle: CodeBundle) -> tuple[str, ...]:

@@ -17,7 +17,8 @@ from typing import Any, ClassVar
 from pymw_worker.task_process import other_python
 
 from pymw.errors import FunctionError
-from pymw.programs import cloudpickle_layout, own_annotations, syntax
+from pymw.programs import syntax
+from pymw.programs.pickles import cloudpickle_layout, own_annotations
 from pymw.tasks.options import HERE
 
 HOME = other_python.__name__

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.programs import pickling
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.pickling import References
+from pymw.programs.pickles import pickling
+from pymw.programs.pickles.pickling import References
 
 _NONE: frozenset[str] = frozenset()
 

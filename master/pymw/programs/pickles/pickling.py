@@ -18,24 +18,24 @@ import cloudpickle
 from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
-from pymw.programs import (
+from pymw.programs.changes import immutable
+from pymw.programs.graph.names import names_of
+from pymw.programs.large_data import mapped_data
+from pymw.programs.large_data.stored_data import Stored
+from pymw.programs.own_modules import source_imports
+from pymw.programs.own_modules.by_value import ByValueModules, is_by_value, is_handmade
+from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
+from pymw.programs.own_modules.shipped_modules import can_travel, is_of_master, needed
+from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.pickles import (
     cloudpickle_layout,
     for_other_python,
-    mapped_data,
     own_annotations,
     rebuilding,
     synchronizers,
 )
-from pymw.programs.by_value import ByValueModules, is_by_value, is_handmade
-from pymw.programs.changes import immutable
-from pymw.programs.changes.names import names_of
-from pymw.programs.own_modules import source_imports
-from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
-from pymw.programs.own_modules.source_imports import Import
-from pymw.programs.pickled_call import PickledCall
+from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import handles
-from pymw.programs.shipped_modules import can_travel, is_of_master, needed
-from pymw.programs.stored_data import Stored
 
 _METHODS = (MethodType, BuiltinFunctionType)
 _GENERATORS = {

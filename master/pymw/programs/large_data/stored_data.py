@@ -19,7 +19,7 @@ from functools import cache
 from pathlib import Path
 from typing import IO, Any
 
-from pymw.programs.written_pages import Watch
+from pymw.programs.large_data.written_pages import Watch
 
 LEAST = 1 << 20  # bytes of data that get a file of their own
 _MAX_OPEN_FILES = 100  # files at once: each needs two descriptors

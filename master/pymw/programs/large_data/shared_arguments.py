@@ -21,7 +21,7 @@ from weakref import WeakValueDictionary
 from pymw_worker import bundle, container
 
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.stored_data import LEAST
+from pymw.programs.large_data.stored_data import LEAST
 
 _PACKAGE = "pymw_arguments"
 _READER = b"""\

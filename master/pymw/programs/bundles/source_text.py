@@ -14,9 +14,9 @@ from typing import Any
 
 from pymw.errors import FunctionError
 from pymw.programs import syntax
-from pymw.programs.changes.names import names_of
+from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import module_origin, source_imports
-from pymw.programs.shipped_modules import Modules
+from pymw.programs.own_modules.shipped_modules import Modules
 
 _ALWAYS_THERE = {*dir(builtins), "__name__", "__file__", "__module__", "__qualname__"}
 _FUTURE = "from __future__ import annotations\n"

@@ -22,7 +22,7 @@ from typing import Any
 
 from pymw_worker.task_process import absent, program_state
 
-from pymw.programs.changes.names import names_of
+from pymw.programs.graph.names import names_of
 
 _USE_ERRNO, _PYTHON_API = 8, 4  # flags of functions
 

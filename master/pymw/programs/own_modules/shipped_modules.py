@@ -20,8 +20,7 @@ from types import ModuleType
 from pymw_packager.wasi.facts import PACKAGES
 
 from pymw.errors import FunctionError
-from pymw.programs import module_files
-from pymw.programs.own_modules import module_origin, source_imports
+from pymw.programs.own_modules import module_files, module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Origin, Owner
 from pymw.programs.own_modules.source_imports import Import
 

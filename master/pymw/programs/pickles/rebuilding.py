@@ -19,10 +19,10 @@ from typing import Any
 
 from pymw_worker.task_process import program_state
 
-from pymw.programs import cloudpickle_layout, synchronizers
-from pymw.programs.by_value import is_by_value
+from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own
-from pymw.programs.pickled_call import PickledCall
+from pymw.programs.pickles import cloudpickle_layout, synchronizers
+from pymw.programs.pickles.pickled_call import PickledCall
 
 CACHED = type(functools.lru_cache(lambda: None))
 _DISPATCHER = functools.singledispatch(lambda one: None).__code__  # type: ignore[attr-defined]
@@ -230,5 +230,9 @@ def _define_makers() -> Any:
     return find_or_make, set_attributes, make_class, make_alias, set_alias
 
 
-_TRAVELLING = *_define(), *_define_makers()
+# The keys in users' runs cover these functions with the name that this module had when it was released.
+_AS_RELEASED = {"__name__": "pymw.programs.rebuilding", "__package__": "pymw.programs"}
+_TRAVELLING = [
+    one for maker in (_define, _define_makers) for one in FunctionType(maker.__code__, _AS_RELEASED)()
+]
 _finish, _register, _find_or_make, _set_attributes, _make_class, _make_alias, _set_alias = _TRAVELLING

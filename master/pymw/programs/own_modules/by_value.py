@@ -13,7 +13,7 @@ from typing import Any
 import cloudpickle
 
 from pymw.programs.own_modules import module_origin
-from pymw.programs.shipped_modules import is_of_master
+from pymw.programs.own_modules.shipped_modules import is_of_master
 
 _lock = threading.Lock()
 _registered: Counter[str] = Counter()

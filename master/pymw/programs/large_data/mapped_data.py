@@ -16,8 +16,8 @@ from pickle import PickleBuffer
 from typing import Any
 from weakref import WeakSet
 
-from pymw.programs.pickled_call import PickledCall
-from pymw.programs.stored_data import LEAST, File, Store, Stored, Submission, bytes_of, owner_of
+from pymw.programs.large_data.stored_data import LEAST, File, Store, Stored, Submission, bytes_of, owner_of
+from pymw.programs.pickles.pickled_call import PickledCall
 
 _LEAST_PART = 1 << 14  # bytes of an array among many that are large together, such as a table's columns
 _PICKLING = ("__reduce__", "__reduce_ex__", "__setstate__")

@@ -37,13 +37,14 @@ from typing import Any, NamedTuple, TypeVar
 from pymw_worker.task_process.program_state import describe
 
 from pymw.errors import ArgumentError, warn
-from pymw.programs import cloudpickle_layout, pickling, syntax
-from pymw.programs.by_value import is_by_value
-from pymw.programs.call_arguments import are_atoms, reason
+from pymw.programs import syntax
+from pymw.programs.graph.call_arguments import are_atoms, reason
 from pymw.programs.graph.program import Definitions, Program
 from pymw.programs.own_modules import imported
+from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
-from pymw.programs.pickling import ByValue
+from pymw.programs.pickles import cloudpickle_layout, pickling
+from pymw.programs.pickles.pickling import ByValue
 from pymw.programs.settings import handles
 
 # Tuples are written again each time, instead of a reference. With more, they count by their digests.

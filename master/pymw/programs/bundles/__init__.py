@@ -1,0 +1,1 @@
+"""What code bundles have besides a pickled function: files, source text, and parts for older workers."""

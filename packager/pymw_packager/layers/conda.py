@@ -9,6 +9,7 @@ import mmap
 import shutil
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -39,7 +40,7 @@ def install(
     problem = f"conda-forge has no {' '.join(specs)} for Python {minor} on {platform.name}"
     if platform.name not in update.TARGETS:
         raise NoWheelError(f"{problem}.")
-    rattler = tools.load("py-rattler", "rattler", say)
+    rattler, errors = tools.load("py-rattler", "rattler", say), import_module("rattler.exceptions")
     say(f"fetching {' '.join(specs)} from conda-forge for {platform.name}")
     work = _install(rattler, [f"python {minor}.*", *specs], platform, tree, say)
     try:
@@ -47,9 +48,9 @@ def install(
             records = thread.submit(asyncio.run, work).result()
     except Exception as error:  # its errors have no common base
         reason = pip.without_passwords(" ".join(str(error).split()))[:400].rstrip(".")
-        if isinstance(error, rattler.exceptions.InvalidMatchSpecError):
+        if isinstance(error, errors.InvalidMatchSpecError):
             raise UsageError(f"{' '.join(specs)}: {reason}.") from error
-        if isinstance(error, rattler.exceptions.SolverError):
+        if isinstance(error, errors.SolverError):
             raise NoWheelError(f"{problem}: {reason}.") from error
         raise FetchError(f"the packages of conda-forge could not be installed: {reason}.") from error
     _finish(tree, platform, minor)

@@ -7,11 +7,14 @@ import pymw_platforms
 import pytest
 from packaging.requirements import Requirement
 from pymw_packager import recipes
-from pymw_packager.errors import PackagerError
-from pymw_packager.interpreters import markers
+from pymw_packager.errors import FetchError, NoWheelError, PackagerError
+from pymw_packager.files import sha256_of
+from pymw_packager.interpreters import markers, requirements
 from pymw_packager.layers import stated
 
 from tests.layers.index import Index
+
+pytestmark = pytest.mark.slow
 
 SCRIPT = """\
 # /// script
@@ -25,8 +28,10 @@ import fitter
 """
 PYLOCK = """\
 lock-version = "1.0"
+default-groups = ["default"]
 packages = [
-  { name = "fitter", version = "2.0" },
+  { name = "checker", version = "1.0", marker = "'dev' in dependency_groups or 'all' in extras" },
+  { name = "fitter", version = "2.0", marker = "'default' in dependency_groups and 'all' not in extras" },
   { name = "study", directory = { path = ".", editable = true } },
   { name = "tint", version = "1.0", marker = "os_name == 'nt'" },
 ]
@@ -94,10 +99,59 @@ def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path,
 
 def test_a_conda_file_has_requests_for_conda_and_for_pip(index: Index, tmp_path: Path) -> None:
     (tmp_path / "e.yaml").write_text(
-        "dependencies: [python=3.9, conda-forge::vina=1.2, pip, pip: [tint==1.0]]"
+        "dependencies: [python=3.9, conda-forge::vina=1.2, pip, pip: [tint==1.0, -e .]]"
     )
     wanted = stated.read(tmp_path / "e.yaml", [])
     assert (wanted.conda, wanted.versions) == (("vina=1.2",), {"tint": "1.0"})
+    assert Path(wanted.arguments[1]).read_text().split() == ["tint==1.0", tmp_path.as_uri()]
+
+
+LOCKS = {
+    "pylock.toml": """\
+lock-version = "1.0"
+packages = [{ name = "fitter", version = "2.0", wheels = [{ hashes = { sha256 = "DIGITS", md5 = "0" } }] }]
+""",
+    "uv.lock": """\
+manifest = { requirements = [{ name = "fitter" }] }
+[[package]]
+name = "fitter"
+version = "2.0"
+source = { registry = "i" }
+wheels = [{ hash = "sha256:DIGITS" }]
+""",
+}
+
+
+def fetched(file: Path, *more: str) -> list[str]:
+    """Return the packages that Windows gets for a file."""
+    windows, arguments = pymw_platforms.load("windows_x86_64"), stated.read(file, more).arguments
+    wheels = requirements.fetch(windows, "3.11.9", arguments, file.parent, print)
+    return [wheel.name.partition("-py3")[0] for wheel in wheels]
+
+
+@pytest.mark.parametrize("name", LOCKS)
+def test_a_wheel_must_have_the_hash_in_the_lock_file(index: Index, tmp_path: Path, name: str) -> None:
+    wheel = index.add("fitter", "2.0", needs=["only_here ; os_name != 'nt'"])
+    index.add("only_here")
+    (tmp_path / name).write_text(LOCKS[name].replace("DIGITS", sha256_of(wheel)))
+    assert fetched(tmp_path / name) == ["fitter-2.0"]
+    index.add("fitter", "2.0", files={"added.py": ""})
+    with pytest.raises(NoWheelError, match="DO NOT MATCH THE HASHES"):
+        fetched(tmp_path / name)
+
+
+def test_packages_can_be_added_to_a_lock_file_but_not_replaced_or_left_out(
+    index: Index, tmp_path: Path
+) -> None:
+    wheel, lock = index.add("fitter", "2.0", needs=["base"]), tmp_path / "uv.lock"
+    index.add("fitter", "3.0")
+    index.add("base")
+    lock.write_text(LOCKS["uv.lock"].replace("DIGITS", sha256_of(wheel)))
+    assert fetched(lock, "base") == ["base-1.0", "fitter-2.0"]
+    with pytest.raises(FetchError, match="conflicting"):
+        fetched(lock, "fitter==3.0")
+    with pytest.raises(FetchError, match="require-hashes"):
+        fetched(lock)
 
 
 def test_pymw_package_reads_the_same_files(index: Index, tmp_path: Path) -> None:
@@ -140,6 +194,10 @@ def test_only_a_file_of_exact_versions_is_resolved_once(tmp_path: Path, text: st
         ("pylock.toml", "[[", "invalid TOML"),
         ("environment.yml", "channels: [bioconda]\ndependencies: [bwa]\n", "only conda-forge"),
         ("environment.yml", "dependencies: 3\n", "not a conda environment"),
+        ("poetry.lock", '[[package]]\nname = "six"\n', "does not state packages"),
+        ("Pipfile.lock", '{\n  "default": {}\n}\n', "does not state packages"),
+        ("pixi.lock", "version: 6\n", "does not state packages"),
+        ("conda-list.txt", "# platform: linux-64\nsix=1.17.0=pyhd8ed1ab_0\n", "does not state packages"),
         ("absent.txt", None, "does not exist"),
     ],
 )

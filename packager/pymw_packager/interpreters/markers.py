@@ -107,7 +107,8 @@ class Selection:
         extras = f"[{','.join(sorted(requirement.extras))}]" if requirement.extras else ""
         if requirement.url and not _is_wheel(requirement.url):
             return self._project(str(requirement), options, extras)
-        if is_requested and (wheel := self._built.get(canonicalize_name(requirement.name))):
+        wheel = self._built.get(canonicalize_name(requirement.name)) if is_requested else None
+        if wheel and requirement.specifier.contains(wheel.name.split("-")[1], prereleases=True):
             return self._reference(wheel, extras)
         line = f"{requirement} {options}".rstrip()
         if is_requested:

@@ -70,6 +70,7 @@ UNANSWERED = re.compile(r"Could not fetch URL (?P<address>\S+): (?P<reason>(?!40
 NO_WHEEL = re.compile(
     r"ERROR: (No matching distribution found|ResolutionImpossible|Failed to build|.* not a supported wheel)"
     r"|error: (subprocess-exited-with-error|metadata-generation-failed)"
+    r"|DO NOT MATCH THE HASHES"  # `pip lock` lists only the wheels of one platform
 )
 # With a constraint on the package, pip reports a conflict instead.
 NOT_FOUND = re.compile(r"(?:No matching distribution found for|The user requested) (?P<name>\w[\w.-]*)")

@@ -160,6 +160,9 @@ class _Order:
             self._build(project, [project], selection, progress)
         if not without_constraints(self._selection().arguments):
             return []
+        self._fetch_locked(progress)
+        if selection.lines and all(map(_has_hash, selection.lines)):  # then dependencies need hashes, too
+            return self._fetch(self._selection(), "--no-deps", "--require-hashes")[0]
         while True:  # each turn builds another package, or is the last
             selection = self._selection()
             wheels, failure = list[Path](), None
@@ -183,8 +186,32 @@ class _Order:
                     return wheels
                 raise (failure if error.package else error) from None
 
+    def _fetch_locked(self, progress: Callable[[str], None]) -> None:
+        """Fetch the packages that have hashes; from then on they are requested as files.
+
+        In one run with the others, pip would demand hashes of all: also of those that the user adds to a lock
+        file, and of dependencies that only this machine has.
+        """
+        while lines := list(filter(_has_hash, (selection := self._selection()).lines)):
+            folder, wanted = self._folder(), self._file([*selection.settings, *lines, *selection.constraints])
+            options = _options(self._tags, self._target.version, self._target.abi)
+            command = ["download", "--no-deps", "--dest", str(folder), *options, "-r", str(wanted)]
+            try:
+                pip.run(command, self._problem, self._variables, self._public)
+            except NoWheelError as lacking:
+                self._build_from_index(lacking, selection, progress)
+            else:
+                self._built |= {parse_wheel_filename(wheel.name)[0]: wheel for wheel in folder.glob("*.whl")}
+                return
+
     def _folder(self) -> Path:
         return Path(tempfile.mkdtemp(dir=self._work))
+
+    def _file(self, lines: Sequence[str]) -> Path:
+        """Return a new requirements file with these lines."""
+        file = self._folder() / "wanted.txt"
+        file.write_text("\n".join([*lines, ""]), encoding="utf-8")
+        return file
 
     def _selection(self) -> markers.Selection:
         own = [part for file in self._constraints for part in ("-c", file)]
@@ -202,9 +229,6 @@ class _Order:
         ]
         if not lines or name in self._built:
             raise lacking
-        # Building runs a package's code: a lock file must name its hash first.
-        if any("--hash" in line for line in selection.lines):
-            lines.append("--require-hashes")
         self._build(name, [*lines, *selection.constraints], selection, progress)
 
     def _build(
@@ -217,9 +241,7 @@ class _Order:
         """
         shown = pip.without_passwords(project)
         progress(f"building {shown}")
-        folder = self._folder()
-        wanted = self._folder() / "wanted.txt"
-        wanted.write_text("\n".join([*selection.settings, *lines, ""]), encoding="utf-8")
+        folder, wanted = self._folder(), self._file([*selection.settings, *lines])
         command = ["wheel", "--no-deps", "--wheel-dir", str(folder), "-r", str(wanted)]
         pip.run(command, f"pip could not build {shown}", self._variables, self._public)
         (wheel,) = folder.glob("*.whl")
@@ -237,8 +259,8 @@ class _Order:
     def _fetch(self, selection: markers.Selection, *more_options: str) -> tuple[list[Path], bool]:
         """Fetch the wheels that the platform needs; also return whether pip rejected a newest version."""
         options = [*_options(self._tags, self._target.version, self._target.abi), *more_options]
-        for wheel in self._built.values():  # for the packages that need them
-            options += ["--find-links", str(wheel.parent)]
+        for folder in {wheel.parent for wheel in self._built.values()}:  # for the packages that need them
+            options += ["--find-links", str(folder)]
         self._dependencies = []
         for _ in range(MOST_ROUNDS):
             folder = self._folder()
@@ -254,6 +276,10 @@ class _Order:
         raise FetchError(
             f"{self._problem}: it ended well and left out {', '.join(missing)}; see `pip config list`."
         )
+
+
+def _has_hash(line: str) -> bool:
+    return "--hash" in line
 
 
 def download(pinned: Path, tag: str, minor: str, folder: Path) -> None:

@@ -30,6 +30,10 @@ _PYMW = re.compile(r"pymw[-_.]boinc(?![\w.-])", re.IGNORECASE)
 _CONDA = (".yml", ".yaml")
 _CHANNELS = ("conda-forge", "defaults", "nodefaults")
 _NAME = re.compile(r"\w[\w.-]*")
+# No requirements file has such lines: those of TOML, JSON, YAML and conda's lists.
+_FOREIGN = re.compile(r"^([\[{@]|\w[\w.-]*(:\s| ?=[^=]))", re.MULTILINE)
+# A condition of pylock.toml that is not about the platform.
+_CHOICE = re.compile(r"""["']([\w.-]+)["']\s+(not\s+)?in\s+(extras|dependency_groups)""")
 _MOST_PATHS = 50  # from a project to one package
 
 
@@ -45,22 +49,22 @@ def as_requirements(file: Path) -> Path:
     suffix = file.suffix.lower()
     if suffix in _CONDA:
         raise FormatError(f"{file} is for conda, whose packages only travel with tasks: set environment=.")
-    if (
-        suffix not in (".py", ".toml")
-        and file.name.lower() != "uv.lock"
-        and not file.name.endswith(".py.lock")
-    ):
+    text = read_text(file)
+    unknown = FormatError(
+        f"{file} does not state packages in a way that PyMW reads: name a requirements file, pylock.toml, "
+        "uv.lock, a pyproject.toml with [project] dependencies, or a script with a `# /// script` block."
+    )
+    if not file.name.lower().endswith((".py", ".toml", "uv.lock", ".py.lock")):
+        if _FOREIGN.search(text):
+            raise unknown
         return file
     try:
         # The program's own PyMW stays on this computer.
-        lines = [line for line in _lines(read_text(file), suffix, file.parent) if not _PYMW.match(line)]
+        lines = [line for line in _lines(text, suffix, file.parent) if not _PYMW.match(line)]
     except tomllib.TOMLDecodeError as error:
         raise FormatError(f"{file} has invalid TOML: {error}.") from error
     except (KeyError, TypeError, AttributeError, IndexError) as error:
-        raise FormatError(
-            f"{file} does not state packages: name a requirements file, pylock.toml, uv.lock, pyproject.toml "
-            "or a script with a `# /// script` block."
-        ) from error
+        raise unknown from error
     return _written(lines, file)
 
 
@@ -109,12 +113,16 @@ def _of_conda(file: Path) -> tuple[list[str], list[str]]:
     if others := [name for name in channels if str(name).rstrip("/").rpartition("/")[2] not in _CHANNELS]:
         raise FormatError(f"{file} names the channel {others[0]}, but only conda-forge is supported.")
     own = [spec for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)]
-    # Its other files are beside it.
-    for_pip = [
-        re.sub(r"^(-[rc]) +(.*)", lambda to: f"{to[1]} {shlex.quote(str(file.parent / to[2]))}", line)
-        for line in for_pip
-    ]
-    return own, [line for line in for_pip if not _PYMW.match(line)]
+    return own, [_beside(file, line) for line in for_pip if not _PYMW.match(line)]
+
+
+def _beside(file: Path, line: str) -> str:
+    """Make the path in a line for pip absolute: conda runs pip in the folder of its file."""
+    if match := re.fullmatch(r"(-[rcf]) +(?!\w+://)(.*)", line):
+        return f"{match[1]} {shlex.quote(str(file.parent / match[2]))}"
+    if match := re.fullmatch(r"(?:(?:-e|--editable) +)?(\..*?)(\[.*\])?", line):
+        return (file.parent / match[1]).resolve().as_uri() + (match[2] or "")
+    return line
 
 
 def _lines(text: str, suffix: str, folder: Path) -> Iterable[str]:
@@ -125,13 +133,18 @@ def _lines(text: str, suffix: str, folder: Path) -> Iterable[str]:
     if suffix == ".lock":
         return _of_uv(content, folder)
     if "lock-version" in content:
-        return _of_pylock(content["packages"], folder)
+        return _of_pylock(content, folder)
     return list(content["project"]["dependencies"])
 
 
-def _of_pylock(packages: Iterable[Mapping[str, Any]], folder: Path) -> Iterator[str]:
-    """Yield the packages of a pylock.toml (PEP 751)."""
-    for package in packages:
+def _of_pylock(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:
+    """Yield the packages of a pylock.toml (PEP 751), with its default groups and without extras."""
+
+    def decided(choice: re.Match[str]) -> str:
+        is_in = choice[3] != "extras" and choice[1] in lock.get("default-groups", ())
+        return "os_name != ''" if is_in != bool(choice[2]) else "os_name == ''"  # markers have no `True`
+
+    for package in lock["packages"]:
         place = package.get("directory") or package.get("archive") or package.get("vcs")
         line = f"{package['name']}=={package.get('version')}"
         if place and place.get("editable"):
@@ -141,7 +154,8 @@ def _of_pylock(packages: Iterable[Mapping[str, Any]], folder: Path) -> Iterator[
             if "vcs" in package:
                 url = f"{place['type']}+{url}@{place['commit-id']}"
             line = f"{package['name']} @ {url}" + _subdirectory(place.get("subdirectory"))
-        yield f"{line} ; {package['marker']}" if "marker" in package else line
+        marker = f" ; {_CHOICE.sub(decided, package['marker'])}" if "marker" in package else ""
+        yield line + marker + _hashes(package)
 
 
 def _of_uv(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:
@@ -179,7 +193,8 @@ def _of_uv(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:
     for (number, extra), known in sorted(paths.items()):
         if not extra and packages[number] not in own:
             either = " or ".join(" and ".join(f"({marker})" for marker in sorted(path)) for path in known)
-            yield _uv_requirement(packages[number], folder) + (f" ; {either}" if all(known) else "")
+            marker = f" ; {either}" if all(known) else ""
+            yield _uv_requirement(packages[number], folder) + marker + _hashes(packages[number])
 
 
 def _uv_requirement(package: Mapping[str, Any], folder: Path) -> str:
@@ -192,6 +207,14 @@ def _uv_requirement(package: Mapping[str, Any], folder: Path) -> str:
         return f"{package['name']} @ git+{url.partition('?')[0]}@{commit}" + _subdirectory(below and below[1])
     url = source.get("url") or (folder / (source.get("path") or source["directory"])).resolve().as_uri()
     return f"{package['name']} @ {url}" + _subdirectory(source.get("subdirectory"))
+
+
+def _hashes(package: Mapping[str, Any]) -> str:
+    """Return pip's options for the hashes of a package's files, in either kind of lock file."""
+    files = [*package.get("wheels", ()), package.get("sdist", {}), package.get("archive", {})]
+    hashes = [file["hash"] for file in files if "hash" in file]
+    hashes += [f"{kind}:{digits}" for file in files for kind, digits in file.get("hashes", {}).items()]
+    return "".join(f" --hash={each}" for each in hashes if each.startswith(("sha256", "sha384", "sha512")))
 
 
 def _subdirectory(path: str | None) -> str:

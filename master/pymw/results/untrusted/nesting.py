@@ -98,26 +98,13 @@ slots_of: Callable[[type], dict[str, MemberDescriptorType]] = lru_cache(maxsize=
 
 
 def check_depth(root: Any, budget: Budget, contents: Contents) -> None:
-    """Raise UntrustedResult if containers are in each other too deeply."""
-    if budget.objects > budget.limits.depth and not _ends_soon(root, budget, contents):
-        _check_longest_path(root, budget.limits.depth, contents)
+    """Raise UntrustedResult if containers are nested too deeply.
 
-
-def _ends_soon(root: Any, budget: Budget, contents: Contents) -> bool:
-    """Go down level by level; False if this takes long, as it does where objects contain themselves."""
-    level, left = [root], 4 * (budget.objects + budget.plain_objects)
-    for _ in range(budget.limits.depth):
-        level = [child for value in level for child in contents(value) if type(child) not in ATOMS]
-        if not level:
-            return True
-        left -= len(level)
-        if left < 0:
-            break
-    return False
-
-
-def _check_longest_path(root: Any, limit: int, contents: Contents) -> None:
-    """Visit each container once."""
+    Each container is searched only once: a pickle can refer to a long list many times, at two bytes each.
+    """
+    limit = budget.limits.depth
+    if budget.objects <= limit:
+        return
     heights: dict[int, int] = {}  # by id; 0 for those on the path, which contain themselves
 
     def containers(value: Any) -> list[Any]:
@@ -128,13 +115,12 @@ def _check_longest_path(root: Any, limit: int, contents: Contents) -> None:
     while path:
         value, rest = path[-1]
         for child in rest:
-            height = heights.get(id(child))
-            if height is None and (inside := containers(child)):
+            if id(child) not in heights and (inside := containers(child)):
                 heights[id(child)] = 0
                 path.append((child, iter(inside)))
                 below.append(0)
                 break
-            below[-1] = max(below[-1], 1 if height is None else height)
+            below[-1] = max(below[-1], heights.setdefault(id(child), 1))
         else:
             path.pop()
             heights[id(value)] = height = below.pop() + 1

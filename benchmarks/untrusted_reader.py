@@ -17,7 +17,7 @@ from typing import Any
 from pymw.results import untrusted_reader
 from pymw_worker import values
 
-ROWS = 200_000
+ROWS = 50_000
 
 
 @dataclass
@@ -71,16 +71,11 @@ def seconds(read: Callable[[bytes], Any], data: bytes) -> float:
 
 def main(names: list[str]) -> None:
     read = untrusted_reader()
-    print("list of               written by       MB  pickle  reader  ratio")
+    print("| list of | MB | seconds | times `pickle.loads` |\n|---|---|---|---|")
     for name in names or MAKE:
-        made = [MAKE[name](n) for n in range(ROWS)]
-        for writer, data in (("pickle.dumps", pickle.dumps(made)), ("a worker", values.dumps(made))):
-            usual, ours = seconds(pickle.loads, data), seconds(read, data)
-            size = len(data) / 1e6
-            print(
-                f"{name:<22}{writer:<14}{size:5.1f} {usual:6.3f}s {ours:6.3f}s {ours / usual:6.1f}",
-                flush=True,
-            )
+        data = values.dumps([MAKE[name](n) for n in range(ROWS)])
+        usual, ours = seconds(pickle.loads, data), seconds(read, data)
+        print(f"| {name} | {len(data) / 1e6:.1f} | {ours:.2f} | {ours / usual:.0f} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -163,19 +163,6 @@ DAMAGED = {
 }
 
 
-ROWS = (
-    b"K\x01K\x01\x86",
-    b"K\x01K\x01K\x01\x86\x86",
-    b"K\x01\x85",
-    b"](K\x01K\x01e",
-    b"]K\x01a",
-    b"}(X\x01\x00\x00\x00xK\x01u",
-    b"](K\x01K\x01\x86e",
-    b"(NNNNt",
-    b"]",
-)
-
-
 def too_large() -> Iterator[tuple[str, bytes]]:
     """Pickles that would cost far more than their bytes."""
     yield "list nested deeply", b"]" * 300000 + b"a" * 299999 + b"."
@@ -212,11 +199,6 @@ def too_large() -> Iterator[tuple[str, bytes]]:
     yield "equal texts compared", _equal_texts()
     long_tuple = b"(" + b"N" * 1_000_000 + b"tq\x000"
     yield "one long tuple as a key, again and again", long_tuple + b"}(" + b"h\x00N" * 300_000 + b"u."
-    for row in ROWS:
-        # Long enough for the search for plain rows, which must not try all ways to read them.
-        head = b"X" + struct.pack("<I", 1 << 20) + b"x" * (1 << 20) + b"0"
-        for start in (b"](", b"}(X\x01\x00\x00\x00x](", b"](]("):
-            yield f"rows {row!r} after {start!r} without an end", head + b"(" + start + row * 70 + b"\xff"
     yield "a dtype of many fields, again and again", _many_fields()
     counts = b"}(" + b"".join(b"X\x05\x00\x00\x00%05dN" % n for n in range(50000)) + b"u"
     yield "counters of one dict", _copies(b"ccollections\nCounter\n", counts)

@@ -23,7 +23,6 @@ from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
 from pymw.results.untrusted.placeholders import Arguments, Name, Placeholder, Unfinished, refusal
-from pymw.results.untrusted.plain_runs import PlainRuns
 from pymw.results.untrusted.program_classes import definer, made_by_calls, static
 
 Key = tuple[str, str]
@@ -43,8 +42,6 @@ _TAKE_NAMES = {
 _SUBCLASS = ("pymw_worker.tables", "of_subclass")  # whose first argument is a class
 _UNKNOWN_PART = ("pymw_worker.instances", "with_unknown_part")
 _PLAIN_REPR = vars(object)["__repr__"]
-
-_MEMOIZE = 0x94  # the opcode that may follow each value
 
 # Bytes of memory that each takes, with its place in the tables that check it.
 _NAME, _INSTANCE = 400, 600
@@ -79,18 +76,10 @@ class Interpreter(BasicOpcodes):
         return value
 
     def _interpret(self) -> Any:
-        data, handlers, position, before = self._data, _HANDLERS, 0, 0
-        runs = PlainRuns(data, self._budget, self._stack, self._memo)
-        next_try = runs.next_try
+        data, handlers, position = self._data, _HANDLERS, 0
         try:
             while position >= 0:
-                opcode = data[position]
-                position = handlers[opcode](self, position + 1)
-                if position >= next_try:
-                    if opcode != _MEMOIZE:
-                        before = opcode
-                    position = runs.read(position, before)
-                    next_try = runs.next_try
+                position = handlers[data[position]](self, position + 1)
         except IndexError:
             raise UntrustedResult(
                 "the result is damaged: it ends too early, or uses what it does not have"

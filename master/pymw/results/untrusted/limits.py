@@ -57,7 +57,6 @@ class Budget:
         self.limits = limits
         self.memory = limits.memory + (limits.memory_per_byte - _UNCOUNTED) * size
         self.objects = 0
-        self.plain_objects = 0  # in runs of plain values, which are never deep
         self.work = limits.work + limits.work_per_byte * size
         self.seconds = limits.hashing
         self.text = limits.text + limits.text_per_byte * size
@@ -68,12 +67,6 @@ class Budget:
         self.memory -= memory
         if self.memory < 0:
             raise too_much("objects that need more memory than may be used for it")
-
-    def take_plain(self, memory: int, count: int) -> None:
-        """Count containers in a run of plain values, with the memory of each. Raises UntrustedResult."""
-        self.objects -= 1
-        self.plain_objects += count
-        self.take(memory * count)
 
     def take_entries(self, count: int) -> None:
         """Count entries of a dictionary or set. Raises UntrustedResult if there are too many."""

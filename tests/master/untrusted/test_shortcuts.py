@@ -1,26 +1,20 @@
-"""Runs of plain rows are read exactly as without this shortcut."""
+"""Small dictionaries are read exactly as without their shortcut, and no code of a class runs."""
 
 from __future__ import annotations
 
 import enum
-import pickle
 import pickletools
 import random
-from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import untrusted_reader
-from pymw.results.untrusted import hashing, plain_runs
+from pymw.results.untrusted import hashing
 from pymw_worker import values
 
 from tests.bench.soak import rounds
-
-pytestmark = pytest.mark.slow
 
 read = untrusted_reader()
 
@@ -116,15 +110,6 @@ PIECES = [
 INSTANCES = [piece for cls in CLASSES for piece in parts_of(cls)]
 
 
-@pytest.fixture(autouse=True, scope="module")
-def _small_runs() -> Iterator[None]:
-    """Look for runs in small pickles as well."""
-    with pytest.MonkeyPatch.context() as patch:
-        for name in ("_SMALL_PICKLE", "_LARGE_PICKLE", "_WORTHWHILE"):
-            patch.setattr(plain_runs, name, 1)
-        yield
-
-
 def outcome(data: bytes) -> str:
     """Return the value, and which mutable objects are identical."""
     try:
@@ -133,20 +118,9 @@ def outcome(data: bytes) -> str:
         return "refused"
 
 
-@given(st.lists(st.sampled_from(PIECES), max_size=30), st.sampled_from([b"", b"\x8c\x01k\x940", b"]\x940"]))
-@settings(max_examples=300, deadline=None)
-def test_runs_make_no_difference(pieces: list[bytes], head: bytes) -> None:
-    data = b"\x80\x04" + head + b"(" + b"".join(pieces) + b"l."
-    with_runs = outcome(data)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(plain_runs, "_SMALL_PICKLE", 1 << 30)
-        assert with_runs == outcome(data)
-
-
 def without_shortcuts(data: bytes) -> str:
     """Return the outcome if each opcode, instance and key gets all checks."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(plain_runs, "_SMALL_PICKLE", 1 << 30)
         patch.setattr(hashing, "_FEW", -1)
         return outcome(data)
 
@@ -178,51 +152,3 @@ def test_shortcuts_make_no_difference_in_trees_with_changed_bytes(seed: int) -> 
             changed = data[:end] + piece + data[chance.choice([end, end + len(piece)]) :]
             assert outcome(changed) == without_shortcuts(changed)
         assert ran == []
-
-
-ROWS: list[Any] = [
-    (1, (2, "x")),
-    {"x": 1, "y": [0.5, None], "z": "text"},
-    [[1, 2], {"a": ()}, b"bytes", 1 << 40],
-    (1, 2, 3, 4, 5),
-    "a text that is longer than those in rows, but still short",
-]
-
-
-@pytest.mark.parametrize("row", ROWS, ids=lambda row: type(row).__name__)
-def test_many_rows_come_back(row: Any) -> None:
-    shared: list[Any] = []
-    rows = [pickle.loads(pickle.dumps(row)) for _ in range(3000)] + [shared, shared]
-    for data in (values.dumps(rows), *(pickle.dumps(rows, protocol) for protocol in (2, 4))):
-        found = read(data)
-        assert found == rows
-        assert found[-1] is found[-2]
-        assert found[0] is not found[1] or isinstance(row, str)
-
-
-BROKEN = [b"](K\x01", b"}(" + X, b"(K\x01K\x02", INSTANCES[0][:-1], INSTANCES[0][:-2], b"K\x01" * 70, b"0"]
-
-
-@given(st.lists(st.tuples(st.sampled_from([*PIECES, *BROKEN]), st.integers(1, 400)), min_size=1, max_size=8))
-@settings(max_examples=60, deadline=None)
-def test_whatever_a_pickle_has_only_a_few_times_its_length_is_searched(
-    pieces: list[tuple[bytes, int]],
-) -> None:
-    searched = []
-
-    class Counting:
-        def __init__(self, expression: Any) -> None:
-            self.expression = expression
-
-        def match(self, data: bytes, start: int, end: int) -> Any:
-            searched.append(min(end, len(data)) - start)
-            return self.expression.match(data, start, end)
-
-    data = b"\x80\x04(" + b"".join(piece * times for piece, times in pieces) * 3 + b"l."
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(plain_runs, "_WORTHWHILE", 128)
-        for name in ("_atoms", "_rows", "_rows_of_rows"):
-            counting = Counting(getattr(plain_runs, name)())
-            patch.setattr(plain_runs, name, lambda counting=counting: counting)
-        outcome(data)
-    assert sum(searched) <= 40 * len(data) + 40_000

@@ -67,7 +67,7 @@ class Count:
         if value is None or isinstance(value, _NO_RESULTS):
             return
         try:
-            real = pickle.loads(pickle.dumps(value))
+            real = pickle.loads(pickle.dumps(value, pickle.HIGHEST_PROTOCOL))
         except Exception:
             return
         outcome, reason = outcome_of(value, real)

@@ -37,11 +37,33 @@ def _array(array):
         data = bytes_of(array)
     parts = (described, array.shape, data)
     view = type(array).__name__ in VIEWS and type(array).__name__ or None
-    if array.flags.fnc:  # sums depend on the order, in their last digits
-        parts += (view, "F")
+    order = order_of(array)
+    if order != "C":  # sums depend on the order, in their last digits
+        parts += (view, order)
     elif view:
         parts += (view,)
     return make, parts
+
+
+def order_of(array):
+    """Return an array's order in memory: "C", "F" for Fortran's, or its axes from slowest to fastest.
+
+    An array with gaps between its elements counts as "C", which is how pickle returns it.
+    """
+    if array.flags.fnc:
+        return "F"
+    if array.ndim < 3 or array.flags.c_contiguous:
+        return "C"
+    # An axis of length 1 may have any stride.
+    axes = tuple(sorted(range(array.ndim), key=lambda n: array.shape[n] > 1 and -array.strides[n] or 0))
+    return array.transpose(axes).flags.c_contiguous and axes or "C"
+
+
+def in_order(array, order):
+    """Return an array that is stored in this order (see order_of); a copy if necessary."""
+    if order in ("C", "F"):
+        return import_numpy().asarray(array, order=order)
+    return array.transpose(order).copy().transpose([order.index(n) for n in range(array.ndim)])
 
 
 def _masked(array):
@@ -170,7 +192,7 @@ def make_scalar(described, data):
 
 
 def make(described, shape, data, view=None, order="C"):
-    """Return an array. data: its bytes, or the list of its objects. order: in memory; "F" for Fortran's."""
+    """Return an array. data: its bytes, or the list of its objects. order: see order_of."""
     numpy = import_numpy()
     dtype = to_dtype(described)
     if isinstance(data, list):
@@ -182,8 +204,7 @@ def make(described, shape, data, view=None, order="C"):
         array = numpy.frombuffer(_raw(data), dtype).reshape(shape).copy()
     else:
         array = numpy.zeros(shape, dtype)
-    if order == "F":
-        array = array.copy("F")
+    array = in_order(array, order)
     if view in VIEWS:
         return array.view(getattr(numpy, view))
     return array

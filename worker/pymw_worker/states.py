@@ -103,7 +103,7 @@ class Comparison(object):
     def _array(self, value, plain):
         dtype, parts = plain.dtype, {}
         if self.exact:
-            parts = {"dtype": _native(dtype), "order": bool(plain.flags.fnc)}
+            parts = {"dtype": _native(dtype), "order": arrays.order_of(plain)}
             parts.update(attributes(value))
         if dtype.names is not None:
             parts["fields"] = dict([(name, plain[name]) for name in dtype.names])

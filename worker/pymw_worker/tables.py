@@ -5,7 +5,7 @@ A column is a numpy array, or a tuple of its kind and its parts. pandas is impor
 
 import sys
 
-from pymw_worker import instances, states
+from pymw_worker import arrays, instances, states
 
 
 def _pandas():
@@ -121,8 +121,26 @@ def _rest(table):
 
 
 def _frame(value):
-    columns = [_column(value.iloc[:, number]) for number in range(value.shape[1])]
-    return frame, (value.columns, value.index, columns) + _rest(value)
+    held = [value.iloc[:, number] for number in range(value.shape[1])]
+    parts = (value.columns, value.index, [_column(each) for each in held]) + _rest(value)
+    # Most tables are laid out like a new one, and then have the same bytes in all versions of pandas.
+    blocks = blocks_of(value)
+    if blocks != blocks_of(_pandas().DataFrame(dict(enumerate([each.array[:0] for each in held])))):
+        parts = parts[:4] + (len(parts) > 4, blocks)
+    return frame, parts
+
+
+def blocks_of(table):
+    """Return the 2-D arrays in which a DataFrame keeps its columns, each as their numbers and its order.
+
+    pandas adds up block by block, and numpy along the memory, so the last digits of sums depend on both.
+    """
+    numpy = _numpy()
+    return [
+        (block.mgr_locs.as_array.tolist(), arrays.order_of(numpy.asarray(block.values)))
+        for block in table._mgr.blocks
+        if isinstance(block.dtype, numpy.dtype)
+    ]
 
 
 def _series(value):
@@ -289,8 +307,8 @@ def column(parts):
     if kind == "zone":
         return pandas.Series(data).dt.tz_localize("UTC").dt.tz_convert(parts[2]).array
     if kind == "masked":
-        arrays = {"b": "BooleanArray", "f": "FloatingArray"}  # pandas.array would turn NaN into NA
-        return getattr(pandas.arrays, arrays.get(data.dtype.kind, "IntegerArray"))(data, parts[2])
+        names = {"b": "BooleanArray", "f": "FloatingArray"}  # pandas.array would turn NaN into NA
+        return getattr(pandas.arrays, names.get(data.dtype.kind, "IntegerArray"))(data, parts[2])
     if kind == "text":
         return _texts(*parts[1:])
     if kind == "period":
@@ -319,11 +337,38 @@ def _texts(texts, absent, has_na, storage=None):
     return pandas.Series(values, dtype=storage and pandas.StringDtype(storage, _numpy().nan) or "str").array
 
 
-def frame(columns, rows, data, attrs, unique=False):
-    """Return a DataFrame. columns, rows: its indexes. unique: whether labels must not repeat."""
+def frame(columns, rows, data, attrs, unique=False, blocks=None):
+    """Return a DataFrame.
+
+    Args:
+        columns, rows: Its indexes.
+        unique: Whether labels must not repeat.
+        blocks: What blocks_of has returned; None for the layout of a new table.
+    """
     made = _pandas().DataFrame(dict([(n, series(each, rows, None, {})) for n, each in enumerate(data)]), rows)
     made.columns = columns
+    if blocks is not None:
+        _lay_out(made, blocks)
     return _finished(made, attrs, unique)
+
+
+def _lay_out(table, blocks):
+    """Group a table's columns into these blocks. Raises ValueError if they do not fit it."""
+    numpy, manager = _numpy(), table._mgr
+    others = [block for block in manager.blocks if not isinstance(block.dtype, numpy.dtype)]
+    left = dict([(n, manager.iget_values(n)) for places, _ in blocks_of(table) for n in places])
+
+    def block(places, order):
+        held = [numpy.asarray(left.pop(n)) for n in places if n in left]
+        if len(held) != len(places) or len(set([each.dtype for each in held])) != 1:
+            raise ValueError("invalid block of columns")
+        # The pickles of pandas call this function, so it stays; the public one came only with pandas 3.
+        make = sys.modules["pandas._libs.internals"]._unpickle_block
+        return make(arrays.in_order(numpy.stack(held), order), numpy.array(places, numpy.intp), 2)
+
+    own = [block(places, order) for places, order in blocks]
+    own += [block([n], "C") for n in sorted(left)]  # texts of pandas 3, which are objects in pandas 2
+    table._mgr = type(manager)(tuple(own + others), manager.axes)
 
 
 def series(data, rows, name, attrs, unique=False):

@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from pymw_worker import states
+from pymw_worker import states, tables
 
 from pymw import results
 from pymw.errors import UntrustedResult
@@ -27,7 +27,9 @@ EXCEPTIONS: dict[str, set[str | int]] = {
     "pandas.": {"_cache", "_readonly", "_freq"},  # the last is compared in the pickle
     "scipy.spatial._ckdtree.cKDTree": {0},  # its nodes, with addresses in memory
     "sklearn.": {"_sklearn_version"},
-    "statsmodels.base.data.": {"model_spec", "restore_model_spec"},  # a formula is not evaluated
+    "statsmodels.base.data.": {  # a formula is not evaluated
+        *("model_spec", "restore_model_spec", "design_info", "restore_design_info"),
+    },
     "statsmodels.tsa.statespace.": {  # compiled filters
         *("_representations", "_statespaces", "_kalman_filters", "_kalman_smoothers", "_simulators"),
         "_initializations",
@@ -42,7 +44,7 @@ class StateComparison(states.Comparison):
     """Compares values by their attributes and by what their pickles have. It leaves out only
 
     * EXCEPTIONS, properties that keep their value in an attribute of their name, and what cannot be pickled;
-    * how pandas groups the columns of a table in memory, and what is behind its missing values;
+    * what is behind the missing values of pandas;
     * by which method rdkit has found the rings of a molecule.
     """
 
@@ -90,7 +92,8 @@ def _of_pandas(value: Any, pandas: Any) -> dict[str, Any] | None:
     if isinstance(value, pandas.DataFrame | pandas.Series):
         columns = [value] if value.ndim == 1 else [column for _, column in value.items()]
         arrays = [column.array for column in columns]
-        return {**value.__getstate__(), "_mgr": None, "axes": value.axes, "columns": arrays}
+        blocks = tables.blocks_of(value) if value.ndim == 2 else None
+        return {**value.__getstate__(), "_mgr": blocks, "axes": value.axes, "columns": arrays}
     if isinstance(value, pandas.api.extensions.ExtensionArray) and type(value).__module__[:7] == "pandas.":
         frequency = getattr(value, "freq", None) if value.dtype.kind in "mM" else None
         values = value.codes if isinstance(value, pandas.Categorical) else value.tolist()

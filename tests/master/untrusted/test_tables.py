@@ -1,7 +1,9 @@
 """Tables and masked arrays from volunteers, and what a stranger might make of their forms."""
 
 import datetime
+import itertools
 import pickle
+import random
 
 import numpy as np
 import pandas as pd
@@ -15,6 +17,7 @@ from pymw.results import read_trusted, read_untrusted
 from pymw_worker import tables, values
 
 from tests.bench.soak import rounds
+from tests.master.untrusted.test_whole import Call
 
 pytestmark = pytest.mark.slow
 
@@ -93,6 +96,45 @@ def test_tables_come_back_as_they_were(read):
         assert (type(found), repr(found)) == (type(value), repr(value))
 
 
+def random_table(chance):
+    """Return a table as programs make them: of matrices in either order, with columns added and moved."""
+    numbers = np.random.default_rng(chance.randrange(1000))
+    kinds = chance.choices(["f8", "f8", "f4", "i8", "m8[ns]", "O"], k=chance.randint(1, 3))
+    matrices = [(numbers.random((40, 9)) * 1e6).astype(kind, chance.choice("CF")) for kind in kinds]
+    table = pd.concat([pd.DataFrame(each, copy=False) for each in matrices], axis=1, ignore_index=True)
+    for name in range(100, 100 + chance.randrange(3)):
+        column = chance.choice([numbers.random(40), numbers.random(40), ["x"] * 40, pd.array(range(40))])
+        table.insert(chance.randrange(table.shape[1]), name, column)
+    return chance.choice([table, table, table.copy(), table.iloc[:, ::-1], table.iloc[:30], table.T])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 20)))
+def test_sums_of_a_table_have_the_same_digits_as_after_pickle(seed):
+    chance = random.Random(seed)
+    for _ in range(25):
+        table = random_table(chance)
+        found, real = read_untrusted(values.dumps(table)), pickle.loads(pickle.dumps(table))
+        pd.testing.assert_frame_equal(found, real)
+        assert tables.blocks_of(found) == tables.blocks_of(real)
+        for axis in (0, 1):
+            ours, theirs = (each.select_dtypes("floating").sum(axis=axis) for each in (found, real))
+            assert ours.tolist() == theirs.tolist()
+
+
+def test_a_table_with_the_usual_layout_has_the_form_that_older_programs_read():
+    assert len(tables.reducer(pd.DataFrame)(pd.DataFrame(COLUMNS))[1]) == 4
+
+
+@pytest.mark.parametrize("read", [read_untrusted, read_trusted])
+@pytest.mark.parametrize("axes", list(itertools.permutations(range(3))))
+def test_an_array_keeps_the_order_of_its_axes_in_memory(read, axes):
+    for kind in ("f8", "O"):
+        array = np.arange(24).astype(kind).reshape(2, 3, 4).transpose(axes)
+        found = read(values.dumps(array))
+        assert (found.strides, found.tolist()) == (array.strides, array.tolist())
+
+
 def test_missing_values_and_types_stay_what_they_are():
     """pandas 2 tells NaN from NA; pandas 3 makes text of a Series of objects that are text."""
     ratios = pd.Series(pd.arrays.FloatingArray(np.array([np.nan, 1.0]), np.array([False, True])))
@@ -168,6 +210,7 @@ ATTACKS = {
     "a zone of nonsense": call("tables.timestamp", 1, "ns", "../../etc/passwd"),
     "a unit of nonsense": call("tables.timestamp", 1, "years", None),
     "a frame without indexes": call("tables.frame", 1, 2, [], {}),
+    "axes that repeat": call("arrays.make", "<f8", (1, 1, 1), bytes(8), None, (0, 0, 1)),
     "a helper": call("tables.column", np.ones(1)),
     "a helper of arrays": call("arrays.import_numpy"),
 }
@@ -177,6 +220,19 @@ ATTACKS = {
 def test_a_form_of_nonsense_is_refused(name):
     with pytest.raises(UntrustedResult):
         read_untrusted(ATTACKS[name])
+
+
+@pytest.mark.parametrize("places", [[0, 0], [0, 1], [2], [-1], [], ["0"]])
+def test_a_block_of_columns_that_do_not_fit_is_refused(places):
+    parts = pd.RangeIndex(2), pd.RangeIndex(1), [np.ones(1), np.ones(1, int)], {}, False, [(places, "F")]
+    with pytest.raises(UntrustedResult, match="invalid block"):
+        read_untrusted(values.dumps(Call(tables.frame, parts)))
+
+
+def test_one_array_cannot_fill_the_memory_as_many_columns():
+    parts = pd.RangeIndex(2000), pd.RangeIndex(100_000), [np.zeros(100_000)] * 2000, {}
+    with pytest.raises(UntrustedResult, match="more memory"):
+        read_untrusted(values.dumps(Call(tables.frame, parts)))
 
 
 HOUR = datetime.timedelta(hours=1)

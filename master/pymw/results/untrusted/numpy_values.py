@@ -14,6 +14,8 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
+from pymw_worker import arrays
+
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted import accounting, libraries
 from pymw.results.untrusted.classes import set_attributes
@@ -266,12 +268,12 @@ class Arrays:
         self, described: Any, shape: Any, data: Any, view: Any = None, order: Any = "C"
     ) -> Any:
         dtype = self._described_dtype(described)
-        if order not in ("C", "F"):
+        if order not in ("C", "F") and not (type(order) is tuple and {int}.issuperset(map(type, order))):
             raise ValueError("invalid order of axes")
         if dtype.hasobject:
             array = self._array_of_objects(data, shape, order)
         else:
-            array = self._array(data, dtype, shape, order)
+            array = arrays.in_order(self._array(data, dtype, shape, "F" if order == "F" else "C"), order)
         if view is None:
             return array
         if view not in ("matrix", "recarray") or dtype.hasobject:
@@ -321,7 +323,7 @@ class Arrays:
                 depth = max(depth, self._array_depths.get(id(value), _MAX_ARRAY_DEPTH))
         if depth >= _MAX_ARRAY_DEPTH:
             raise too_much(f"more than {_MAX_ARRAY_DEPTH} arrays of objects in each other")
-        array = array.reshape(shape).copy(order)
+        array = arrays.in_order(array.reshape(shape).copy(), order)
         self._array_depths[id(array)] = depth + 1
         return array
 

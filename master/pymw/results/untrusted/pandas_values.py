@@ -14,7 +14,7 @@ from typing import Any
 from pymw_worker import tables as worker_tables
 
 from pymw.results.untrusted import accounting, libraries, numpy_values
-from pymw.results.untrusted.limits import Budget
+from pymw.results.untrusted.limits import OBJECT, Budget
 from pymw.results.untrusted.nesting import ATOMS
 from pymw.results.untrusted.placeholders import refusal
 from pymw.results.untrusted.standard_types import Build, Key, zones
@@ -30,6 +30,7 @@ _PLAIN = ATOMS | {
 }
 _LIBRARIES = ("numpy", "pandas", "cftime")
 _LARGE, _SMALL = 1500, 400  # what a call of pandas costs in time, in bytes that are copied
+_COPIES = 3  # of a column that exist while a table is built
 _MEMORY = 8000, 1000  # bytes that a table, or a time, takes besides its contents
 
 
@@ -45,6 +46,7 @@ def builders(budget: Budget) -> dict[Key, Build]:
             if "pandas" not in sys.modules and find_spec("pandas") is None:
                 raise refusal(f"pandas ({name})", "which is not installed here")
             with accounting.checking(f"pandas ({name})"):
+                _pay_for_copies(parts, budget)
                 check(*parts)
                 return getattr(worker_tables, name)(*parts)
 
@@ -55,6 +57,16 @@ def builders(budget: Budget) -> dict[Key, Build]:
         ("pymw_worker.tables", name): checked(check, name, costs.get(name, _LARGE))
         for name, check in _CHECKS.items()
     }
+
+
+def _pay_for_copies(parts: Any, budget: Budget) -> None:
+    """Count the arrays that a table will copy: a pickle can name one of them for each of its columns."""
+    budget.spend(OBJECT * len(parts))
+    for part in parts:
+        if type(part) in (list, tuple):
+            _pay_for_copies(part, budget)
+        elif type(part) is numpy_values.numpy.ndarray:
+            budget.take(_COPIES * part.nbytes)
 
 
 def _need(good: bool, what: str) -> None:
@@ -119,12 +131,20 @@ def _check_name(name: Any) -> None:
     _need(all(map(_is_plain, name if type(name) is tuple else (name,))), "name of a column")
 
 
-def _check_frame(columns: Any, rows: Any, data: Any, attributes: Any, unique: Any = False) -> None:
+def _check_frame(
+    columns: Any, rows: Any, data: Any, attributes: Any, unique: Any = False, blocks: Any = ()
+) -> None:
     _check_index(columns)
     _check_index(rows)
     _need(type(data) is list, "columns")
     for each in data:
         _check_column(each)
+    _need(type(blocks) in (list, tuple) and {tuple}.issuperset(map(type, blocks)), "blocks")
+    for places, order in blocks:
+        _need(type(places) is list and len(places) <= len(data) and type(order) is str, "block")
+        _need(
+            {int}.issuperset(map(type, places)) and order in ("C", "F") and len(blocks) <= len(data), "block"
+        )
     _need(type(attributes) is dict and type(unique) is bool, "attributes")
 
 

@@ -58,7 +58,13 @@ def call(build: Function, name: str, args: tuple[Any, ...], budget: Budget) -> A
     """Return what a description builds for a call of this name. Raises UntrustedResult."""
     with checking(name):
         _pay(name, args, budget)
-        made = build(*args)
+        try:
+            made = build(*args)
+        except (TypeError, AttributeError):
+            for each in args:
+                if isinstance(each, Name):  # the likely cause: it got a name in place of a refused class
+                    raise refusal(each.name, checked=True) from None
+            raise
         if args and not name.startswith("pymw_worker.") and not isinstance(made, Placeholder):
             maker, own = _arguments(made)
             if name.endswith(f".{maker}"):  # else it is the form of another release

@@ -12,6 +12,7 @@ from sklearn.tree._tree import Tree
 
 from pymw.results.untrusted.classes import set_attributes
 from pymw.results.untrusted.libraries import rebuilds
+from pymw.results.untrusted.placeholders import Name, refusal
 
 _MOST_FEATURES = 1 << 24
 _LOSSES = [name for name in vars(_loss) if name.startswith("Cy")]
@@ -58,6 +59,9 @@ def _loss_again(cls: Any, _checksum: Any, state: Any) -> Any:
 
 
 def _metric(cls: Any) -> Any:
+    if isinstance(cls, Name):
+        how = "as the metric of a tree of neighbours (a model with algorithm='brute' has no tree)"
+        raise refusal(cls.name, how, checked=True)
     if not issubclass(cls, DistanceMetric):
         raise TypeError("invalid metric")
     return cls()

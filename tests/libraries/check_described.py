@@ -37,6 +37,7 @@ def of_numpy():
     if hasattr(np.dtypes, "StringDType"):
         yield table.astype(np.dtypes.StringDType()).T
     yield from (np.ma.array([1, 2], dtype="i1"), np.ma.array([1, 2], "f4", mask=[0, 1], fill_value=3))
+    yield X.reshape(2, 2, 2).transpose(1, 0, 2)
     yield np.random.SeedSequence(np.array([1, 2]))
     for generator in (np.random.default_rng(1), np.random.Generator(np.random.Philox(1))):
         assert read_untrusted(values.dumps(generator)).random() == generator.random()
@@ -56,6 +57,10 @@ def of_pandas():
         yield from (days, days.array)
     yield pandas.DataFrame({"a": [1, 2], "b": ["x", None]}).set_flags(allows_duplicate_labels=False)
     yield from (pandas.Series(["a"], dtype=f"string[{storage}]") for storage in ("python", "pyarrow"))
+    by_rows = pandas.DataFrame(POINTS, copy=False)
+    by_rows["more"], by_rows["day"] = POINTS[:, 0], pandas.Timestamp("2020")
+    assert read_untrusted(values.dumps(by_rows))[[0, 1]].sum().equals(by_rows[[0, 1]].sum())
+    yield by_rows
     yield pandas.MultiIndex.from_arrays([[1, 2]], sortorder=0)
 
 
@@ -155,6 +160,11 @@ def of_sklearn():
     density = neighbors.KernelDensity().fit(POINTS, sample_weight=np.arange(60.0))
     assert read_untrusted(values.dumps(density)).score(POINTS) == density.score(POINTS)
     yield from (density, neighbors.BallTree(POINTS, metric="haversine"))
+    with pytest.raises(UntrustedResult, match=r"asks for \S+MinkowskiDistance64 as the metric.*'brute'"):
+        read_untrusted(values.dumps(neighbors.KNeighborsRegressor(p=3).fit(POINTS, POINTS)))
+    with pytest.raises(UntrustedResult, match=r"asks for \S+KDTree32, which"):
+        read_untrusted(values.dumps(neighbors._kd_tree.KDTree32(POINTS.astype("f4"))))
+    yield neighbors.KNeighborsRegressor(p=3, algorithm="brute").fit(POINTS, POINTS)
     yield ensemble.GradientBoostingRegressor(n_estimators=2, random_state=1).fit(X[:, None], X)
     yield from (
         isotonic.IsotonicRegression().fit(X, X),
@@ -325,6 +335,7 @@ def of_sympy():
     yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
     yield x + sympy.O(x**2)
     a, b = sympy.symbols("a b")
+    assert read_untrusted(values.dumps(sympy.Equivalent(a, b))) == sympy.Equivalent(a, b)
     yield from (sympy.CRootOf(x**5 - x + 1, 1), sympy.Dict({x: 1}), sympy.Equivalent(a, b), a ^ b)
     from sympy.physics import units, vector
 

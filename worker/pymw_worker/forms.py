@@ -40,7 +40,8 @@ class Forms(object):
 
     def learn(self, kind):
         """Add a class to the table if it has a form; return whether its objects are mutable."""
-        if not kind.__module__:  # such as a class that a library creates at run time
+        # A class that is made at run time may have none, and the class of Cython's functions a descriptor.
+        if not isinstance(kind.__module__, (str, text.TEXT)):
             return True
         reducer = self._reducer(kind)
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES

@@ -34,14 +34,15 @@ _MADE_AGAIN = {
     *("_representations", "_statespaces", "_kalman_filters", "_kalman_smoothers", "_simulators"),
     "_initializations",
 }
+_FORMULA = ("restore_model_spec", "restore_design_info")  # asks to evaluate it; the second before 0.15
 _CHOICES = [name for name in vars(tools) if name.startswith("prefix_")]  # compiled classes by precision
 
 
-@rebuilds("restore_model_spec")
+@rebuilds(*_FORMULA)
 def _data(made: Any, state: Any) -> None:
-    attributes = named(type(made), state)
-    attributes.pop("restore_model_spec", None)
-    set_attributes(made, attributes)
+    set_attributes(
+        made, {name: part for name, part in named(type(made), state).items() if name not in _FORMULA}
+    )
 
 
 def _negative_binomial(made: Any, state: Any) -> None:

@@ -87,6 +87,8 @@ def _complete(made: Any, parts: tuple[Any, ...]) -> None:
     cls = type(made)
     if "_argset" in set_by(cls, "__new__"):
         made._argset = frozenset(parts)
+        if cls is sympy.Equivalent and "args" in vars(cls):  # before 1.15; == compares this set
+            made._args = (_expression(sympy.FiniteSet, *parts),)
     elif isinstance(made, sympy.FiniteSet):
         made._args_set = set(parts)
     elif isinstance(made, sympy.Dict):

@@ -1,8 +1,11 @@
 """Package indexes in folders, and packages that are installed in a folder."""
 
+import base64
+import hashlib
+import json
 import random
 import zipfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -58,5 +61,22 @@ def install(site: Path, *wheels: Path) -> None:
     for wheel in wheels:
         with zipfile.ZipFile(wheel) as archive:
             archive.extractall(site)
-        for record in site.glob("*.dist-info/RECORD"):  # installers quote only where they must
-            record.write_text(record.read_text().replace('"', ""))
+            digests = {name: hashlib.sha256(archive.read(name)).digest() for name in archive.namelist()}
+        (record,) = (site / name for name in digests if name.endswith("/RECORD"))
+        hashes = {name: base64.urlsafe_b64encode(digest).decode()[:43] for name, digest in digests.items()}
+        record.write_text("".join(f"{name},sha256={text},\n" for name, text in hashes.items()))
+
+
+def note_conda(
+    prefix: Path,
+    name: str,
+    file: str = "",
+    depends: Sequence[str] = (),
+    channel: str = "conda-forge",
+    version: str = "1.0",
+) -> None:
+    """Write conda's record of an installed package. file: one of its files below site-packages."""
+    files = [f"lib/python3/site-packages/{file}" if file else f"bin/{name}"]
+    about = {"name": name, "version": version, "channel": channel, "depends": depends, "files": files}
+    (prefix / "conda-meta").mkdir(exist_ok=True)
+    (prefix / "conda-meta" / f"{name}.json").write_text(json.dumps(about))

@@ -17,7 +17,7 @@ from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.wanted import NO_LICENCE, NOT_PUBLIC, is_open
 from pymw_worker import bundle
 
-from tests.layers.index import Index, install
+from tests.layers.index import Index, install, note_conda
 
 
 @pytest.fixture
@@ -87,6 +87,42 @@ def test_private_packages_are_wanted_only_by_name_but_local_projects_always(inde
         assert archive.read("mine/__init__.py") == b"as installed"
     wanted = installed.find([], ["secret", "cloned"])
     assert [Path(each).name for each in wanted.arguments] == ["cloned-1.0-py3-none-any.whl", "secret==1.0"]
+
+
+def test_a_package_that_was_edited_is_noticed_and_travels_as_it_is_if_named(index: Index, site: Path) -> None:
+    install(site, index.add("fitter"))
+    assert installed.find(["fitter"], []).edited == {}
+    (site / "fitter/__init__.py").write_text("VERSION = '1.1'\n")
+    assert installed.find(["fitter"], []).edited == {"fitter": "fitter/__init__.py"}
+    wanted = installed.find(["fitter"], ["fitter"])
+    with zipfile.ZipFile(*wanted.arguments) as archive:
+        assert (archive.read("fitter/__init__.py"), wanted.edited) == (b"VERSION = '1.1'\n", {})
+
+
+def test_what_conda_has_installed_comes_from_conda_and_the_rest_from_pip(
+    index: Index, site: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install(site, index.add("fitter", needs=["base", "upgraded"]), index.add("upgraded", "2.0"))
+    install(site, index.add("by_pip", needs=["lonely"]), *map(index.add, ["base", "lonely", "inhouse"]))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    note_conda(tmp_path, "py-fitter", "fitter-1.0.dist-info/METADATA", ["base >=1", "libfit", "python 3.*"])
+    note_conda(
+        tmp_path, "inhouse", "inhouse-1.0.dist-info/METADATA", channel="https://example.org/lab/noarch"
+    )
+    note_conda(tmp_path, "bare", "bare/__init__.py")
+    for name in ("base", "lonely", "upgraded"):
+        note_conda(tmp_path, name, f"{name}-1.0.dist-info/METADATA")
+    for name in ("libfit", "vina", "unused"):
+        note_conda(tmp_path, name)
+    note_conda(tmp_path, "python", "README.txt")
+    (tmp_path / "conda-meta/damaged.json").write_text("[")
+    wanted = installed.find(["fitter", "by_pip", "inhouse"], [])
+    assert (wanted.conda, wanted.conda_pins) == (("lonely==1.0", "py-fitter==1.0"), ("base==1.0",))
+    assert wanted.arguments == ("by-pip==1.0", "inhouse==1.0", "upgraded==2.0")
+    assert wanted.instead and wanted.instead().arguments == ("by-pip==1.0", "fitter==1.0", "inhouse==1.0")
+    wanted = installed.find(["bare"], ["vina"])
+    assert (wanted.conda, wanted.arguments, wanted.instead) == (("bare==1.0", "vina==1.0"), (), None)
+    assert installed.find(["upgraded"], []).conda == ()
 
 
 @pytest.mark.parametrize(

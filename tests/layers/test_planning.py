@@ -1,20 +1,24 @@
 """What each platform gets, and what the program is told."""
 
 import os
+import sys
 import tarfile
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
+import pymw_platforms
 import pytest
 from pymw.boinc.protocol import project_facts
 from pymw.tasks.options import HERE
 from pymw_packager.interpreters import pip
-from pymw_packager.layers import store
+from pymw_packager.layers import making, store
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.targets import Target
+from pymw_packager.layers.wanted import Wanted
 
-from tests.layers.index import Index, install
+from tests.layers.index import Index, install, note_conda
 
 pytestmark = pytest.mark.slow
 
@@ -86,6 +90,29 @@ def test_what_is_private_or_has_no_open_licence_travels_only_if_it_is_named(
     assert "not from the public package index" in inhouse and 'packages=["inhouse"]' in inhouse
 
 
+def test_a_named_package_that_no_index_has_travels_as_it_is_installed(index: Index, plan: Planning) -> None:
+    index.add("other")
+    assert packages_in(plan(WINDOWS, packages=["fitter"]), WINDOWS) == {"fitter-2.0"}
+
+
+def test_a_platform_without_conda_gets_wheels_of_the_same_versions(
+    index: Index, plan: Planning, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    index.add("fitter", "2.0")
+    note_conda(tmp_path, "fitter", "fitter-2.0.dist-info/METADATA", version="2.0")
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    narrow = replace(WINDOWS, platform="windows_intelx86")
+    assert packages_in(plan(narrow), narrow) == {"fitter-2.0"}
+
+
+def test_pip_does_not_look_for_what_conda_provides(index: Index) -> None:
+    index.add("fitter", needs=["only_in_conda>=2"])
+    wanted = Wanted(("fitter",), named=None, conda=("only_in_conda",))
+    built_in = {"only-in-conda": "2.1", "odd": "9e"}
+    made = making.packages(wanted, pymw_platforms.load(LINUX.platform), LINUX.python, built_in, print)
+    assert made.versions == {"fitter": "1.0", "only-in-conda": "2.1"}
+
+
 @pytest.mark.parametrize(
     ("targets", "there"),
     [
@@ -114,11 +141,15 @@ def test_without_an_index_tasks_go_without_layers(
 
 
 @pytest.mark.parametrize("takes_layers", [False, True])
-def test_an_app_version_with_the_same_versions_needs_nothing(
-    plan: Planning, caplog: pytest.LogCaptureFixture, takes_layers: bool
+def test_an_app_version_with_the_same_versions_needs_nothing_but_lacks_edits(
+    plan: Planning, caplog: pytest.LogCaptureFixture, takes_layers: bool, tmp_path: Path
 ) -> None:
-    assert plan(Target(LINUX.platform, LINUX.python, False, takes_layers, {"fitter": "2.0"})) == Plan()
+    target = Target(LINUX.platform, LINUX.python, False, takes_layers, {"fitter": "2.0"})
+    assert plan(target) == Plan()
     assert caplog.messages == []
+    (tmp_path / "site/fitter/__init__.py").write_text("mended")
+    plan(target)
+    assert caplog.messages[0].startswith("fitter/__init__.py has changed since fitter was installed")
 
 
 def test_the_cache_forgets_a_layer_with_its_folder_after_two_weeks(index: Index) -> None:

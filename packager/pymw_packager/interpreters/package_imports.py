@@ -10,6 +10,10 @@ from pymw_packager.errors import UsageError
 from pymw_packager.interpreters import contents
 
 TESTS = "tests"
+# Finds every import statement with that word, and little else. Parsing all files with the word takes seconds.
+_IMPORT_OF_TESTS = re.compile(
+    rb"(^|[:;\xbf])[ \t\f]*(from|import)\b([\w\s.,()\\\x80-\xff]|#.*\n)*?\btests\b", re.MULTILINE
+)
 _WORDS = "|".join(name.rpartition("/")[2] for name in contents.NOT_LEAN | contents.NOT_LEAN_EXTENSIONS)
 LACKING_WORD = re.compile(rf"^(import|from) .*\b({_WORDS})\b".encode(), re.MULTILINE)
 
@@ -26,7 +30,7 @@ def unneeded_tests(folder: Path) -> list[Path]:
         modules = {
             module
             for file in files
-            if file.name != "conftest.py" and TESTS.encode() in file.read_bytes()  # only pytest imports that
+            if file.name != "conftest.py" and _may_import_tests(file.read_bytes())  # only pytest imports that
             for module in _imported(file, folder, ast.walk)
         }
         names = {name for module in modules for name in _with_packages(module)}
@@ -34,6 +38,10 @@ def unneeded_tests(folder: Path) -> list[Path]:
         kept = [path for path in unneeded if ".".join(path.relative_to(folder).parts) in names]
         unneeded.difference_update(kept)
     return sorted(path for path in unneeded if unneeded.isdisjoint(path.parents))
+
+
+def _may_import_tests(source: bytes) -> bool:
+    return TESTS.encode() in source and _IMPORT_OF_TESTS.search(source) is not None
 
 
 def require_importable(folder: Path) -> None:

@@ -21,6 +21,7 @@ from pymw_packager.errors import FetchError, NoWheelError, UsageError
 from pymw_packager.interpreters import package_imports, pip
 from pymw_packager.interpreters.conda import channel, update
 from pymw_packager.interpreters.runtime import layout
+from pymw_packager.layers.wanted import Wanted
 
 # These programs use the volunteer's C library: as old a one as wheels may ask for.
 _GLIBC = "2.28"
@@ -28,7 +29,7 @@ _UNNEEDED = ("conda-meta", "include", "man", "share/doc", "share/man", "share/in
 
 
 def install(
-    specs: Sequence[str], platform: Platform, minor: str, tree: Path, say: Callable[[str], None]
+    wanted: Wanted, platform: Platform, minor: str, tree: Path, say: Callable[[str], None]
 ) -> dict[str, str]:
     """Install packages of conda-forge and a Python into a new folder; return their versions by name.
 
@@ -37,12 +38,13 @@ def install(
         UsageError: a request is invalid.
         FetchError: they cannot be downloaded.
     """
+    specs = wanted.conda
     problem = f"conda-forge has no {' '.join(specs)} for Python {minor} on {platform.name}"
     if platform.name not in update.TARGETS:
         raise NoWheelError(f"{problem}.")
     rattler, errors = tools.load("py-rattler", "rattler", say), import_module("rattler.exceptions")
     say(f"fetching {' '.join(specs)} from conda-forge for {platform.name}")
-    work = _install(rattler, [f"python {minor}.*", *specs], platform, tree, say)
+    work = _install(rattler, [f"python {minor}.*", *specs], wanted.conda_pins, platform, tree, say)
     try:
         with ThreadPoolExecutor(1) as thread:  # a notebook's own event loop is running in this one
             records = thread.submit(asyncio.run, work).result()
@@ -58,7 +60,12 @@ def install(
 
 
 async def _install(
-    rattler: Any, specs: list[str], platform: Platform, tree: Path, say: Callable[[str], None]
+    rattler: Any,
+    specs: list[str],
+    pins: Sequence[str],
+    platform: Platform,
+    tree: Path,
+    say: Callable[[str], None],
 ) -> Any:
     subdir, system, _ = update.TARGETS[platform.name]
     virtual = [
@@ -70,7 +77,9 @@ async def _install(
         for name, value in system.items()
     ]
     sources = channel.addresses(channel.conda_settings(), say)[:1]
-    records = await rattler.solve(sources, specs, platforms=[subdir, "noarch"], virtual_packages=virtual)
+    records = await rattler.solve(
+        sources, specs, platforms=[subdir, "noarch"], virtual_packages=virtual, constraints=pins
+    )
     await rattler.install(
         records,
         tree,

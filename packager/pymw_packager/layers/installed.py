@@ -1,11 +1,15 @@
 """Finds the distributions that provide a task's imports in this Python, and the versions that they have."""
 
+import base64
+import hashlib
 import json
 import re
 import sys
 import zipfile
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import cached_property
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
+from contextlib import suppress
+from dataclasses import replace
+from functools import cached_property, partial
 from importlib import metadata
 from pathlib import Path
 from urllib.parse import urlparse
@@ -16,22 +20,24 @@ from packaging.utils import canonicalize_name
 
 from pymw_packager.errors import UsageError
 from pymw_packager.files import sha256_of
-from pymw_packager.layers import store
+from pymw_packager.layers import conda_meta, store
 from pymw_packager.layers.wanted import NO_LICENCE, NOT_PUBLIC, Wanted, is_open
 
 _PYMW = "pymw-boinc"
 # Extras for a package's developers: that pytest is loaded does not make it a plug-in of scipy.
 _FOR_DEVELOPERS = re.compile(r"test|dev|doc|lint|typ|build|bench|example|check|cover|all|complete|full")
 _EXTRA = re.compile(r"""extra\s*==\s*["']([^"']+)""")
+_HASHED_MODULE = re.compile(r"\n(\w[^,\n]*\.py),sha256=([\w-]{43})=?,")  # a line of RECORD
 _WRITTEN_BY_INSTALLERS = ("INSTALLER", "REQUESTED", "direct_url.json", "uv_cache.json", "uv_build.json")
 
 
 class Package:
     """An installed distribution. Its files are read only when needed: an environment may have hundreds."""
 
-    def __init__(self, name: str, distribution: metadata.Distribution) -> None:
+    def __init__(self, name: str, folder: Path) -> None:
         self.name = name
-        self.distribution = distribution
+        self.folder = folder
+        self.distribution = metadata.PathDistribution(folder)
 
     @cached_property
     def _paths(self) -> str:
@@ -68,12 +74,31 @@ class Package:
     @cached_property
     def origin(self) -> dict[str, object]:
         """Where it was installed from (PEP 610); empty for an index. Conda leaves its build folder there."""
-        if (self.distribution.read_text("INSTALLER") or "").strip() == "conda":
+        if self._is_from_conda:
             return {}
         try:
             return dict(json.loads(self.distribution.read_text("direct_url.json") or "{}"))
         except (ValueError, TypeError):
             return {}
+
+    @property
+    def _is_from_conda(self) -> bool:
+        return (self.distribution.read_text("INSTALLER") or "").strip() == "conda"
+
+    @cached_property
+    def edited(self) -> str:
+        """The path of a module that differs from what was installed, or "". Conda changes some itself."""
+        for path, digest in () if self._is_from_conda else _HASHED_MODULE.findall(self._paths):
+            with suppress(OSError), open(f"{self.folder.parent}/{path}", "rb") as file:  # noqa: PTH123  faster
+                if base64.urlsafe_b64encode(hashlib.sha256(file.read()).digest()).decode()[:43] != digest:
+                    return str(path)
+        return ""
+
+    @property
+    def tag(self) -> str:
+        """The tag of its wheel, such as ``py3-none-any``."""
+        tags = re.findall(r"^Tag: (\S+)", self.distribution.read_text("WHEEL") or "", re.MULTILINE)
+        return str(tags[-1]) if tags else "py3-none-any"
 
     @property
     def is_editable(self) -> bool:
@@ -88,7 +113,7 @@ def _installed() -> dict[str, Package]:
     for folder in map(Path, sys.path):
         for path in sorted([*folder.glob("*.dist-info"), *folder.glob("*.egg-info")]):
             name = str(canonicalize_name(path.stem.partition("-")[0]))
-            packages.setdefault(name, Package(name, metadata.PathDistribution(path)))
+            packages.setdefault(name, Package(name, path))
     return packages
 
 
@@ -103,41 +128,108 @@ def find(modules: Collection[str], requests: Sequence[str]) -> Wanted:
         UsageError: one of these is not a requirement.
         StorageError: the cache cannot be written.
     """
-    everything = _installed()
-    packages = {name: each for name, each in everything.items() if not each.is_editable}
-    own = _closure(everything, [Requirement(_PYMW)])
-    named = {str(canonicalize_name(request.name)): request for request in map(_requirement, requests)}
-    roots = {name: Requirement(name) for name, each in packages.items() if any(map(each.provides, modules))}
-    roots.pop(_PYMW, None)
-    roots |= named
-    while plugins := _plugins(packages, _closure(packages, roots.values()), own):
-        roots |= {name: Requirement(name) for name in plugins}
-    # Other versions than the program's are the user's explicit wish.
-    free = {name for name, request in named.items() if request.specifier or request.url}
-    closure = _closure(packages, [request for name, request in roots.items() if name not in free])
-    versions = {name: packages[name].distribution.version for name in sorted(closure - free)}
-    direct = {name for name in versions if packages[name].origin}
-    allowed = named.keys() | {name for name in direct if "dir_info" in packages[name].origin}
-    withheld = dict.fromkeys(direct - allowed, NOT_PUBLIC)
-    withheld |= {
-        name: NO_LICENCE for name in roots.keys() - allowed if not is_open(packages[name].distribution)
-    }
-    arguments = []
-    for name in sorted((roots.keys() | direct) - withheld.keys()):
-        request = roots.get(name) or Requirement(name)
+    needs = _Needs(modules, requests)
+    return needs.from_conda() or needs.from_pip()
+
+
+class _Needs:
+    """The installed packages that a task needs, and the ways to get them for another computer."""
+
+    def __init__(self, modules: Collection[str], requests: Sequence[str]) -> None:
+        everything = _installed()
+        self._packages = packages = {name: each for name, each in everything.items() if not each.is_editable}
+        self._named = {str(canonicalize_name(one.name)): one for one in map(_requirement, requests)}
+        providers = {one: [name for name in packages if packages[name].provides(one)] for one in modules}
+        self._unlisted = [module for module, names in providers.items() if not names]
+        roots = {name: Requirement(name) for names in providers.values() for name in names if name != _PYMW}
+        roots |= self._named
+        own = _closure(everything, [Requirement(_PYMW)])
+        while plugins := _plugins(packages, _closure(packages, roots.values()), own):
+            roots |= {name: Requirement(name) for name in plugins}
+        self._roots = roots
+        # Other versions than the program's are the user's explicit wish.
+        self._free = {name for name, request in self._named.items() if request.specifier or request.url}
+        closure = _closure(packages, [request for name, request in roots.items() if name not in self._free])
+        self._versions = {name: packages[name].distribution.version for name in sorted(closure - self._free)}
+
+    def from_conda(self) -> Wanted | None:
+        """Take from conda-forge what conda has installed, and the rest from pip; None if that is all."""
+        records = conda_meta.records()
+        # A folder's name has the version, so a package that pip has replaced is no longer conda's.
+        owners = {
+            name: record
+            for name in self._versions
+            for record in records.values()
+            if record.has(self._packages[name].folder.name)
+        }
+        # Programs, and modules without metadata for pip.
+        paths = [module.replace(".", "/") for module in self._unlisted]
+        names = self._named.keys() - self._free - self._versions.keys()
+        others = {
+            name: record
+            for record in records.values()
+            if (name := str(canonicalize_name(record.name))) in names or any(map(record.has, paths))
+        }
+        roots = {*others.values(), *(owners[name] for name in owners.keys() & self._roots.keys())}
+        roots |= set(owners.values()) - conda_meta.closure(records, roots)  # what pip's packages need
+        if not roots:
+            return None
+        # Compiled libraries have other names and versions on other systems: conda chooses them.
+        pinned = [record for record in conda_meta.closure(records, roots) - roots if record.paths]
+        needed = {
+            canonicalize_name(one.name) for name in owners for _, one in self._packages[name].requirements
+        }
+        wanted = self.from_pip(owners.keys() | others.keys(), more=self._versions.keys() & needed)
+        return replace(
+            wanted,
+            versions={**wanted.versions, **{name: record.version for name, record in others.items()}},
+            roots=wanted.roots | others.keys(),
+            conda=tuple(sorted(record.pin for record in roots)),
+            conda_pins=tuple(sorted(record.pin for record in pinned)),
+            instead=None if others else self.from_pip,
+        )
+
+    def from_pip(
+        self, without: Set[str] = frozenset(), more: Set[str] = frozenset(), copied: Set[str] = frozenset()
+    ) -> Wanted:
+        """Take packages from pip's indexes, or as they are installed if they came from elsewhere.
+
+        Args:
+            without: packages that pip need not get.
+            more: dependencies that it must get, although none of its own packages may need them.
+            copied: packages that are taken as they are installed in any case.
+        """
+        packages, named = self._packages, self._named.keys() - without
+        roots, installed = (self._roots.keys() | more) - without, self._versions.keys() - without
+        edited = {name: file for name in installed if (file := packages[name].edited)}
+        copied |= {name for name in installed if packages[name].origin} | (named & edited.keys())
+        allowed = named | {name for name in copied if "dir_info" in packages[name].origin}
+        withheld = dict.fromkeys(copied - allowed, NOT_PUBLIC)
+        withheld |= {name: NO_LICENCE for name in roots - allowed if not is_open(packages[name].distribution)}
+        # A package from `pip install --index-url …` has no trace of that index.
+        spare = {name for name in (named & installed) - copied if packages[name].tag.endswith("-any")}
+        return Wanted(
+            tuple(
+                self._argument(name, name in copied) for name in sorted((roots | copied) - withheld.keys())
+            ),
+            self._versions,
+            frozenset(self._roots),
+            frozenset(allowed),
+            withheld,
+            key="" if named <= installed else None,
+            edited={name: file for name, file in edited.items() if name not in copied},
+            instead=partial(self.from_pip, without, more, copied | spare) if spare else None,
+        )
+
+    def _argument(self, name: str, is_copied: bool) -> str:
+        """Return pip's argument that requests a package."""
+        request = self._roots.get(name) or Requirement(name)
         extras = f"[{','.join(sorted(request.extras))}]" if request.extras else ""
-        if name in direct:
-            arguments.append(f"{_as_wheel(packages[name])}{extras}")
-        elif name in versions:
-            arguments.append(
-                f"{name}{extras}=={versions[name]}" + (f"; {request.marker}" if request.marker else "")
-            )
-        else:
-            arguments.append(str(request))
-    is_fixed = all(name in versions for name in named)
-    return Wanted(
-        tuple(arguments), versions, frozenset(roots), frozenset(allowed), withheld, "" if is_fixed else None
-    )
+        if is_copied:
+            return f"{_as_wheel(self._packages[name])}{extras}"
+        if name not in self._versions:
+            return str(request)
+        return f"{name}{extras}=={self._versions[name]}" + (f"; {request.marker}" if request.marker else "")
 
 
 def _requirement(text: str) -> Requirement:
@@ -195,7 +287,6 @@ def _extended_by(package: Package) -> Iterator[str]:
 def _as_wheel(package: Package) -> Path:
     """Pack the installed files of a distribution that no index has; its sources may have changed since."""
     distribution = package.distribution
-    tags = re.findall(r"^Tag: (\S+)", distribution.read_text("WHEEL") or "", re.MULTILINE) or ["py3-none-any"]
     with store.new_file() as file:
         with zipfile.ZipFile(file, "w") as archive:
             for member in sorted(distribution.files or ()):
@@ -205,7 +296,7 @@ def _as_wheel(package: Package) -> Path:
                     info = zipfile.ZipInfo(member.as_posix())
                     info.external_attr = (0o100755 if path.stat().st_mode & 0o100 else 0o100644) << 16
                     archive.writestr(info, path.read_bytes())
-        name = f"{package.name.replace('-', '_')}-{distribution.version}-{tags[-1]}.whl"
+        name = f"{package.name.replace('-', '_')}-{distribution.version}-{package.tag}.whl"
         wheel = store.folder() / sha256_of(file) / name
         wheel.parent.mkdir(exist_ok=True)
         return file.replace(wheel)

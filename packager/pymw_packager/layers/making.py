@@ -1,14 +1,21 @@
 """Makes the layers of one platform, and remembers them: a program that starts again needs no index."""
 
+# A program that starts again should not wait for the modules that make layers.
+# ruff: noqa: PLC0415
+
 import os
 import tempfile
 import time
-from collections.abc import Callable, Mapping, Sequence
+import zipfile
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 from importlib import metadata
 from pathlib import Path
 from typing import NamedTuple
 
 from packaging.utils import canonicalize_name, canonicalize_version
+from packaging.version import InvalidVersion, Version
 from pymw_platforms import Platform
 
 from pymw_packager import cache
@@ -20,65 +27,47 @@ from pymw_packager.version import __version__
 
 _NO_WHEEL_SECONDS = 3600.0  # for which it is believed that the index lacks a wheel
 
+Say = Callable[[str], None]
 
-class Packages(NamedTuple):
-    """The packages of a platform.
+
+class Made(NamedTuple):
+    """Layers of one platform.
 
     Attributes:
-        layers: with those that the Python lacks.
-        versions: of all that the task gets, by name.
+        versions: of the packages in them, and of the requested ones that the Python has, by name.
         withheld: why a package does not travel, by name.
+        for_pip: the versions in a conda environment by pip's names, which may differ from conda's.
     """
 
-    layers: list[Layer]
-    versions: dict[str, str]
-    withheld: dict[str, str]
+    layers: Sequence[Layer] = ()
+    versions: Mapping[str, str] = {}
+    withheld: Mapping[str, str] = {}
+    for_pip: Mapping[str, str] = {}
 
 
-def python(platform: Platform, minor: str, say: Callable[[str], None]) -> tuple[Layer, str]:
-    """Return the layer with the Python that an app version would have, and its full version.
-
-    Raises:
-        PackagerError: no source has it.
-    """
-    key = cache.digest(["python", __version__, platform.name, minor])
-    if (known := store.recall(key)) and Layer(*known[0]).use():
-        return Layer(*known[0]), known[1]
-    from pymw_packager import interpreters  # noqa: PLC0415  slow to import
-    from pymw_packager.layers import archives  # noqa: PLC0415
-
-    with tempfile.TemporaryDirectory(prefix="pymw-layer-") as work:
-        runtime = interpreters.build(platform, "auto", minor, (), Path(work, "python"), say)
-        say(f"packing Python {runtime.version} for {platform.name}")
-        made = archives.pack(runtime.folder, platform), runtime.version
-    store.remember(key, made)
-    return made
-
-
-def conda(
-    specs: Sequence[str], platform: Platform, minor: str, say: Callable[[str], None]
-) -> tuple[Layer, dict[str, str], dict[str, str]]:
-    """Return the layer with a conda environment, and the versions in it: by conda's names, and by pip's.
+def python(wanted: Wanted, platform: Platform, minor: str, say: Say) -> Made:
+    """Return the layer with the wanted conda environment, or else with the Python of an app version.
 
     Raises as `packages`.
     """
-    key = cache.digest(["conda-forge", __version__, platform.name, minor, *specs])
-    if (known := store.recall(key)) and Layer(*known[0]).use():
-        return Layer(*known[0]), known[1], known[2]
-    from pymw_packager.earlier_builds import versions_in_runtime  # noqa: PLC0415  slow to import
-    from pymw_packager.layers import archives, conda  # noqa: PLC0415
 
-    with tempfile.TemporaryDirectory(prefix="pymw-layer-") as work:
-        versions = conda.install(specs, platform, minor, Path(work, "conda"), say)
+    def make(work: Path) -> Made:
+        from pymw_packager import earlier_builds, interpreters
+        from pymw_packager.layers import archives, conda
+
+        if not wanted.conda:
+            runtime = interpreters.build(platform, "auto", minor, (), work / "python", say)
+            say(f"packing Python {runtime.version} for {platform.name}")
+            return Made([archives.pack(runtime.folder, platform)], {"python": runtime.version})
+        versions = conda.install(wanted, platform, minor, work / "conda", say)
         say(f"packing {len(versions)} packages of conda-forge for {platform.name}")
-        made = archives.pack(Path(work, "conda"), platform), versions, versions_in_runtime(Path(work))
-    store.remember(key, made)
-    return made
+        layer = archives.pack(work / "conda", platform)
+        return Made([layer], versions, for_pip=earlier_builds.versions_in_runtime(work))
+
+    return _remembered([platform.name, minor, wanted.conda, wanted.conda_pins], make)
 
 
-def packages(
-    wanted: Wanted, platform: Platform, version: str, built_in: Mapping[str, str], say: Callable[[str], None]
-) -> Packages:
+def packages(wanted: Wanted, platform: Platform, version: str, built_in: Mapping[str, str], say: Say) -> Made:
     """Return the packages for a Python of this version, which already has those of `built_in`.
 
     Raises:
@@ -88,18 +77,27 @@ def packages(
     settings = sorted(item for item in os.environ.items() if item[0].startswith("PIP_"))
     named = wanted.named if wanted.named is None else sorted(wanted.named)
     request = wanted.key, wanted.arguments, sorted(wanted.versions.items()), named, sorted(wanted.withheld)
-    key = cache.digest(
-        [__version__, platform.name, version, repr((request, sorted(built_in.items()), settings))]
-    )
-    known = None if wanted.key is None else store.recall(key)
+    causes = [platform.name, version, request, sorted(built_in.items()), settings]
+    make = partial(_packages, wanted, platform, version, built_in, say)
+    return _remembered(None if wanted.key is None else causes, make)
+
+
+def _remembered(causes: object, make: Callable[[Path], Made]) -> Made:
+    """Return what was made before, or call `make` with an empty folder.
+
+    Args:
+        causes: all that the result depends on; None if it may change at any time.
+    """
+    key = cache.digest([__version__, repr(causes)])
+    known = None if causes is None else store.recall(key)
     if isinstance(known, dict) and 0 <= time.time() - known["time"] < _NO_WHEEL_SECONDS:
         raise NoWheelError(known["error"])
     if isinstance(known, list) and all(Layer(*layer).use() for layer in known[0]):
-        return Packages([Layer(*layer) for layer in known[0]], *known[1:])
+        return Made([Layer(*layer) for layer in known[0]], *known[1:])
     store.sweep()
     try:
-        with tempfile.TemporaryDirectory(prefix="pymw-packages-") as work:
-            made = _made(wanted, platform, version, built_in, Path(work), say)
+        with tempfile.TemporaryDirectory(prefix="pymw-layer-") as work:
+            made = make(Path(work))
     except NoWheelError as error:
         store.remember(key, {"time": time.time(), "error": str(error)})
         raise
@@ -107,37 +105,52 @@ def packages(
     return made
 
 
-def _made(
-    wanted: Wanted,
-    platform: Platform,
-    version: str,
-    built_in: Mapping[str, str],
-    work: Path,
-    say: Callable[[str], None],
-) -> Packages:
-    from pymw_packager.interpreters import requirements  # noqa: PLC0415  slow to import
-    from pymw_packager.layers import archives  # noqa: PLC0415
+def _packages(
+    wanted: Wanted, platform: Platform, version: str, built_in: Mapping[str, str], say: Say, work: Path
+) -> Made:
+    from pymw_packager.interpreters import requirements
+    from pymw_packager.layers import archives
 
-    arguments = list(wanted.arguments)
-    if wanted.named is not None or wanted.conda:  # other files have their own, perhaps with hashes
-        versions = {**(built_in if wanted.conda else {}), **wanted.versions}
-        pins = "".join(f"{name}=={number}\n" for name, number in versions.items())
-        (work / "versions.txt").write_text(pins, encoding="utf-8")
-        arguments += ["-c", str(work / "versions.txt")]
+    # A stated file has its own versions.
+    pins = {} if wanted.named is None else {name: f"=={number}" for name, number in _for_pip(wanted.versions)}
+    for name, number in _for_pip(built_in) if wanted.conda else ():
+        if wanted.versions.get(name, number) == number:
+            pins[name] = _as_installed(name, number, work)
+    (work / "versions.txt").write_text("".join(f"{name}{pin}\n" for name, pin in pins.items()), "utf-8")
+    arguments = [*wanted.arguments, "-c", str(work / "versions.txt")]
     public = set[tuple[str, str]]()
-    sent, made = [], Packages([], {}, {})
+    sent, versions, withheld = [], {}, {}
     for wheel in requirements.fetch(platform, version, arguments, work, say, public=public):
         (package,) = metadata.distributions(path=[str(wheel)])
         name, number = str(canonicalize_name(package.name)), package.version
         if built_in.get(name) == number:
-            made.versions[name] = number
+            versions[name] = number
         elif why := _why_withheld(name, package, wanted, (name, canonicalize_version(number)) in public):
-            made.withheld[name] = why
+            withheld[name] = why
         else:
-            made.versions[name] = number
+            versions[name] = number
             sent.append(wheel)
-    made.layers.extend(archives.of_wheels(sent, platform, say))
-    return made
+    return Made(list(archives.of_wheels(sent, platform, say)), versions, withheld)
+
+
+def _for_pip(versions: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield the names and versions that pip can read: conda also has versions such as ``9e``."""
+    for name, number in versions.items():
+        with suppress(InvalidVersion):
+            Version(number)
+            yield name, number
+
+
+def _as_installed(name: str, number: str, folder: Path) -> str:
+    """Return a constraint that gives pip an empty wheel for a package of conda, which PyPI may lack."""
+    stem = f"{name.replace('-', '_')}-{Version(number)}"
+    wheel = folder / f"{stem}-py3-none-any.whl"
+    with zipfile.ZipFile(wheel, "w") as archive:
+        archive.writestr(
+            f"{stem}.dist-info/METADATA", f"Metadata-Version: 2.1\nName: {name}\nVersion: {number}\n"
+        )
+        archive.writestr(f"{stem}.dist-info/WHEEL", "Wheel-Version: 1.0\n")
+    return f" @ {wheel.as_uri()}"
 
 
 def _why_withheld(name: str, package: metadata.Distribution, wanted: Wanted, is_public: bool) -> str:

@@ -58,6 +58,11 @@ class Planner:
         """
         wanted, is_asked = _wanted(modules, packages, environment), bool(packages or environment)
         platforms, lacking = {}, {}
+        for name, file in sorted(wanted.edited.items()):
+            self._warn(
+                f"{file} has changed since {name} was installed, but tasks get the original. "
+                f'To send yours, set packages=["{name}"]'
+            )
         if not targets:
             self._go_without(
                 wanted, Target("volunteers"), "the project has no app version yet, or does not describe it"
@@ -110,6 +115,9 @@ class Planner:
             try:
                 return self._made(wanted, pythons, target, fits)
             except (PackagerError, PlatformError) as error:
+                if wanted.instead:
+                    self._once(self._say, f"{str(error).rstrip('.')}; trying another way to these versions")
+                    return self._environment(wanted.instead(), pythons, target, is_asked)
                 if isinstance(error, NoWheelError) and not wanted.roots <= target.packages.keys():
                     raise
                 self._go_without(wanted, target, str(error).rstrip("."), is_failure=True)
@@ -123,15 +131,11 @@ class Planner:
             self._here if _accepts(pythons, self._here) else "{}.{}".format(*bundle.check_python(pythons)[0])
         )
         minor = target.minor if fits else minor
-        python, version, built_in = None, target.python or minor, target.packages
-        in_python: dict[str, str] = {}
-        if wanted.conda:
-            python, in_python, built_in = making.conda(wanted.conda, platform, minor, self._say)
-            version = in_python["python"]
-        elif target.python and (not fits or target.is_lean):
-            python, version = making.python(platform, minor, self._say)
-            in_python, built_in = {"python": version}, {}
-        made = making.Packages([], {}, {})
+        python, version, built_in = making.Made(), target.python or minor, target.packages
+        if wanted.conda or (target.python and (not fits or target.is_lean)):
+            python = making.python(wanted, platform, minor, self._say)
+            version, built_in = python.versions["python"], python.for_pip
+        made = making.Made()
         if wanted.arguments:
             made = making.packages(wanted, platform, version, built_in, self._say)
         for name, why in {**wanted.withheld, **made.withheld}.items():
@@ -141,9 +145,8 @@ class Planner:
                     f"{name} is not sent, because {why}, and volunteers can read what they get: {has}. "
                     f'To send it, set packages=["{name}"]'
                 )
-        return Environment(
-            minor, python, made.layers, {**in_python, **built_in, **made.versions}, is_made=True
-        )
+        versions = {**python.versions, **built_in, **made.versions}
+        return Environment(minor, next(iter(python.layers), None), made.layers, versions, is_made=True)
 
     def _go_without(self, wanted: Wanted, target: Target, why: str, is_failure: bool = False) -> None:
         """Warn that a platform runs tasks with what it has. is_failure: whether to do so in any case."""

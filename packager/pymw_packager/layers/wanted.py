@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -34,6 +34,9 @@ class Wanted:
         withheld: why a package that the task uses does not travel, by name.
         key: what the result of `arguments` depends on besides `versions`; None if it may change at any time.
         conda: requests for conda-forge, whose environment then is the task's Python.
+        conda_pins: the program's versions of their dependencies, for the platforms that need these.
+        edited: a file that has changed since its package was installed, by the package's name.
+        instead: returns another way to the same versions, for platforms where this one fails.
     """
 
     arguments: tuple[str, ...] = ()
@@ -43,6 +46,9 @@ class Wanted:
     withheld: Mapping[str, str] = field(default_factory=dict)
     key: str | None = ""
     conda: tuple[str, ...] = ()
+    conda_pins: tuple[str, ...] = ()
+    edited: Mapping[str, str] = field(default_factory=dict)
+    instead: Callable[[], Wanted] | None = None
 
 
 def is_open(package: Distribution) -> bool:

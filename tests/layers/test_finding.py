@@ -77,11 +77,14 @@ def test_private_packages_are_wanted_only_by_name_but_local_projects_always(inde
         index.add("cloned"),
         index.add("mine", licence=""),
     )
-    came_from(site, "cloned", url="https://git.example.org/cloned", vcs_info={"vcs": "git"})
+    came_from(
+        site, "cloned", url="https://git.example.org/cloned", vcs_info={"vcs": "git", "commit_id": "1a"}
+    )
     came_from(site, "mine", url=site.as_uri(), dir_info={})
     (site / "mine" / "__init__.py").write_text("as installed")
     wanted = installed.find(["secret", "cloned", "mine"], [])
     assert wanted.withheld == {"secret": NO_LICENCE, "cloned": NOT_PUBLIC}
+    assert wanted.to_build["cloned"] == "cloned @ git+https://git.example.org/cloned@1a"
     (wheel,) = wanted.arguments
     with zipfile.ZipFile(wheel) as archive:
         assert archive.read("mine/__init__.py") == b"as installed"

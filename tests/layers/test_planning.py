@@ -1,6 +1,7 @@
 """What each platform gets, and what the program is told."""
 
 import os
+import shlex
 import sys
 import tarfile
 from collections.abc import Callable, Sequence
@@ -10,6 +11,7 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from pymw.boinc.protocol import project_facts
+from pymw.boinc.stock.setup import cli
 from pymw.tasks.options import HERE
 from pymw_packager.interpreters import pip
 from pymw_packager.layers import making, store
@@ -128,7 +130,20 @@ def test_without_layers_a_warning_names_the_difference_and_the_remedy(
     assert plan(*targets) == Plan()
     (warning,) = caplog.messages
     assert f"fitter is 2.0 here and {there} there" in warning
-    assert warning.endswith("pymw_setup --upgrade --package fitter==2.0")
+    assert warning.endswith(f"pymw_setup --upgrade --python-version {HERE} --package fitter==2.0")
+
+
+def test_the_remedy_is_a_valid_command_that_keeps_the_packages_of_other_programs(
+    index: Index, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    file = tmp_path / "my needs.txt"
+    file.write_text("fitter>=2\n")
+    stock = Target(LINUX.platform, LINUX.python, packages={"fitter": "1.0", "theirs": "3.0"})
+    Planner(HERE, "pymw_setup --upgrade", set()).plan([], ["more[x]"], str(file), HERE, [stock])
+    (warning,) = caplog.messages
+    options = cli._parser().parse_args(shlex.split(warning.partition("pymw_setup")[2]))
+    assert (options.upgrade, options.python_version, options.requirement) == (True, HERE, [str(file)])
+    assert options.package == ["more[x]", "theirs==3.0"]
 
 
 def test_without_an_index_tasks_go_without_layers(

@@ -82,6 +82,14 @@ class Package:
             return {}
 
     @property
+    def address(self) -> str:
+        """The URL from which pip installs it again; "" if it is from an index."""
+        url, repository = self.origin.get("url", ""), self.origin.get("vcs_info")
+        if isinstance(repository, dict):
+            return f"{repository.get('vcs')}+{url}@{repository.get('commit_id')}"
+        return str(url)
+
+    @property
     def _is_from_conda(self) -> bool:
         return (self.distribution.read_text("INSTALLER") or "").strip() == "conda"
 
@@ -208,6 +216,7 @@ class _Needs:
         withheld |= {name: NO_LICENCE for name in roots - allowed if not is_open(packages[name].distribution)}
         # A package from `pip install --index-url …` has no trace of that index.
         spare = {name for name in (named & installed) - copied if packages[name].tag.endswith("-any")}
+        addresses = {name: f"{name} @ {url}" for name in installed if (url := packages[name].address)}
         return Wanted(
             tuple(
                 self._argument(name, name in copied) for name in sorted((roots | copied) - withheld.keys())
@@ -218,6 +227,7 @@ class _Needs:
             withheld,
             key="" if named <= installed else None,
             edited={name: file for name, file in edited.items() if name not in copied},
+            to_build={name: self._argument(name, False) for name in self._roots} | addresses,
             instead=partial(self.from_pip, without, more, copied | spare) if spare else None,
         )
 

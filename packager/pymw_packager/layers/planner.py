@@ -35,6 +35,7 @@ class Planner:
         self._here = here
         self._remedy = remedy
         self._said = said
+        self._build_line = ""
 
     def plan(
         self,
@@ -58,6 +59,7 @@ class Planner:
         """
         wanted, is_asked = _wanted(modules, packages, environment), bool(packages or environment)
         platforms, lacking = {}, {}
+        self._build_line = self._line_to_build(wanted, self._minor(pythons), targets)
         for name, file in sorted(wanted.edited.items()):
             self._warn(
                 f"{file} has changed since {name} was installed, but tasks get the original. "
@@ -127,10 +129,7 @@ class Planner:
         from pymw_packager.layers import making
 
         platform = pymw_platforms.load(target.platform)
-        minor = (
-            self._here if _accepts(pythons, self._here) else "{}.{}".format(*bundle.check_python(pythons)[0])
-        )
-        minor = target.minor if fits else minor
+        minor = target.minor if fits else self._minor(pythons)
         python, version, built_in = making.Made(), target.python or minor, target.packages
         if wanted.conda or (target.python and (not fits or target.is_lean)):
             python = making.python(wanted, platform, minor, self._say)
@@ -155,14 +154,28 @@ class Planner:
             return
         text = f"no layers for {target.platform}: {why}"
         if differences:
-            pins = [
-                f"{name}=={wanted.versions[name]}" if name in wanted.versions else name
-                for name in sorted(wanted.roots)
-            ]
-            text += (
-                f". {'; '.join(differences)}. To build them in: {self._remedy} --package {shlex.join(pins)}"
-            )
+            text += f". {'; '.join(differences)}{self._build_line}"
         self._warn(text)
+
+    def _line_to_build(self, wanted: Wanted, minor: str, targets: Sequence[Target]) -> str:
+        """Return the sentence with the command that builds the packages in; "" if there is none."""
+        if wanted.conda and not wanted.instead:
+            return ""
+        # A new app version has only what its command names, and other programs need the present packages.
+        present = {name: number for target in targets for name, number in target.packages.items()}
+        requests = {name: f"{name}=={wanted.versions.get(name, number)}" for name, number in present.items()}
+        if wanted.file:
+            requests = {name: pin for name, pin in requests.items() if name not in wanted.roots}
+        requests |= wanted.to_build
+        words = ["--python-version", minor, *(["--requirement", wanted.file] if wanted.file else [])]
+        words += ["--package", *sorted(requests.values())] if requests else []
+        return f". To build them in: {self._remedy} {shlex.join(words)}"
+
+    def _minor(self, pythons: str) -> str:
+        """Return the version of Python to send: the program's, or else the oldest that can run the task."""
+        return (
+            self._here if _accepts(pythons, self._here) else "{}.{}".format(*bundle.check_python(pythons)[0])
+        )
 
     def _say(self, text: str) -> None:
         PlainProgress().say(f"pymw: {text}")

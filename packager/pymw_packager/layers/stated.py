@@ -29,6 +29,7 @@ _PINNED = re.compile(
 _PYMW = re.compile(r"pymw[-_.]boinc(?![\w.-])", re.IGNORECASE)
 _CONDA = (".yml", ".yaml")
 _CHANNELS = ("conda-forge", "defaults", "nodefaults")
+_EXPORTED = re.compile(r"^([\w.-]+)=([^=]+)=([^=]+)$")  # by `conda env export`; rattler needs spaces
 _NAME = re.compile(r"\w[\w.-]*")
 # No requirements file has such lines: those of TOML, JSON, YAML and conda's lists.
 _FOREIGN = re.compile(r"^([\[{@]|\w[\w.-]*(:\s| ?=[^=]))", re.MULTILINE)
@@ -91,7 +92,17 @@ def read(file: Path, requests: Sequence[str]) -> Wanted:
     roots = {str(canonicalize_name(name[0])) for line in lines + conda if (name := _NAME.match(line))}
     key = "\n".join(lines) if len(pins) == len(lines) else None
     arguments = ("-r", str(converted), *requests) if lines else ()
-    return Wanted(arguments, versions, frozenset(roots), None, key=key, conda=tuple(conda))
+    more = {str(canonicalize_name(name[0])): line for line in requests if (name := _NAME.match(line))}
+    return Wanted(
+        arguments,
+        versions,
+        frozenset(roots),
+        None,
+        key=key,
+        conda=tuple(conda),
+        file=str(file),
+        to_build=more,
+    )
 
 
 def _of_conda(file: Path) -> tuple[list[str], list[str]]:
@@ -112,7 +123,9 @@ def _of_conda(file: Path) -> tuple[list[str], list[str]]:
         raise FormatError(f"{file} is not a conda environment with a list of dependencies.") from error
     if others := [name for name in channels if str(name).rstrip("/").rpartition("/")[2] not in _CHANNELS]:
         raise FormatError(f"{file} names the channel {others[0]}, but only conda-forge is supported.")
-    own = [spec for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)]
+    own = [
+        _EXPORTED.sub(r"\1 \2 \3", spec) for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)
+    ]
     return own, [_beside(file, line) for line in for_pip if not _PYMW.match(line)]
 
 

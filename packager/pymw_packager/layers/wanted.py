@@ -36,6 +36,8 @@ class Wanted:
         conda: requests for conda-forge, whose environment then is the task's Python.
         conda_pins: the program's versions of their dependencies, for the platforms that need these.
         edited: a file that has changed since its package was installed, by the package's name.
+        file: the one that states them, if there is one.
+        to_build: the requests that build the task's own ones into an app version, besides the file, by name.
         instead: returns another way to the same versions, for platforms where this one fails.
     """
 
@@ -48,6 +50,8 @@ class Wanted:
     conda: tuple[str, ...] = ()
     conda_pins: tuple[str, ...] = ()
     edited: Mapping[str, str] = field(default_factory=dict)
+    file: str = ""
+    to_build: Mapping[str, str] = field(default_factory=dict)
     instead: Callable[[], Wanted] | None = None
 
 

@@ -4,19 +4,11 @@ from __future__ import annotations
 
 import inspect
 import sys
-import threading
-from collections import Counter
-from contextlib import suppress
 from types import ModuleType
 from typing import Any
 
-import cloudpickle
-
 from pymw.programs.own_modules import module_origin
 from pymw.programs.own_modules.shipped_modules import is_of_master
-
-_lock = threading.Lock()
-_registered: Counter[str] = Counter()
 
 
 def is_by_value(name: str) -> bool:
@@ -41,43 +33,6 @@ def is_handmade(name: str) -> bool:
         return not module_origin.locations(parent)
     # Cython creates modules with nothing but a name; classes written in C cannot be sent by value.
     return "__builtins__" in vars(module) and module_origin.spec_of(name) is None
-
-
-class ByValueModules:
-    """The modules that cloudpickle sends by value during one dump.
-
-    cloudpickle's list is global to the process, and the program may use it itself: it must not see our
-    entries.
-    """
-
-    def __init__(self) -> None:
-        self._modules: dict[str, ModuleType] = {}
-
-    def add(self, name: str) -> None:
-        """Send this module's definitions by value until the end of the dump."""
-        module = sys.modules.get(name)
-        if name in self._modules or name == "__main__" or not isinstance(module, ModuleType):
-            return
-        name = module.__name__  # cloudpickle knows the module by this name; the given one may be an alias
-        if name in self._modules or name not in sys.modules:
-            return
-        with _lock:
-            if not _registered[name]:
-                if name in cloudpickle.list_registry_pickle_by_value():  # registered by the program itself
-                    return
-                cloudpickle.register_pickle_by_value(module)
-            _registered[name] += 1
-            self._modules[name] = module
-
-    def end(self) -> None:
-        """Remove this dump's modules from cloudpickle's list."""
-        with _lock:
-            for name, module in self._modules.items():
-                _registered[name] -= 1
-                if not _registered[name]:
-                    with suppress(ValueError):  # the program has removed it already
-                        cloudpickle.unregister_pickle_by_value(module)
-        self._modules.clear()
 
 
 def make_main_findable() -> None:

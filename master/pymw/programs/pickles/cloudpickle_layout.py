@@ -26,6 +26,18 @@ def of_function(pickler: Any, function: FunctionType) -> Any:
     return cloudpickle.Pickler._dynamic_function_reduce(pickler, function)
 
 
+def of_class(cls: type) -> Any:
+    """Return how cloudpickle sends a class by value."""
+    return _private._dynamic_class_reduce(cls)
+
+
+def of_type_variable(variable: Any, by_value: bool) -> Any:
+    """Return how cloudpickle reduces a TypeVar. by_value: even if its module has it."""
+    if by_value:
+        return _private._make_typevar, _private._decompose_typevar(variable)
+    return _private._typevar_reduce(variable)
+
+
 def function_attributes(reduced: Any) -> dict[str, Any]:
     """Return the attributes that a reduced function gets; "__globals__" has its variables."""
     attributes: dict[str, Any] = reduced[2][1]

@@ -12,7 +12,7 @@ from enum import Enum
 from functools import lru_cache
 from operator import attrgetter
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
-from typing import Any, ClassVar, ForwardRef
+from typing import Any, ClassVar, ForwardRef, TypeVar
 
 import cloudpickle
 from pymw_worker.task_process import program_state
@@ -23,7 +23,7 @@ from pymw.programs.graph.names import names_of
 from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.own_modules import source_imports
-from pymw.programs.own_modules.by_value import ByValueModules, is_by_value, is_handmade
+from pymw.programs.own_modules.by_value import is_by_value, is_handmade
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
 from pymw.programs.own_modules.shipped_modules import can_travel, is_of_master, needed
 from pymw.programs.own_modules.source_imports import Import
@@ -44,6 +44,7 @@ _GENERATORS = {
     ("numpy.random._generator", "Generator"),
 }
 _BY_VALUE = {*sys.stdlib_module_names, "numpy"}
+_REBUILDERS = (cloudpickle_layout.HOME, for_other_python.HOME, mapped_data.__name__)  # of other objects
 _OF_FILE = ("__builtins__", "__spec__", "__loader__", "__cached__")
 
 
@@ -106,6 +107,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     dispatch_table: ClassVar[Any] = ChainMap(
         {
             CodeType: cloudpickle_layout.of_code,
+            TypeVar: lambda one: cloudpickle_layout.of_type_variable(one, is_by_value(_home(one))),
             **synchronizers.REDUCERS,
             **({ForwardRef: own_annotations.reduce_hint} if own_annotations.IS_LATE else {}),
         },
@@ -117,18 +119,8 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         self.met = References()
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}
-        self._by_value: ByValueModules | None = None  # created on first use: most pickles are small
         self._mapping = mapped_data.Reducer() if mapped_data.is_storing() else None
         self._own: set[int] = set()  # ids of the locks that functions and classes name
-
-    def dump(self, obj: Any) -> None:
-        """Pickle an object."""
-        try:
-            super().dump(obj)
-        finally:
-            if self._by_value is not None:
-                self._by_value.end()
-                self._by_value = None
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
@@ -160,9 +152,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
 
     def by_name(self, obj: Any) -> Any:
         """Return how to pickle an object that a library has as a variable; None for others."""
-        if (found := held_by_library(obj)) is None:
-            return None
-        return getattr, found
+        return (found := held_by_library(obj)) and (getattr, found)
 
     def reopened(self, obj: Any) -> Any:
         """Return how to pickle a connection or the like that each process opens again; None for others."""
@@ -171,19 +161,18 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     def _definition(self, obj: Any) -> Any:
         """Return how to pickle a function or class: by the name of its module, or by value."""
         home = _home(obj)
-        if home in (
-            cloudpickle_layout.HOME,
-            for_other_python.HOME,
-            mapped_data.__name__,
-        ):  # these rebuild the others
+        if home in _REBUILDERS:
             return NotImplemented
         if (reduced := synchronizers.of_class(obj) or self.reopened(obj)) is not None:
             return reduced
-        if is_by_value(home):
-            self._send_by_value(home)
-            if synchronizers.is_record(obj):
-                return rebuilding.of_record(obj)
-        reduced = super().reducer_override(obj)
+        if not is_by_value(home):
+            reduced = super().reducer_override(obj)
+        elif synchronizers.is_record(obj):
+            return rebuilding.of_record(obj)
+        elif isinstance(obj, type):
+            reduced = cloudpickle_layout.of_class(obj)
+        else:
+            reduced = self._dynamic_function_reduce(obj)
         if reduced is NotImplemented:
             self.met.modules.add(home)
             return reduced
@@ -203,9 +192,8 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             if parameters := getattr(obj, "__type_params__", ()):  # since Python 3.12; cloudpickle drops them
                 cloudpickle_layout.function_attributes(reduced)["__type_params__"] = parameters
         elif "." in obj.__qualname__ and "<" not in obj.__qualname__ and not issubclass(obj, Enum):
-            cloudpickle_layout.class_body(reduced)["__qualname__"] = (
-                obj.__qualname__
-            )  # A.B must be found by that name
+            # A.B must be found by that name.
+            cloudpickle_layout.class_body(reduced)["__qualname__"] = obj.__qualname__
         return self.completed(obj, rebuilding.of_definition(obj, reduced))
 
     def _add_names_in_texts(self, function: FunctionType, sent: dict[str, Any]) -> None:
@@ -229,11 +217,6 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         """Return how to pickle a class or a lock with everything else to send. Keys do not cover that."""
         return reduced
 
-    def _send_by_value(self, module: str) -> None:
-        if self._by_value is None:
-            self._by_value = ByValueModules()
-        self._by_value.add(module)
-
     def _module(self, module: ModuleType) -> Any:
         """Return how to pickle a module: by its name, or by its contents if the program created it."""
         name = module.__name__
@@ -242,8 +225,9 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             contents = {key: value for key, value in vars(module).copy().items() if key not in _OF_FILE}
             return cloudpickle_layout.make_module, (name, contents)
         if is_handmade(name):
-            self._send_by_value(name)
-        elif name in sys.modules:
+            contents = {key: value for key, value in vars(module).copy().items() if key != "__builtins__"}
+            return cloudpickle_layout.make_module, (name, contents)
+        if name in sys.modules:
             self.met.modules.add(name)
             # Only definitions of modules that use PyMW are sent by value; lazy modules have other types.
             if is_of_master(name) or type(module) is not ModuleType:
@@ -329,23 +313,16 @@ def held_by_library(obj: Any) -> tuple[ModuleType, str] | None:
     if kind is object:
         found = _plain_objects(len(sys.modules), next(reversed(sys.modules))).get(id(obj))
         return found if found and vars(found[0]).get(found[1]) is obj else None
-    made_by = (
-        obj.__func__
-        if kind is MethodType
-        else obj
-        if kind is FunctionType or issubclass(kind, type)
-        else kind
-    )
+    is_definition = kind is FunctionType or issubclass(kind, type)
+    made_by = obj.__func__ if kind is MethodType else obj if is_definition else kind
     home = getattr(made_by, "__module__", None)
     if type(home) is not str or home == "builtins" or is_own(home) or issubclass(kind, Enum | ModuleType):
         return None
     if is_of_pymw(home):  # volunteers do not have it
         return None
     # Values such as datetime.UTC have names that other versions lack, and copies of them are as good.
-    is_unique = (
-        getattr(kind, "__eq__", None) is object.__eq__
-        or issubclass(kind, MutableMapping)
-        or kind is MethodType
+    is_unique = getattr(kind, "__eq__", None) is object.__eq__ or issubclass(
+        kind, MutableMapping | MethodType
     )
     names = [top_of(home), home] if is_unique else [] if top_of(home) in _BY_VALUE else [top_of(home)]
     for name in names:

@@ -24,3 +24,11 @@ def parse(source: str | bytes) -> ast.Module:
     """Return the tree of a module's text. Raises as `ast.parse`."""
     with lock():
         return ast.parse(source)
+
+
+def parse_or_empty(source: str | bytes) -> ast.Module:
+    """Return the tree of a text, or one without statements if it is not Python, as a notebook's `%time`."""
+    try:
+        return parse(source)
+    except (SyntaxError, ValueError, RecursionError):
+        return ast.Module([], [])

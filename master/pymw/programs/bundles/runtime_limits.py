@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 from pymw_packager.wasi.facts import PACKAGES
 from pymw_worker import bundle as bundles
@@ -23,27 +22,17 @@ def packages(bundle: CodeBundle) -> tuple[str, ...]:
     imports, only those count that are always made.
     """
     box = container.read(bundle.data, bundles.KIND)
-    installed = {name for name in bundle.modules if _is_installed(name)}
+    installed = {name for name in bundle.modules if module_origin.is_owned_by(name, Owner.INSTALLED)}
     # All files of a package are sent, even those that the function does not import.
     own = bundle.modules - installed
     if bundle.form == bundles.SOURCE:  # a pickle also has settings of packages that it does not need
         own |= {"function"}
     texts = [box.read(name) for name in box.members if _module(name) in own]
-    needed = {module_origin.top_of(module) for name in installed for module in _certain_imports(name)}
+    needed = {
+        module_origin.top_of(one.module) for name in installed for one in imports_of(name) if one.certain
+    }
     needed |= bundle.speaks_of | bundle.required
     return tuple(name for name in PACKAGES if name in needed or any(map(_imports(name).search, texts)))
-
-
-def _is_installed(name: str) -> bool:
-    origin = module_origin.origin_of(name)
-    return origin is not None and origin.owner is Owner.INSTALLED
-
-
-def _certain_imports(name: str) -> Iterator[str]:
-    spec = module_origin.spec_of(name)
-    for imported in imports_of(name, spec) if spec else ():
-        if imported.certain:
-            yield imported.module
 
 
 def _module(member: str) -> str:

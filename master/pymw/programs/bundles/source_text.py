@@ -124,12 +124,7 @@ def _imported_from(name: str, value: Any, item: Any) -> tuple[str | None, str]:
     except (OSError, TypeError, SyntaxError):
         return None, name
     package = str(getattr(home, "__package__", None) or "")
-    for node in ast.walk(tree):
-        if not isinstance(node, ast.ImportFrom):
-            continue
-        module = source_imports.absolute(node.module or "", node.level, package)
-        for alias in node.names:
-            original = name if alias.name == "*" else alias.name
-            if name in (original, alias.asname) and getattr(sys.modules.get(module), original, None) is value:
-                return module, original
+    for defined, (module, *original) in source_imports.meanings(ast.walk(tree), package):
+        if defined == name and original and getattr(sys.modules.get(module), original[0], None) is value:
+            return module, original[0]
     return None, name

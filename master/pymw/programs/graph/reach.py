@@ -248,7 +248,7 @@ class Reach:
         self.watch.mapping(vars(module))
         for key, value in self._values(name, (), module):
             self._members.append((key, partial(self._member, name, (), module, key, value)))
-        for one in imports_of(name, record.spec) if record.spec else ():
+        for one in imports_of(name, record.spec):
             for other in (one.module, *one.taken()):
                 if not is_by_value(other):
                     self._module(other)

@@ -68,10 +68,7 @@ class Imported:
     @cached_property
     def _conditional(self) -> set[str]:
         """Return the functions that are defined under `if` or the like: a worker's import may differ."""
-        try:
-            blocks: list[Any] = syntax.parse(self.source).body
-        except (SyntaxError, ValueError):
-            return set()
+        blocks: list[Any] = syntax.parse_or_empty(self.source).body
         found = set()
         blocks = [one for one in blocks if not isinstance(one, ast.FunctionDef | ast.ClassDef)]
         for block in blocks:  # the list grows meanwhile

@@ -138,6 +138,12 @@ def origin_of(name: str, user_paths: Mapping[str, Path] | None = None) -> Origin
     return Origin(Owner.USER, name, spec)
 
 
+def is_owned_by(name: str, owner: Owner) -> bool:
+    """Return whether a module exists, and has this owner."""
+    origin = origin_of(name)
+    return origin is not None and origin.owner is owner
+
+
 def is_of_pymw(name: str) -> bool:
     """Return whether a module belongs to the master, which volunteers don't have."""
     return top_of(name) in _MASTER

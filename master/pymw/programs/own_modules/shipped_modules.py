@@ -7,10 +7,9 @@ The standard library is part of every Python. If anything else is missing, an er
 
 from __future__ import annotations
 
-import hashlib
 import pkgutil
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
 from importlib.machinery import ModuleSpec
 from os import PathLike, fspath
@@ -23,8 +22,6 @@ from pymw.errors import FunctionError
 from pymw.programs.own_modules import module_files, module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Origin, Owner
 from pymw.programs.own_modules.source_imports import Import
-
-_imports_of: dict[tuple[bytes, str], tuple[Import, ...]] = {}  # by a source's SHA-256, and its package
 
 # Compiled parts of the standard library that some builds of Python lack, by the modules that need them.
 _COMPILED = {
@@ -40,19 +37,26 @@ _COMPILED = {
 _answers: dict[str, tuple[ModuleSpec | None, bool]] = {}  # cached results of is_of_master
 
 
-def imports_of(name: str, spec: ModuleSpec) -> tuple[Import, ...]:
-    """Return the imports of a module; empty if it has no Python source."""
-    source = module_files.source_of(name, spec)
-    if source is None or b"import" not in source:
+def imports_of(name: str, spec: ModuleSpec | None = None) -> tuple[Import, ...]:
+    """Return the imports of a module; empty if it has no Python source. spec: None to find it by its name."""
+    spec = spec or module_origin.spec_of(name)
+    source = spec and module_files.source_of(name, spec)
+    if spec is None or not source or b"import" not in source:
         return ()
     package = name if spec.submodule_search_locations is not None else name.rpartition(".")[0]
-    key = hashlib.sha256(source).digest(), package
-    if key not in _imports_of:
-        try:
-            _imports_of[key] = tuple(source_imports.of_text(source, package))
-        except (SyntaxError, ValueError, RecursionError):
-            _imports_of[key] = ()
-    return _imports_of[key]
+    return source_imports.of_text(source, package)
+
+
+def _always_imported(name: str, is_followed: Callable[[str], bool]) -> Iterator[str]:
+    """Yield a module, and all that each import of it imports through the modules that are followed."""
+    found = dict.fromkeys(module_origin.prefixes(name))
+    remaining = list(found)
+    for module in remaining:  # the list grows meanwhile
+        yield module
+        for one in imports_of(module) if is_followed(module) else ():
+            names = (*module_origin.prefixes(one.module), *one.taken()) if one.certain else ()
+            remaining += [other for other in names if other not in found]
+            found.update(dict.fromkeys(names))
 
 
 @lru_cache(maxsize=1000)
@@ -62,21 +66,15 @@ def needs_compiled(name: str) -> bool:
     Many packages, such as PyYAML, have such parts only for speed: they import them under `try`.
     """
     base = module_origin.top_of(name)
-    if not module_origin.is_compiled(base):
-        return False
-    remaining, seen = [name], set[str]()
-    while remaining:
-        for module in module_origin.prefixes(remaining.pop()):
-            spec = None if module in seen else module_origin.spec_of(module)
-            seen.add(module)
-            if spec is None:
-                continue
-            if module_origin.is_extension(spec) and module_files.source_of(module, spec) is None:
-                return True
-            for imported in imports_of(module, spec):
-                if imported.certain and module_origin.top_of(imported.module) == base:
-                    remaining += [imported.module, *imported.taken()]
-    return False
+
+    def is_inside(module: str) -> bool:
+        return module_origin.top_of(module) == base
+
+    return module_origin.is_compiled(base) and any(
+        module_origin.is_extension(spec) and module_files.source_of(module, spec) is None
+        for module in filter(is_inside, _always_imported(name, is_inside))
+        if (spec := module_origin.spec_of(module))
+    )
 
 
 class Modules:
@@ -200,8 +198,7 @@ _needed_of_loaded = lru_cache(maxsize=4096)(_needed)  # a module's location does
 
 def can_travel(name: str) -> bool:
     """Return whether a module is the user's own, and has a file to send."""
-    origin = module_origin.origin_of(name)
-    return origin is not None and origin.owner is Owner.USER and module_origin.spec_of(name) is not None
+    return module_origin.is_owned_by(name, Owner.USER) and module_origin.spec_of(name) is not None
 
 
 def is_of_master(name: str) -> bool:
@@ -210,46 +207,23 @@ def is_of_master(name: str) -> bool:
     It is a part of the program that runs on this computer, like __main__, and its definitions are sent by
     value.
     """
-    answer = _known_answer(name)
-    if answer is not None or module_origin.is_of_pymw(name):
+    if (answer := _known_answer(name)) is not None or module_origin.is_of_pymw(name):
         return bool(answer)
-    asked_by: dict[str, str | None] = {name: None}
-    remaining = [name]
-    while remaining:
-        module: str | None = remaining.pop()
-        assert module is not None
-        answer = _known_answer(module)
-        if answer or module_origin.is_of_pymw(module):
-            while module is not None:  # all modules on the way here import it, too
-                _answers[module] = _loaded_spec(module), True
-                module = asked_by[module]
+    seen = []
+    for module in _always_imported(name, lambda one: _known_answer(one) is None and can_travel(one)):
+        if _known_answer(module) or module_origin.is_of_pymw(module):
+            _answers[name] = _loaded_spec(name), True
             return True
-        for imported in () if answer is False else _imported_by(module):
-            if imported not in asked_by:
-                asked_by[imported] = module
-                remaining.append(imported)
-    _answers.update((module, (_loaded_spec(module), False)) for module in asked_by)
+        seen.append(module)
+    _answers.update((module, (_loaded_spec(module), False)) for module in seen)
     return False
 
 
 def _known_answer(name: str) -> bool | None:
     """Return the cached result of is_of_master, unless the module has been imported again since."""
     spec, answer = _answers.get(name, (None, None))
-    return answer if answer is not None and spec is _loaded_spec(name) else None
+    return answer if spec is _loaded_spec(name) else None
 
 
 def _loaded_spec(name: str) -> ModuleSpec | None:
     return getattr(sys.modules.get(name), "__spec__", None)
-
-
-def _imported_by(name: str) -> Iterable[str]:
-    """Yield the modules that are always imported when a user's module is imported."""
-    origin = module_origin.origin_of(name)
-    if origin is None or origin.owner is not Owner.USER:
-        return
-    yield from module_origin.prefixes(name)[:-1]
-    spec = module_origin.spec_of(name)
-    for imported in imports_of(name, spec) if spec else ():
-        if imported.certain:
-            yield imported.module
-            yield from imported.taken()

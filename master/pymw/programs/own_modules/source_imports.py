@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import dis
 import re
+import sys
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from importlib.util import resolve_name
@@ -38,11 +39,27 @@ class Import(NamedTuple):
         return [f"{self.module}.{name}" for name in self.names if name != "*"]
 
 
-def of_text(source: str | bytes, package: str) -> list[Import]:
-    """Return the imports of a source text in a package ("" for none). Raises SyntaxError or ValueError."""
-    imports = list(_of_statements(syntax.parse(source).body, package, True))
+@lru_cache(maxsize=4096)
+def of_text(source: str | bytes, package: str) -> tuple[Import, ...]:
+    """Return the imports of a source text in a package ("" for none)."""
+    imports = _of_statements(syntax.parse_or_empty(source).body, package, True)
     text = source if isinstance(source, str) else source.decode("latin-1")
-    return imports + [_by_call(name, package) for name in _CALLED.findall(text)]
+    return *imports, *(_by_call(name, package) for name in _CALLED.findall(text))
+
+
+def meanings(nodes: Iterable[ast.AST], package: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield each name that import statements define, with its module and, after `from`, its name there."""
+    for node in nodes:
+        if isinstance(node, ast.Import):
+            for alias in node.names:
+                top = alias.name.partition(".")[0]
+                yield (alias.asname, (alias.name,)) if alias.asname else (top, (top,))
+        elif isinstance(node, ast.ImportFrom):
+            module = absolute(node.module or "", node.level, package)
+            for alias in node.names:
+                if alias.name == "*":
+                    yield from ((name, (module, name)) for name in dir(sys.modules.get(module)))
+                yield alias.asname or alias.name, (module, alias.name)
 
 
 @lru_cache(maxsize=4096)
@@ -103,7 +120,7 @@ def _of_statements(nodes: Iterable[ast.AST], package: str, certain: bool) -> Ite
 def _blocks(node: ast.AST) -> Iterator[tuple[Iterable[ast.AST], bool]]:
     """Yield the blocks of a statement, and whether each must run successfully when the statement runs."""
     if isinstance(node, ast.If):
-        if not (isinstance(node.test, ast.Compare) and _name(node.test.left) == "__name__"):
+        if not (isinstance(node.test, ast.Compare) and last_name(node.test.left) == "__name__"):
             yield node.body, False
         yield node.orelse, False
     elif isinstance(node, ast.Try):
@@ -115,7 +132,7 @@ def _blocks(node: ast.AST) -> Iterator[tuple[Iterable[ast.AST], bool]]:
         calls = [item.context_expr for item in node.items if isinstance(item.context_expr, ast.Call)]
         yield (
             node.body,
-            not any(_name(call.func) == "suppress" and any(map(_catches, call.args)) for call in calls),
+            not any(last_name(call.func) == "suppress" and any(map(_catches, call.args)) for call in calls),
         )
     elif isinstance(node, ast.ClassDef):
         yield node.body, True
@@ -129,8 +146,9 @@ def _catches(caught: ast.expr | None) -> bool:
     """Return whether this `except` clause catches a failed import."""
     if isinstance(caught, ast.Tuple):
         return any(map(_catches, caught.elts))
-    return caught is None or _name(caught) in _CAUGHT
+    return caught is None or last_name(caught) in _CAUGHT
 
 
-def _name(node: ast.expr) -> str:
+def last_name(node: ast.expr) -> str:
+    """Return b of the expressions `b` and `a.b`; "" for others."""
     return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""

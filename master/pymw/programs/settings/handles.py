@@ -12,7 +12,6 @@ import operator
 import re
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from types import FunctionType
 from typing import Any
 
@@ -39,9 +38,8 @@ _OPENED = {
 # Modes such as "w", "r+" and "w:gz": opening a file again could destroy what the program wrote.
 _WRITES = re.compile(r"(?:[wxa]|r[bt]?\+)[bts+]*(?:[:|]\w*)?")
 
-_known: dict[
-    int, tuple[Any, str, PickledCall, PickledCall]
-] = {}  # by id: the object, its name, what makes it
+# By id: the object, its name, what makes it, and the same as the keys of 1.0.0 have it.
+_known: dict[int, tuple[Any, str, PickledCall, PickledCall]] = {}
 
 
 def reduced(obj: Any, as_released: bool = False) -> Any:
@@ -78,17 +76,16 @@ def is_used_by_program(value: Any, module: str, name: str, of_task: set[str]) ->
     if isinstance(value, type) or top_of(type(value).__module__).lstrip("_") not in _CONNECTIONS:
         return False
     for text, _, owner in in_text.texts():
-        with suppress(SyntaxError, ValueError, RecursionError):
-            nodes: list[ast.AST] = [*syntax.parse(text).body] if name.encode() in text else []
-            if owner == module != "__main__" and reduced(value) is None:  # each import runs the others
-                nodes = [node for node in nodes if isinstance(node, ast.FunctionDef | ast.ClassDef)]
-            for node in nodes:  # the list grows meanwhile
-                if isinstance(node, ast.Call):
-                    for one in (getattr(node.func, "value", None), *node.args):
-                        if name in (getattr(one, "id", None), getattr(one, "attr", None)):
-                            return True
-                if not (isinstance(node, ast.FunctionDef) and node.name in of_task):
-                    nodes += ast.iter_child_nodes(node)
+        nodes: list[ast.AST] = [*syntax.parse_or_empty(text).body] if name.encode() in text else []
+        if owner == module != "__main__" and reduced(value) is None:  # each import runs the others
+            nodes = [node for node in nodes if isinstance(node, ast.FunctionDef | ast.ClassDef)]
+        for node in nodes:  # the list grows meanwhile
+            if isinstance(node, ast.Call):
+                for one in (getattr(node.func, "value", None), *node.args):
+                    if name in (getattr(one, "id", None), getattr(one, "attr", None)):
+                        return True
+            if not (isinstance(node, ast.FunctionDef) and node.name in of_task):
+                nodes += ast.iter_child_nodes(node)
     return False
 
 
@@ -154,10 +151,7 @@ def _all_outer(module: str) -> dict[str, ast.stmt]:
 
 def _outer(text: bytes) -> Iterator[ast.stmt]:
     """Yield a module's statements, with those in `if`, `try` and `with`, but not those of its functions."""
-    try:
-        remaining: list[Any] = list(reversed(syntax.parse(text).body))
-    except (SyntaxError, ValueError, RecursionError):
-        return
+    remaining: list[Any] = list(reversed(syntax.parse_or_empty(text).body))
     while remaining:
         statement = remaining.pop()
         if isinstance(statement, ast.With):

@@ -24,7 +24,8 @@ from pymw.programs import notices, syntax
 from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import imported, source_imports
 from pymw.programs.own_modules.by_value import is_by_value
-from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, origin_of, top_of
+from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, is_owned_by, top_of
+from pymw.programs.own_modules.source_imports import last_name
 from pymw.programs.settings import statements
 from pymw.programs.settings.statements import Registration
 
@@ -115,12 +116,9 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
 
     package: its package, "" for none. before: what earlier cells of a notebook have imported.
     """
-    try:
-        tree = syntax.parse(text)
-    except (SyntaxError, ValueError, RecursionError):
-        tree = syntax.parse("")
+    tree = syntax.parse_or_empty(text)
     nodes = list(ast.walk(tree))
-    meanings = {**dict(before), **dict(_imported(nodes, package))}
+    meanings = {**dict(before), **dict(source_imports.meanings(nodes, package))}
     for node in nodes:  # other names for the same, as in `options = library.options`
         if isinstance(node, ast.Assign) and (path := _path(node.value, meanings)):
             meanings = {one.id: path for one in node.targets if isinstance(one, ast.Name)} | meanings
@@ -129,7 +127,7 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
         if isinstance(node, ast.Attribute | ast.Subscript) and not isinstance(node.ctx, ast.Load):
             assigned.add(_path(node, meanings))
         elif isinstance(node, ast.Call):
-            name = _last(node.func)
+            name = last_name(node.func)
             if name == "setattr" and len(node.args) == 3 and isinstance(node.args[1], ast.Constant):
                 assigned.add(_path(ast.Attribute(node.args[0], str(node.args[1].value)), meanings))
             elif name.startswith("set"):
@@ -159,21 +157,6 @@ def _acts(statement: ast.stmt) -> bool:
     return not (is_text or isinstance(statement, ast.Import | ast.ImportFrom | ast.AnnAssign))
 
 
-def _imported(nodes: list[ast.AST], package: str) -> Iterator[tuple[str, Dotted]]:
-    """Yield the names that import statements define, and their meanings."""
-    for node in nodes:
-        if isinstance(node, ast.Import):
-            for alias in node.names:
-                top = alias.name.partition(".")[0]
-                yield (alias.asname, (alias.name,)) if alias.asname else (top, (top,))
-        elif isinstance(node, ast.ImportFrom):
-            module = source_imports.absolute(node.module or "", node.level, package)
-            for alias in node.names:
-                if alias.name == "*":
-                    yield from ((name, (module, name)) for name in vars(sys.modules.get(module, ast)))
-                yield alias.asname or alias.name, (module, alias.name)
-
-
 def _path(node: ast.expr, meanings: dict[str, Dotted]) -> Dotted:
     """Return the path of an expression; () if it does not begin with something imported."""
     if isinstance(node, ast.Name):
@@ -182,7 +165,9 @@ def _path(node: ast.expr, meanings: dict[str, Dotted]) -> Dotted:
         path, step = _path(node.value, meanings), "[]"
     elif isinstance(node, ast.Attribute):
         path, step = _path(node.value, meanings), node.attr
-    elif isinstance(node, ast.Call) and not (node.args or node.keywords) and _last(node.func)[:3] == "get":
+    elif (
+        isinstance(node, ast.Call) and not (node.args or node.keywords) and last_name(node.func)[:3] == "get"
+    ):
         *steps, name = _path(node.func, meanings) or ("",)
         path, step = tuple(steps), f"{name}()"
     else:
@@ -194,10 +179,6 @@ def _call(node: ast.Call, meanings: dict[str, Dotted]) -> tuple[Dotted, str | No
     """Return the called function, and the first argument if that is a string."""
     first = node.args[0].value if node.args and isinstance(node.args[0], ast.Constant) else None
     return _path(node.func, meanings), first if isinstance(first, str) else None
-
-
-def _last(node: ast.expr) -> str:
-    return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""
 
 
 def accessor_lists() -> list[Place]:
@@ -331,8 +312,7 @@ def _is_foreign(module: str) -> bool:
 
 @lru_cache(maxsize=4096)
 def _is_installed(module: str) -> bool:
-    origin = origin_of(module)
-    return origin is not None and origin.owner is Owner.INSTALLED
+    return is_owned_by(module, Owner.INSTALLED)
 
 
 def _contents(path: Dotted) -> Iterator[Place]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from os import PathLike
+from pickle import REDUCE, STOP, TUPLE1
 from types import ModuleType
 from typing import Any
 
@@ -19,7 +20,7 @@ from pymw_worker.errors import FormatError
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.programs.bundles import data_files, older_workers
-from pymw.programs.bundles.data_files import PATHS, Files, LargeFile
+from pymw.programs.bundles.data_files import PATHS, DataFiles, Files, LargeFile
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
@@ -119,12 +120,28 @@ class CodeBundle:
     @cached_property
     def local(self) -> bytes:
         """Return the bundle for processes on this computer, with the paths of large data files."""
-        if not self.large:
-            return self.data
+        paths = "\n".join(str(file.path) for file in self.large)
+        return self.changed({}, {PATHS: paths}).data if paths else self.data
+
+    def changed(self, members: Mapping[str, bytes], facts: Mapping[str, str] | None = None) -> CodeBundle:
+        """Return the bundle with these members and facts of its file added or replaced."""
         box = container.read(self.data, bundle.KIND)
-        facts = {**box.facts, PATHS: "\n".join(str(file.path) for file in self.large)}
-        data: bytes = container.pack(bundle.KIND, facts, {name: box.read(name) for name in box.members})
-        return data
+        members = {name: box.read(name) for name in box.members} | dict(members)
+        data = container.pack(bundle.KIND, {**box.facts, **(facts or {})}, members)
+        return replace(self, data=data, digest=bundle.read(data).digest)
+
+    def wrapped(self, source: str, wrapper: bytes) -> CodeBundle:
+        """Return the bundle with its function inside of another one.
+
+        Args:
+            source: For a bundle of source, lines to append; the function's lines keep their numbers.
+            wrapper: For a pickle, instructions that load a callable, which is called with the function.
+        """
+        function = bundle.read(self.data).function()
+        if self.form == bundle.SOURCE:
+            return self.changed({"function": function + source.encode()})
+        # A pickle begins with two bytes for its protocol, and ends with one for STOP.
+        return self.changed({"function": function[:2] + wrapper + function[2:-1] + TUPLE1 + REDUCE + STOP})
 
     def pack(self, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None) -> Call:
         """Pickle the arguments of one call.
@@ -151,41 +168,16 @@ class CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
         return replace(self, data=task_keys.sign(self.data, key))
 
-    def arguments_file(
-        self,
-        task: str,
-        pickle: bytes,
-        run: str = "",
-        compress: bool = False,
-        network: bool = False,
-        agreement: str = "",
-        live: arguments.Live | None = None,
-        outputs: tuple[str, ...] = (),
-        most: int | None = None,
-        timeout: float | None = None,
-    ) -> bytes:
+    def arguments_file(self, task: str, pickle: bytes, run: str = "", **options: Any) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
-        task, run: the master's names of the task and its run. compress: for sending over a network. network:
-        whether volunteers' computers should let the task use it. agreement: when results agree, as written by
-        tasks/agreement.py. live: the messages that the program wants while the task runs. outputs, most:
-        which files to return, and their maximum total bytes. timeout: the time limit in seconds.
+        Args:
+            task: The master's name of the task.
+            pickle: The result of `pack`.
+            run: The name of the task's run.
+            options: Those of pymw_worker.arguments.pack.
         """
-        return bytes(
-            arguments.pack(
-                self.digest,
-                task,
-                pickle,
-                run,
-                compress,
-                network,
-                agreement,
-                live,
-                outputs,
-                most,
-                timeout,
-            )
-        )
+        return bytes(arguments.pack(self.digest, task, pickle, run, **options))
 
     def arguments(
         self, task: str, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None
@@ -204,41 +196,24 @@ class CodeBundle:
 
         Raises FunctionError.
         """
-        box = container.read(self.data, bundle.KIND)
-        contents = {name: box.read(name) for name in box.members}
+        box, code = container.read(self.data, bundle.KIND), bundle.read(self.data)
         needed = Modules(self.sends_installed)
-        needed.shipped.update(_below(_MODULES, contents))
-        needed.required.update(bundle.read(self.data).requires)
-        needed.compiled.update(name for name in box.facts.get("imports", "").split(",") if name)
+        needed.shipped.update((path, code.module(path)) for path in code.modules())
+        needed.required.update(code.requires)
+        needed.compiled.update(filter(None, box.facts.get("imports", "").split(",")))
         names = sorted(names)
         needed.need(names)
         # A table among the arguments may need the module that has registered an accessor with pandas.
         needed.find(one for name in names for one in self.for_settings.get(top_of(name), ()))
         python = self.python
         if self.form == bundle.SOURCE and not self.asked:
-            python = _versions(contents["function"].decode(), needed)
-        widened = _bundle(
-            needed,
-            _below(_FILES, contents),
-            self.entry,
-            self.form,
-            python,
-            self.identity,
-            function=contents["function"],
-            cloudpickle=box.facts.get("cloudpickle"),
-            file_facts=bundle.read(self.data).file_facts,
-        )
-        return replace(
-            widened,
-            modules=widened.modules | self.modules,
-            asked=self.asked,
-            large=self.large,
-            sends_installed=self.sends_installed,
-            stored=self.stored,
-            speaks_of=self.speaks_of,
-            program=self.program,
-            settings=self.settings,
-        )
+            python = _versions(code.function().decode(), needed)
+        contents = {
+            name.removeprefix(_FILES): box.read(name) for name in box.members if name.startswith(_FILES)
+        }
+        files = DataFiles(contents, self.large, code.file_facts)
+        made = _packed(needed, files, self.entry, self.form, python, code.function())
+        return replace(self, **made | {"modules": made["modules"] | self.modules})
 
 
 def pickled(
@@ -278,21 +253,11 @@ def pickled(
     needed.find(one for package in ("builtins", *packages) for one in packed.imports.get(package, ()))
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_pickle(data)
-    matter, found = values.that_matter(settings), data_files.read(files)
-    result = _bundle(
-        needed,
-        found.contents,
-        entry,
-        bundle.PICKLE,
-        python,
-        (audience.is_stored and fingerprint.of_program(program, matter)) or b"",
-        function=data if audience.is_private else older_workers.with_state(data),
-        cloudpickle=cloudpickle.__version__,
-        file_facts=found.facts,
-    )
-    return replace(
-        result,
-        large=found.large,
+    data = data if audience.is_private else older_workers.with_state(data)
+    matter = values.that_matter(settings)
+    return CodeBundle(
+        **_packed(needed, data_files.read(files), entry, bundle.PICKLE, python, data),
+        identity=(audience.is_stored and fingerprint.of_program(program, matter)) or b"",
         sends_installed=sends_installed,
         stored=stored,
         speaks_of=packages,
@@ -339,39 +304,23 @@ def from_source(
     data = (_CODING + older_workers.adapted(source, versions)).encode()
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_source(data)
-    found = data_files.read(files)
-    result = _bundle(
-        needed,
-        found.contents,
-        _name(function),
-        bundle.SOURCE,
-        versions,
-        identity,
-        function=data,
-        file_facts=found.facts,
-    )
-    return replace(result, asked=python, large=found.large)
+    made = _packed(needed, data_files.read(files), _name(function), bundle.SOURCE, versions, data)
+    return CodeBundle(**made, identity=identity, asked=python)
 
 
-def _bundle(
-    needed: Modules,
-    files: Mapping[str, bytes],
-    entry: str,
-    form: str,
-    python: str,
-    identity: bytes,
-    **contents: Any,
-) -> CodeBundle:
+def _packed(
+    needed: Modules, files: DataFiles, entry: str, form: str, python: str, function: bytes
+) -> dict[str, Any]:
+    """Make a bundle's file; return the fields of CodeBundle that describe it. Raises FunctionError."""
+    version = cloudpickle.__version__ if form == bundle.PICKLE else None
+    contents = needed.shipped, files.contents, needed.required, version, needed.compiled, files.facts
     try:
-        contents.update(
-            modules=needed.shipped, files=files, requires=needed.required, imports=needed.compiled
-        )
-        data = bundle.pack(form, entry, python, **contents)
-        digest = bundle.read(data).digest
+        data = bundle.pack(form, entry, python, function, *contents)
+        made = {"data": data, "digest": bundle.read(data).digest, "large": files.large}
     except FormatError as error:
         raise FunctionError(f"the function {entry} cannot be bundled: {error}") from error
     modules = frozenset(needed.followed) | needed.required
-    return CodeBundle(entry, form, python, data, digest, identity, modules)
+    return {"entry": entry, "form": form, "python": python, "modules": modules, **made}
 
 
 def _versions(source: str, needed: Modules) -> str:
@@ -383,7 +332,3 @@ def _versions(source: str, needed: Modules) -> str:
 
 def _name(function: Callable[..., Any]) -> str:
     return str(getattr(function, "__name__", type(function).__name__))
-
-
-def _below(folder: str, contents: Mapping[str, bytes]) -> dict[str, bytes]:
-    return {name.removeprefix(folder): data for name, data in contents.items() if name.startswith(folder)}

@@ -6,6 +6,7 @@ the worker of an older app version lacks: these then do nothing.
 
 from __future__ import annotations
 
+import pickle
 import pkgutil
 from collections.abc import Iterable
 
@@ -85,9 +86,14 @@ def with_state(function: bytes) -> bytes:
 
 def with_pickle(function: bytes, text: str = _SOURCE) -> bytes:
     """Return a function's pickle with the parts that older workers lack. It begins with its protocol."""
+    return function[:2] + running("exec", text) + pickle.POP + function[2:]
+
+
+def running(function: str, text: str) -> bytes:
+    """Return the instructions of pickle for `exec(text, {})` or `eval(text, {})`."""
     source = text.encode()
-    executed = b"cbuiltins\nexec\nX" + len(source).to_bytes(4, "little") + source + b"}\x86R0"
-    return function[:2] + executed + function[2:]
+    given = pickle.BINUNICODE + len(source).to_bytes(4, "little") + source + pickle.EMPTY_DICT
+    return pickle.GLOBAL + f"builtins\n{function}\n".encode() + given + pickle.TUPLE2 + pickle.REDUCE
 
 
 def with_source(function: bytes) -> bytes:

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
+import pickle
 import pkgutil
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from pymw_worker import bundle, calls, container
+from pymw_worker import bundle, calls
 
 from pymw.programs.code_bundle import CodeBundle
 
 _MODULE = "pymw_calls"
 _ENTRY = f"{_MODULE}_of_"  # precedes the function's name in a bundle of source
-_STOP = b"."
 
 
 class SeveralCalls:
@@ -37,29 +37,8 @@ def making_calls(single: CodeBundle) -> CodeBundle:
 
     pymw_worker.calls documents its return value.
     """
-    box = container.read(single.data, bundle.KIND)
-    code = bundle.read(single.data)
-    function, entry = code.function(), single.entry
-    if single.form == bundle.SOURCE:
-        entry = _ENTRY + entry
-        function += f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.Calls({single.entry})\n".encode()
-    else:
-        # The unchanged pickle of the function, but as an argument of Calls. It begins with its protocol.
-        called = f"c{_MODULE}\nCalls\n".encode()
-        function = function[:2] + called + function.removesuffix(_STOP)[2:] + b"\x85R" + _STOP
-    source = pkgutil.get_data("pymw_worker", "calls.py")
-    assert source is not None
-    modules = {path: code.module(path) for path in code.modules()}
-    prefix = bundle.FILES
-    data = bundle.pack(
-        code.form,
-        entry,
-        code.python,
-        function,
-        modules={**modules, f"{_MODULE}.py": source},
-        files={name.removeprefix(prefix): box.read(name) for name in box.members if name.startswith(prefix)},
-        requires=code.requires,
-        cloudpickle=box.facts.get("cloudpickle"),
-        file_facts=code.file_facts,
-    )
-    return replace(single, entry=entry, data=data, digest=bundle.read(data).digest)
+    entry = _ENTRY + single.entry if single.form == bundle.SOURCE else single.entry
+    source = f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.Calls({single.entry})\n"
+    several = single.wrapped(source, pickle.GLOBAL + f"{_MODULE}\nCalls\n".encode())
+    module = {f"{bundle.MODULES}{_MODULE}.py": pkgutil.get_data("pymw_worker", "calls.py") or b""}
+    return replace(several.changed(module, {"entry": entry}), entry=entry)

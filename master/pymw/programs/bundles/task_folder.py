@@ -9,7 +9,6 @@ import fnmatch
 import os
 import pkgutil
 import re
-from dataclasses import replace
 from pathlib import Path, PurePosixPath
 from typing import Any
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -17,6 +16,7 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from pymw_worker import bundle, container, outputs
 
 from pymw.errors import FunctionError
+from pymw.programs.bundles.older_workers import running
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.file_names import is_short, relative_name
 from pymw.tasks.options import Options
@@ -152,18 +152,6 @@ def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
 
 
 def _wrapped(code: CodeBundle, plan: tuple[Any, ...]) -> CodeBundle:
-    source = pkgutil.get_data("pymw_worker", "places.py")
-    assert source is not None
-    setup = _SETUP.format(source=source.decode(), plan=plan)
-    box = container.read(code.data, bundle.KIND)
-    members = {name: box.read(name) for name in box.members}
-    function = members["function"]
-    if code.form == bundle.SOURCE:  # appended, so that its lines keep their numbers
-        function += _AFTER_SOURCE.format(setup=setup, entry=code.entry).encode()
-    else:
-        # The pickle of eval(wrap, {})(function). It begins with its protocol, and ends with a dot.
-        wrap = f"exec({setup!a}) or wrap".encode()
-        called = b"cbuiltins\neval\nX" + len(wrap).to_bytes(4, "little") + wrap + b"}\x86R"
-        function = function[:2] + called + function[2:-1] + b"\x85R."
-    data = container.pack(bundle.KIND, box.facts, {**members, "function": function})
-    return replace(code, data=data, digest=bundle.read(data).digest)
+    setup = _SETUP.format(source=(pkgutil.get_data("pymw_worker", "places.py") or b"").decode(), plan=plan)
+    source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
+    return code.wrapped(source, running("eval", f"exec({setup!a}) or wrap"))

@@ -18,7 +18,7 @@ from dataclasses import replace
 from typing import NamedTuple
 from weakref import WeakValueDictionary
 
-from pymw_worker import bundle, container
+from pymw_worker import bundle
 
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.stored_data import LEAST
@@ -119,13 +119,9 @@ def _name(digest: bytes) -> str:
 
 
 def _with_files(code: CodeBundle, shared: dict[bytes, memoryview]) -> CodeBundle:
-    box = container.read(code.data, bundle.KIND)
-    members = {name: box.read(name) for name in box.members}
     folder = f"{bundle.MODULES}{_PACKAGE}/"
-    members[f"{folder}__init__.py"] = _READER
-    members.update((folder + _name(digest), bytes(data)) for digest, data in shared.items())
-    data = container.pack(bundle.KIND, box.facts, members)
-    return replace(code, data=data, digest=bundle.read(data).digest, without_arguments=code)
+    members = {folder + _name(digest): bytes(data) for digest, data in shared.items()}
+    return replace(code.changed({f"{folder}__init__.py": _READER, **members}), without_arguments=code)
 
 
 def _reading(call: bytes, parts: list[_Part]) -> bytes:

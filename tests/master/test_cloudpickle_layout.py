@@ -2,7 +2,7 @@
 
 import io
 from types import CodeType
-from typing import Any
+from typing import Any, AnyStr
 
 import cloudpickle
 import pytest
@@ -23,13 +23,19 @@ def test_a_class_is_reduced_to_its_body_its_number_and_its_attributes() -> None:
     class Local:
         size = 1
 
-    reduced = cloudpickle.Pickler(io.BytesIO()).reducer_override(Local)
+    reduced = layout.of_class(Local)
     assert len(reduced) == 6 and layout.class_body(reduced) == {"__module__": __name__}
     assert [one for one in reduced[1] if isinstance(one, str) and layout.CLASS_NUMBER.fullmatch(one)]
     assert layout.class_attributes(reduced)["size"] == 1
     *_, state, _, _, set_state = layout.with_class_attributes(reduced, {"size": 2})
     set_state(Local, state)
     assert Local.size == 2
+
+
+def test_a_type_variable_is_reduced_to_its_parts_or_to_its_name() -> None:
+    make, parts = layout.of_type_variable(AnyStr, by_value=True)
+    assert parts[0] == "AnyStr" and make(*parts).__constraints__ == (bytes, str)
+    assert layout.of_type_variable(AnyStr, by_value=False)[0] is getattr
 
 
 def test_it_has_the_functions_that_the_worker_replaces() -> None:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -80,17 +79,19 @@ def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
 
 def installed_imports(code: CodeBundle) -> frozenset[str]:
     """Return the installed modules that a task may import: also in functions, and in the user's modules."""
-    box, names, imports = bundle.read(code.data), {*code.required, *code.speaks_of}, []
+    box, names, imports = (
+        bundle.read(code.data),
+        {*code.required, *code.speaks_of},
+        list[source_imports.Import](),
+    )
     sources = [box.function()] if code.form == bundle.SOURCE else []
     if not code.modules and not code.speaks_of:  # `pymw retry` has only the bytes: any name may be a module's
         sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
         names |= {name[: length[0]].decode() for length, name in _TEXT.findall(box.function())}
     for source in sources:
-        with suppress(SyntaxError, ValueError):  # it is for another version of Python
-            imports += source_imports.of_text(source, "")
+        imports += source_imports.of_text(source, "")
     for name in filter(shipped_modules.can_travel, code.modules):
-        if spec := module_origin.spec_of(name):
-            imports += shipped_modules.imports_of(name, spec)
+        imports += shipped_modules.imports_of(name)
     names.update(name for one in imports for name in (one.module, *one.taken()))
     origins = filter(None, map(module_origin.origin_of, filter(None, names)))
     return frozenset(origin.base for origin in origins if origin.owner is Owner.INSTALLED)

@@ -47,15 +47,22 @@ _CODING = "# -*- coding: utf-8 -*-\n"
 class CodeBundle:
     """A function with everything that it needs, as bytes to send.
 
-    entry: the function's name. form: `bundle.PICKLE` or `bundle.SOURCE`. python: the versions of Python that
-    can run it, in the format of the launcher's `--python`. digest: SHA-256 of the manifest, in hexadecimal.
-    identity: the key of the function itself. modules: names of the user's modules in it, and of the modules
-    that it requires. asked: the versions that the program asked for, "" if the source determines them.
-    large: data files that are sent beside it. sends_installed: see Modules. stored: large data that the
-    function refers to. speaks_of: modules and packages that its pickle names or that it imports when it is
-    called. function, program: what was pickled. settings: those that count for its key.
-    for_settings: what the program's settings import, by package.
-    without_arguments: the function's own bundle, if this one also has large arguments (shared_arguments.py).
+    Attributes:
+        entry: The function's name.
+        form: `bundle.PICKLE` or `bundle.SOURCE`.
+        python: The versions of Python that can run it, in the format of the launcher's `--python`.
+        digest: SHA-256 of the manifest, in hexadecimal.
+        identity: The key of the function itself.
+        modules: The names of the user's modules in it, and of the modules that it requires.
+        asked: The versions that the program asked for; "" if the source determines them.
+        large: The data files that are sent beside it.
+        sends_installed: See Modules.
+        stored: The large data that the function refers to.
+        speaks_of: The packages that its pickle names, or that it imports when it is called.
+        for_settings: What the program's settings import, by package.
+        without_arguments: The function's own bundle, if this one also has large arguments.
+        program: What was pickled.
+        settings: The settings that count for its key.
     """
 
     entry: str
@@ -70,7 +77,6 @@ class CodeBundle:
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
-    function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
     for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
     program: Program | None = field(default=None, repr=False, compare=False)
@@ -78,7 +84,7 @@ class CodeBundle:
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the objects of the program."""
-        return {**vars(self), "function": None, "program": None, "settings": ()}
+        return {**vars(self), "program": None, "settings": ()}
 
     @cached_property
     def key(self) -> bytes:
@@ -168,16 +174,41 @@ class CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
         return replace(self, data=task_keys.sign(self.data, key))
 
-    def arguments_file(self, task: str, pickle: bytes, run: str = "", **options: Any) -> bytes:
+    def arguments_file(
+        self,
+        task: str,
+        pickle: bytes,
+        run: str = "",
+        compress: bool = False,
+        network: bool = False,
+        agreement: str = "",
+        live: arguments.Live | None = None,
+        outputs: tuple[str, ...] = (),
+        most: int | None = None,
+        timeout: float | None = None,
+    ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
-        Args:
-            task: The master's name of the task.
-            pickle: The result of `pack`.
-            run: The name of the task's run.
-            options: Those of pymw_worker.arguments.pack.
+        task, run: the master's names of the task and its run. compress: for sending over a network. network:
+        whether volunteers' computers should let the task use it. agreement: when results agree, as written by
+        tasks/agreement.py. live: the messages that the program wants while the task runs. outputs, most:
+        which files to return, and their maximum total bytes. timeout: the time limit in seconds.
         """
-        return bytes(arguments.pack(self.digest, task, pickle, run, **options))
+        return bytes(
+            arguments.pack(
+                self.digest,
+                task,
+                pickle,
+                run,
+                compress,
+                network,
+                agreement,
+                live,
+                outputs,
+                most,
+                timeout,
+            )
+        )
 
     def arguments(
         self, task: str, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None
@@ -208,10 +239,8 @@ class CodeBundle:
         python = self.python
         if self.form == bundle.SOURCE and not self.asked:
             python = _versions(code.function().decode(), needed)
-        contents = {
-            name.removeprefix(_FILES): box.read(name) for name in box.members if name.startswith(_FILES)
-        }
-        files = DataFiles(contents, self.large, code.file_facts)
+        names = [name for name in box.members if name.startswith(_FILES)]
+        files = DataFiles({one[len(_FILES) :]: box.read(one) for one in names}, self.large, code.file_facts)
         made = _packed(needed, files, self.entry, self.form, python, code.function())
         return replace(self, **made | {"modules": made["modules"] | self.modules})
 
@@ -261,7 +290,6 @@ def pickled(
         sends_installed=sends_installed,
         stored=stored,
         speaks_of=packages,
-        function=function,
         program=program,
         settings=matter,
         for_settings=packed.imports,

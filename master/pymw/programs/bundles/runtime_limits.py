@@ -28,9 +28,8 @@ def packages(bundle: CodeBundle) -> tuple[str, ...]:
     if bundle.form == bundles.SOURCE:  # a pickle also has settings of packages that it does not need
         own |= {"function"}
     texts = [box.read(name) for name in box.members if _module(name) in own]
-    needed = {
-        module_origin.top_of(one.module) for name in installed for one in imports_of(name) if one.certain
-    }
+    imports = [one for name in installed for one in imports_of(name) if one.certain]
+    needed = {module_origin.top_of(one.module) for one in imports}
     needed |= bundle.speaks_of | bundle.required
     return tuple(name for name in PACKAGES if name in needed or any(map(_imports(name).search, texts)))
 

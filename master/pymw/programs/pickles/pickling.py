@@ -180,6 +180,10 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
             return reduced
         if (named := self.by_name(obj)) is not None:
             return named
+        return self._by_value(obj, reduced)
+
+    def _by_value(self, obj: Any, reduced: Any) -> Any:
+        """Add what cloudpickle leaves out when it takes a function or class apart."""
         if own_annotations.IS_LATE and isinstance(obj, type):
             attributes = cloudpickle_layout.class_attributes(reduced)
             attributes.pop("__annotations_cache__", None)  # exists after the first access
@@ -321,9 +325,8 @@ def held_by_library(obj: Any) -> tuple[ModuleType, str] | None:
     if is_of_pymw(home):  # volunteers do not have it
         return None
     # Values such as datetime.UTC have names that other versions lack, and copies of them are as good.
-    is_unique = getattr(kind, "__eq__", None) is object.__eq__ or issubclass(
-        kind, MutableMapping | MethodType
-    )
+    is_compared_by_id = getattr(kind, "__eq__", None) is object.__eq__
+    is_unique = is_compared_by_id or issubclass(kind, MutableMapping | MethodType)
     names = [top_of(home), home] if is_unique else [] if top_of(home) in _BY_VALUE else [top_of(home)]
     for name in names:
         module = sys.modules.get(name)

@@ -165,14 +165,16 @@ def _path(node: ast.expr, meanings: dict[str, Dotted]) -> Dotted:
         path, step = _path(node.value, meanings), "[]"
     elif isinstance(node, ast.Attribute):
         path, step = _path(node.value, meanings), node.attr
-    elif (
-        isinstance(node, ast.Call) and not (node.args or node.keywords) and last_name(node.func)[:3] == "get"
-    ):
+    elif isinstance(node, ast.Call) and _is_getter(node):
         *steps, name = _path(node.func, meanings) or ("",)
         path, step = tuple(steps), f"{name}()"
     else:
         return ()
     return (*path, step) if path else ()
+
+
+def _is_getter(call: ast.Call) -> bool:
+    return last_name(call.func).startswith("get") and not (call.args or call.keywords)
 
 
 def _call(node: ast.Call, meanings: dict[str, Dotted]) -> tuple[Dotted, str | None]:

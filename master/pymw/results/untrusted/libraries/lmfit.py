@@ -13,6 +13,8 @@ from lmfit.minimizer import MinimizerResult, reduce_chisquare
 from lmfit.model import Model
 from lmfit.parameter import SCIPY_FUNCTIONS, Parameter, Parameters
 
+from pymw.programs import syntax
+
 _LONGEST = 1000  # characters of an expression
 _LARGEST = 1000  # whole number in one: powers of larger ones can take forever
 _FUNCTIONS = {
@@ -30,7 +32,9 @@ _NUMBERS = (bool, int, float, complex, numpy.number)
 def _is_arithmetic(text: Any) -> bool:
     if type(text) is not str or len(text) > _LONGEST:
         return False
-    for node in ast.walk(ast.parse(text.strip(), mode="eval")):
+    with syntax.lock():
+        tree = ast.parse(text.strip(), mode="eval")
+    for node in ast.walk(tree):
         if isinstance(node, ast.Call):
             good = isinstance(node.func, ast.Name) and node.func.id in _FUNCTIONS and not node.keywords
         elif isinstance(node, ast.Constant):

@@ -118,8 +118,8 @@ class _Ended(object):
         number = len(self.values)
         message = _ADDRESS.sub("", text.message_of(error))
         try:
-            # A worker process on the master's computer can use the program's classes.
-            pickler = sys.modules.get("pymw.interfaces.pool.returned", values)
+            # A process pool of the master's can send the program's classes. Older workers know no hosts.
+            pickler = getattr(getattr(reporting, "reports", None), "host", lambda: None)() or values
             pickled = str(binascii.b2a_base64(pickler.dumps(error)).decode("ascii"))
         except Exception:
             pickled = None

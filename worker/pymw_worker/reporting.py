@@ -27,11 +27,10 @@ def progress(fraction):
     """
     fraction = _clamped(float(fraction))
     if fraction is not None:
-        tell(fraction)
+        getattr(reports.host(), "tell", _tell_supervisor)(fraction)
 
 
-def tell(fraction):
-    """Write the progress for the supervisor. Interfaces without one put another function here."""
+def _tell_supervisor(fraction):
     fraction = (_part[0] + fraction) / _part[1]
     if sys.platform == "wasi":
         now, interval = fraction, STEP

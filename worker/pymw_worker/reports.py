@@ -22,6 +22,7 @@ MOST = 1000000  # bytes of all records of a task
 _HEAD = 40  # most bytes of a record's first line
 _NEWLINE = "\n".encode("ascii")
 _reporter = [None]
+host_finders = []  # a process pool adds the function that returns the `host` of the calling thread
 
 
 def report(value):
@@ -37,12 +38,18 @@ def report(value):
         reporter.add(value)
 
 
-def current():
-    """Return the Reporter of the running task; None if the program does not use reports.
+def host():
+    """Return what takes this task's messages in a process without a supervisor; None in a worker.
 
-    Interfaces that run several tasks in a process replace this function.
+    It has `reporter`, `tell(fraction)` for the progress, and `dumps(value)`.
     """
-    return _reporter[0]
+    return host_finders and host_finders[0]() or None
+
+
+def current():
+    """Return the Reporter of the running task; None if the program does not use reports."""
+    found = host()
+    return found and found.reporter or _reporter[0]
 
 
 def begin(slot):

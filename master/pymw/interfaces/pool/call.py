@@ -148,7 +148,7 @@ def _returned(value: Any, portable: bool) -> Report:
     if type(value) in ATOMS:
         return (ending.VALUE, pickle.dumps(value, pickle.HIGHEST_PROTOCOL))
     try:
-        return (ending.VALUE, _dumps(value, portable))
+        return (ending.VALUE, returned.dumps(value, portable))
     except MemoryError as error:
         message = "the task ran out of memory while its value was pickled"
         return (ending.MEMORY, None, "", message, _traceback(error))
@@ -160,15 +160,9 @@ def _returned(value: Any, portable: bool) -> Report:
         return (ending.UNRETURNABLE, _pickled(error, portable), "", message)
 
 
-def _dumps(value: Any, portable: bool) -> bytes:
-    """Pickle a value. Portable code may run under another Python, and names the program's classes."""
-    data: bytes = values.dumps(value) if portable else returned.dumps(value)
-    return data
-
-
 def _pickled(error: BaseException, portable: bool = False) -> bytes | None:
     try:
-        return _dumps(error, portable)
+        return returned.dumps(error, portable)
     except BaseException:
         return None
 

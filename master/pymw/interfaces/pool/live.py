@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Protocol
 
-from pymw_worker import reporting, reports, values
+from pymw_worker import reporting, reports
 from pymw_worker.reports import Reporter
 
 from pymw.interfaces.pool import returned
@@ -30,7 +30,7 @@ class Listener(Protocol):
 
 
 class TaskFeedback:
-    """The reports of the task that runs here.
+    """The reports of the task that runs here: its host, in the words of pymw_worker.reports.
 
     progress: from 0 to 1. portable: whether its code is, so that values are written for other Pythons.
     """
@@ -41,7 +41,7 @@ class TaskFeedback:
         self.portable = False
         self._listener = listener
         self._records = bytearray()
-        self._reporter = Reporter(self._keep, self._dumps)
+        self.reporter = Reporter(self._keep, self.dumps)
 
     @property
     def records(self) -> bytes:
@@ -52,8 +52,8 @@ class TaskFeedback:
         """Reset the reports for another task."""
         if self._listener is not None:
             self._listener.progress = 0.0
-        if self._reporter.calls:
-            self._reporter.go_on(0, 0)
+        if self.reporter.calls:
+            self.reporter.go_on(0, 0)
             self._records.clear()
             if self._listener is not None:
                 self._listener.clear_records()
@@ -84,9 +84,9 @@ class TaskFeedback:
         if self._listener is not None:
             self._listener.keep_record(record, position)
 
-    def _dumps(self, value: Any) -> bytes:
-        data: bytes = values.dumps(value) if self.portable else returned.dumps(value)
-        return data
+    def dumps(self, value: Any) -> bytes:
+        """Pickle a value of the task."""
+        return returned.dumps(value, self.portable)
 
 
 class Files:
@@ -129,9 +129,6 @@ class Files:
 
 _lives: list[TaskFeedback] = []  # for all running tasks in this process
 _here = threading.local()
-# Those of the worker, in which this program may itself be running.
-_tell: Callable[[float], None] = reporting.tell
-_current: Callable[[], Any] = reports.current
 
 
 def _live() -> TaskFeedback | None:
@@ -139,17 +136,4 @@ def _live() -> TaskFeedback | None:
     return here or (_lives[0] if len(_lives) == 1 else None)
 
 
-def _tell_live(fraction: float) -> None:
-    live = _live()
-    if live is None:
-        _tell(fraction)
-    else:
-        live.tell(fraction)
-
-
-def _current_reporter() -> Any:
-    live = _live()
-    return _current() if live is None else live._reporter
-
-
-reporting.tell, reports.current = _tell_live, _current_reporter
+reports.host_finders.append(_live)

@@ -17,7 +17,7 @@ from enum import EnumMeta
 from typing import Any
 
 import cloudpickle
-from pymw_worker import raised
+from pymw_worker import raised, values
 from pymw_worker.task_process import program_state
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
@@ -90,8 +90,15 @@ def find_class(module: str, name: str, data: bytes | None) -> Any:
     return pickle.loads(data)
 
 
-def dumps(value: Any) -> bytes:
-    """Pickle a value or an exception. Raises any exception of the value's own code."""
+def dumps(value: Any, portable: bool = False) -> bytes:
+    """Pickle a value or an exception. Raises any exception of the value's own code.
+
+    Args:
+        value: What to pickle.
+        portable: Write it as volunteers' workers do, with only the names of the program's classes.
+    """
+    if portable:
+        return bytes(values.dumps(value))
     stream = io.BytesIO()
     pickler = _Pickler(stream, None)
     try:

@@ -79,17 +79,12 @@ def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
 
 def installed_imports(code: CodeBundle) -> frozenset[str]:
     """Return the installed modules that a task may import: also in functions, and in the user's modules."""
-    box, names, imports = (
-        bundle.read(code.data),
-        {*code.required, *code.speaks_of},
-        list[source_imports.Import](),
-    )
+    box, names = bundle.read(code.data), {*code.required, *code.speaks_of}
     sources = [box.function()] if code.form == bundle.SOURCE else []
     if not code.modules and not code.speaks_of:  # `pymw retry` has only the bytes: any name may be a module's
         sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
         names |= {name[: length[0]].decode() for length, name in _TEXT.findall(box.function())}
-    for source in sources:
-        imports += source_imports.of_text(source, "")
+    imports = [one for source in sources for one in source_imports.of_text(source, "")]
     for name in filter(shipped_modules.can_travel, code.modules):
         imports += shipped_modules.imports_of(name)
     names.update(name for one in imports for name in (one.module, *one.taken()))

@@ -11,13 +11,13 @@ from typing import Any
 from pymw.programs.changes import immutable
 from pymw.programs.changes.watch import WaitingArguments
 from pymw.programs.graph.call_arguments import are_atoms
+from pymw.tasks.pace import Pace
 
 Arguments = tuple[Any, ...]
 
 MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator may be endless
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
 _MAX_CHUNK = 4096  # calls in a task
-_GROWTH = 8  # the maximum ratio of a task's size to that of the one before
 _ROUNDS = 4  # tasks that remain for each worker, so that all of them end at about the same time
 _AHEAD = 1 << 27  # bytes of arguments and values that have not been read yet
 _TASK, _CALL = 1000, 100  # bytes that a task and a value take besides their content
@@ -144,7 +144,7 @@ class Chunking:
         self._most = _TASKS if self._is_eager else 2 * self._width
         self._running = 0
         self._unread = 0  # bytes
-        self._per_call = 0  # bytes of a value, by the last task
+        self._pace = Pace(memory=0)  # the calls of a map often get longer or shorter along its arguments
 
     @property
     def is_idle(self) -> bool:
@@ -161,14 +161,14 @@ class Chunking:
             return True
         if not has_length and unread >= (_FEW_TASKS if self._is_eager else _SPARE * self._width):
             return False
-        return self._unread + self._running * self._per_call * self._size < _AHEAD
+        return self._unread + self._running * self._pace.size * self._size < _AHEAD
 
     def size(self, left: int | None, taken: int) -> int:
         """Return the number of calls for the next task. left: remaining calls; None: unknown."""
         if not self.learns:
             return self._size
         share = taken // 2 if left is None else left // _ROUNDS
-        light = _AHEAD // _ROUNDS // max(1, self._per_call)
+        light = _AHEAD // _ROUNDS // max(1, int(self._pace.size))
         return max(1, min(self._size, min(share, light) // self._width))
 
     def hurry(self) -> None:
@@ -190,9 +190,9 @@ class Chunking:
         self._running -= 1
         if not self.learns and not self._is_eager:
             self._most = min(_TASKS, self._most + 1)
+        self._pace.note(calls, calls * (seconds or 0.0), size)
         if self.learns and seconds is not None:
-            self._size = int(max(1, min(_ENOUGH / max(seconds, 1e-9), _MAX_CHUNK, calls * _GROWTH)))
-        self._per_call = size // calls
+            self._size = min(self._pace.calls_in(_ENOUGH), self._pace.most, _MAX_CHUNK)
         size += _TASK + calls * _CALL
         self._unread += size - weight
         return size

@@ -17,13 +17,12 @@ from pymw.interfaces.pool.shared import NO_LIMIT
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks.ending import Ending
+from pymw.tasks.pace import Pace
 
 BATCH = 0.03  # seconds of work in a batch, which make its overhead (some 0.5 ms) negligible
 SHORT = 0.1  # seconds: a worker with a longer batch gets no second one, which would have to wait
 TINY = 0.0005  # seconds of work that are not worth sharing between workers
 _MAX_BATCH = 4096  # tasks
-_GROWTH = 8  # the maximum ratio of a batch's size to that of the one before
-_SMOOTHING = 0.3  # weight of the latest measurement
 _KEPT = 10_000  # functions whose times are kept
 _WITHIN = 0.1  # share of its time limit that a task may take and still be in a batch with others
 
@@ -76,8 +75,8 @@ class TaskTimes:
     """Learns how long tasks take, by the digest of their function's bundle."""
 
     def __init__(self) -> None:
-        self._seconds: dict[str, float] = {}
-        self._largest = 1
+        self._paces: dict[str, Pace] = {}
+        self._batches = Pace(memory=0.9)  # of all functions: a batch may mix them
         self.typical = 1  # how many tasks of the most recent kind form a batch
 
     def seconds(self, task: Task) -> float | None:
@@ -87,26 +86,23 @@ class TaskTimes:
         """
         if task.bundle is None or task.options.fresh:
             return None
-        seconds = self._seconds.get(task.bundle.digest)
-        limit = task.options.timeout
-        return None if limit is not None and (seconds is None or seconds > _WITHIN * limit) else seconds
+        pace, limit = self._paces.get(task.bundle.digest), task.options.timeout
+        return pace.seconds if pace and (limit is None or pace.seconds <= _WITHIN * limit) else None
 
     def most(self) -> int:
         """Return the maximum number of tasks in a batch: not many more than in the last one."""
-        return min(_MAX_BATCH, self._largest * _GROWTH)
+        return min(_MAX_BATCH, self._batches.most)
 
-    def learn(self, times: list[tuple[str, float]]) -> None:
-        """Learn from ended tasks. times: for each the digest of its function's bundle, and its seconds."""
-        if not times:
-            return
-        for digest, seconds in times:
-            before = self._seconds.get(digest, seconds)
-            self._seconds[digest] = before + _SMOOTHING * (seconds - before)
-        latest = self._seconds[times[-1][0]]
-        self._largest = min(_MAX_BATCH, max(self._largest, len(times)))
-        self.typical = max(1, min(self.most(), int(BATCH / max(latest, 1e-6))))
-        while len(self._seconds) > _KEPT:
-            del self._seconds[next(iter(self._seconds))]
+    def learn(self, times: dict[str, list[float]]) -> None:
+        """Learn from the seconds of tasks that have ended together, by the digest of their bundle."""
+        if times:
+            self._batches.note(sum(map(len, times.values())), sum(map(sum, times.values())))
+        for digest, seconds in times.items():
+            pace = self._paces.setdefault(digest, Pace(memory=0.5))
+            pace.note(len(seconds), sum(seconds))
+            self.typical = min(self.most(), pace.calls_in(BATCH))
+        while len(self._paces) > _KEPT:
+            del self._paces[next(iter(self._paces))]
 
 
 class Worker:

@@ -258,7 +258,7 @@ class WorkerPool:
 
     def _take_reports(self, worker: Worker, reports: memoryview) -> Reports:
         ended: Reports = []
-        times = []
+        times: dict[str, list[float]] = {}
         for position, report in shared.unpack(reports):
             entry = worker.at(position)
             if entry is None:  # it was taken early
@@ -270,7 +270,7 @@ class WorkerPool:
                 worker.process.was_killed = True
                 worker.process.kill()
             elif entry.task.bundle is not None:
-                times.append((entry.task.bundle.digest, (end.finished or 0.0) - (end.started or 0.0)))
+                times.setdefault(entry.task.bundle.digest, []).append(end.elapsed or 0.0)
             if entry.wanted and self.entries.pop(entry.task, None) is entry:
                 entry.task.worker = worker.name
                 ended.append((entry.task, end))

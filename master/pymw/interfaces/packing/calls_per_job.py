@@ -6,12 +6,12 @@ import math
 import time
 from collections import deque
 from itertools import islice
-from typing import NamedTuple
 
 from pymw.interfaces.base import Task
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.options import Options
+from pymw.tasks.pace import Pace
 
 # The first jobs have a hundredth of the calls each, and run for this many seconds, if they may then stop.
 TRIAL = 10.0
@@ -25,7 +25,6 @@ _UNMEASURED = 1.0  # assumed seconds of a job with an unknown run time
 _SHORTEST = 0.01  # seconds
 _PARTS = 2  # jobs for each processor that the remaining calls are divided into
 _MAX_CALLS = 100_000
-_REMEMBERED = 16  # jobs
 
 # Jobs without a computer, for each processor plus for new ones: so every computer that asks gets work.
 _UNTAKEN, _FOR_OTHERS = 3, 4
@@ -41,12 +40,6 @@ _ARGUMENTS = 16 << 20  # maximum bytes in a job
 _PIECES = 10  # jobs that replace a failed one
 
 
-class _FinishedJob(NamedTuple):
-    calls: int
-    seconds: float
-    size: int
-
-
 class Sizes:
     """Learns from the finished jobs of one function. Callers must hold a lock.
 
@@ -58,8 +51,7 @@ class Sizes:
         """may_stop: whether a job may return before making all of its calls."""
         self.is_learning, self.has_failed = True, False
         self._may_stop = may_stop
-        self._ended: deque[_FinishedJob] = deque(maxlen=_REMEMBERED)
-        self._largest = 0  # in the largest finished job
+        self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
         self._most = _MAX_CALLS
 
     def next(self, seconds: float, size_limit: int, waiting: int, processors: int) -> int:
@@ -68,34 +60,22 @@ class Sizes:
         seconds: its target run time. size_limit: maximum bytes of its value; 0 for unlimited. waiting: calls
         that are not in a job yet. processors: how many work for this program.
         """
-        if not self._ended:
+        pace, each = self.pace, self.pace.seconds
+        if not each:
             return max(1, min(_TRIAL_MOST, waiting // _TRIAL_PART)) if self._may_stop else 1
-        ended, each = self._representative(), self.each()
         share = waiting * each / (_PARTS * max(1, processors))
         # A job with one short call mostly shows how long a busy computer takes to start Python.
-        least = _SHORT if self._largest == 1 and each < _START else _LEAST
-        wanted = min(self._most, waiting, int(min(seconds, max(share, least)) / each))
+        least = _SHORT if pace.largest == 1 and each < _START else _LEAST
+        wanted = min(self._most, waiting, pace.calls_in(min(seconds, max(share, least))))
         if size_limit:
-            size = sum(job.size for job in ended) / sum(job.calls for job in ended)
-            wanted = min(wanted, int(size_limit / 2 / max(1.0, size)))
-        known = max(self._largest * _GROWTH, int(_SHORT / each))
+            wanted = min(wanted, int(size_limit / 2 / max(1.0, pace.size)))
+        known = max(pace.most, pace.calls_in(_SHORT))
         self.is_learning = wanted > known
         return max(1, min(wanted, known))
 
-    def each(self) -> float:
-        """Return the seconds of a call; 0 if unknown."""
-        ended = self._representative()
-        return sum(job.seconds for job in ended) / sum(job.calls for job in ended) if ended else 0.0
-
-    def _representative(self) -> list[_FinishedJob]:
-        """Return the larger ones of the last jobs: small ones mostly show the cost of starting a job."""
-        largest = max((job.calls for job in self._ended), default=0)
-        return [job for job in self._ended if job.calls * 4 >= largest]
-
     def note(self, calls: int, seconds: float, size: int) -> None:
         """Record a job that returned a value of `size` bytes."""
-        self._ended.append(_FinishedJob(calls, max(_SHORTEST, seconds or _UNMEASURED), size))
-        self._largest = max(self._largest, calls)
+        self.pace.note(calls, max(_SHORTEST, seconds or _UNMEASURED), size)
         self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
 
     def note_failure(self, calls: int) -> None:
@@ -177,7 +157,7 @@ class Group:
 
         That is twice its expected time: if a computer is slow, other computers make the remaining calls.
         """
-        return max(TRIAL, 2 * calls * self.sizes.each()) if self._may_stop else None
+        return max(TRIAL, 2 * calls * self.sizes.pace.seconds) if self._may_stop else None
 
     def give_back(self, tasks: list[Task]) -> None:
         """Return calls to the queue for which a job had no time."""

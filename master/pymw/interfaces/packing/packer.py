@@ -241,7 +241,7 @@ class Packer(Interface):
 
     def _enter(self, group: Group, tasks: dict[int, Task]) -> Task:
         """Return a new job for these tasks; a single task is its own job."""
-        job = PackedJob(tasks, each=group.sizes.each() * group.speed) if len(tasks) > 1 else tasks[0]
+        job = PackedJob(tasks, each=group.sizes.pace.seconds * group.speed) if len(tasks) > 1 else tasks[0]
         self._groups_of[job] = group
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
         return job

@@ -8,18 +8,14 @@ keeps what the task assigns to them.
 
 from __future__ import annotations
 
-import hashlib
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from enum import EnumMeta
-from pickle import PickleBuffer
-from types import FunctionType, ModuleType, SimpleNamespace
+from types import FunctionType, ModuleType
 from typing import Any
 
-import cloudpickle
-
-from pymw.programs.changes import immutable
+from pymw.programs.changes import digests, immutable
 from pymw.programs.own_modules import imported
 
 Name = tuple[str, str]  # a module, and one of its classes or functions; "" for the module itself
@@ -60,14 +56,8 @@ def preparing(sent: list[Owner]) -> Iterator[None]:
 
 def _digest(value: Any) -> bytes | None:
     """Return what changes with the contents of an object; None if that is unknown."""
-    if not _may_change(value) or callable(value):  # pickles have nothing of a function's cache
-        return None
-    digest = hashlib.sha256()
-    try:
-        cloudpickle.dump(value, SimpleNamespace(write=lambda data: digest.update(PickleBuffer(data).raw())))
-    except (Exception, SystemExit):  # a value's own code may call sys.exit()
-        return None
-    return digest.digest()
+    # Pickles have nothing of a function's cache.
+    return digests.of(value) if _may_change(value) and not callable(value) else None
 
 
 @contextmanager

@@ -2,30 +2,22 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
-import pickle
 import time
-import zlib
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
-from itertools import chain, islice, starmap
-from operator import attrgetter, is_, methodcaller
+from itertools import chain, starmap
+from operator import attrgetter, is_
 from pathlib import Path
-from types import FunctionType, SimpleNamespace
+from types import FunctionType
 from typing import Any
 
-import cloudpickle
-
-from pymw import errors
-from pymw.programs.changes import immutable
+from pymw.programs.changes import digests, immutable
 from pymw.programs.graph import references
 from pymw.programs.graph.names import names_of
 from pymw.programs.pickles.synchronizers import contents
 
 _SHAPE = attrgetter("__code__", "__defaults__", "__kwdefaults__", "__dict__")
 _UNDEFINED = object()
-_VALUES = methodcaller("values")
 _TICK, _COARSE_TICK = 50_000_000, 2_000_000_000  # nanoseconds between the times that file systems can note
 
 
@@ -108,66 +100,27 @@ class Watch:
         return not self._mutable or (self._digest is not None and self._digest_now() == self._digest)
 
     def _objects(self) -> list[Any]:
-        return [
-            *starmap(dict.get, self._names),
-            *chain.from_iterable(self._mappings),
-            *chain.from_iterable(map(_VALUES, self._mappings)),
-            *chain.from_iterable(map(_SHAPE, self._functions)),
-            *chain.from_iterable(map(contents, self._cells)),
-        ]
+        found = [*starmap(dict.get, self._names)]
+        for names in filter(None, self._mappings):
+            found += names
+            found += names.values()
+        for function in self._functions:
+            found += _SHAPE(function)
+        for cell in self._cells:
+            found += contents(cell)
+        return found
 
     def _digest_now(self) -> bytes | None:
-        """Pickle the values into a hash, so that large ones are not copied; None if that fails."""
-        digest = hashlib.sha256()
-        pickler = references.Pickler(
-            SimpleNamespace(write=lambda data: digest.update(pickle.PickleBuffer(data).raw())), as_text=False
-        )
-        try:
-            pickler.dump(self._mutable)
-        except (Exception, SystemExit):
-            return None
+        """Return what changes with the contents of the mutable values; None if they cannot be pickled."""
+        made: list[references.Pickler] = []
+
+        def make(file: Any) -> references.Pickler:
+            made.append(references.Pickler(file, as_text=False))
+            return made[0]
+
+        digest = digests.of(self._mutable, make)
         # Another function of the same name has the same pickle.
-        return digest.digest() + repr([*pickler.named]).encode()
-
-
-class WaitingArguments:
-    """The mutable arguments of a map's calls, which are sent later: warns if the program changes them."""
-
-    def __init__(self, columns: Iterable[Iterable[Any]], calls: int) -> None:
-        """columns: for each argument its values; the last one is that of all further calls."""
-        self._due: dict[int, list[tuple[Any, int, int]]] = {}  # by the number of the last call with them
-        last: dict[int, tuple[Any, int, int]] = {}
-        for position, column in enumerate(columns, 1):
-            values = list(islice(column, calls)) if not immutable.ATOMS.issuperset(map(type, column)) else []
-            for number, value in enumerate(values):
-                due = calls - 1 if number == len(values) - 1 else number
-                if type(value) not in immutable.ATOMS and last.get(id(value), (0, 0, 0))[2] <= due:
-                    last[id(value)] = value, position, due
-        for value, position, due in last.values():
-            if (checksum := _checksum(value)) is None:  # the map ends there
-                break
-            self._due.setdefault(due, []).append((value, position, checksum))
-
-    def check(self, number: int) -> None:
-        """Warn if the arguments that this call is the last to have are not as they were."""
-        for value, position, checksum in self._due.pop(number, ()):
-            if _checksum(value) != checksum:
-                self._due.clear()
-                errors.warn(
-                    f"the program has changed argument {position} of a map, a {type(value).__name__}, before "
-                    "all calls were sent, and later calls have the new value: give `map` a copy"
-                )
-
-
-def _checksum(value: Any) -> int | None:
-    """Return a number that changes with a value; None for one that cannot be sent."""
-    sums: list[int] = []
-    file = SimpleNamespace(write=lambda data: sums.append(zlib.crc32(pickle.PickleBuffer(data).raw())))
-    for make in (pickle.Pickler, cloudpickle.Pickler):  # the first is faster
-        with suppress(Exception, SystemExit):
-            make(file, pickle.HIGHEST_PROTOCOL).dump(value)
-            return hash(tuple(sums))
-    return None
+        return digest and digest + repr([*made[0].named]).encode()
 
 
 def stamps(paths: Iterable[str | os.PathLike[str]]) -> object:

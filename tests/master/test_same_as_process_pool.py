@@ -115,8 +115,9 @@ PROGRAMS = {
             everyone = mp.Value("i", 0)
             def __init__(self): self.value = mp.Value("i", 0)
         lock, counter, grid = mp.Lock(), Counter(), np.frombuffer(mp.RawArray("d", 4))
+        late = [[] for _ in range(500)] + [{"lock": lock}]
         def work(i):
-            with lock:
+            with late[-1]["lock"]:
                 counter.value.value += 1
                 Counter.everyone.value += 2
             grid[i] = i

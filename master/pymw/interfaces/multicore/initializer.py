@@ -15,6 +15,7 @@ from pymw.interfaces.multicore import shared_objects
 from pymw.interfaces.multicore.shared_objects import is_shared, is_shared_array
 from pymw.programs import code_bundle
 from pymw.programs.changes import fingerprint
+from pymw.programs.graph import parts
 from pymw.programs.graph.reach import Reach
 from pymw.programs.notices import Audience
 from pymw.programs.pickles import pickling, synchronizers
@@ -48,7 +49,7 @@ class Initializer:
         if variables and _forks(context):
             self.setup["variables"] = variables
             for value in (value for values in variables.values() for value in values.values()):
-                self._leave_out([*filter(is_shared, shared_objects.parts(value))])
+                self._leave_out([*filter(is_shared, parts.of(value))])
         if function is not None:
             self._pack(function, args, context)
         self.context = _or_default(context) if self.inherited or "variables" in self.setup else None
@@ -56,11 +57,11 @@ class Initializer:
     def _pack(
         self, function: Callable[..., object], args: tuple[Any, ...], context: BaseContext | None
     ) -> None:
-        parts = shared_objects.parts(args)
-        self._leave_out([*filter(is_shared, parts), *filter(_is_unsendable, Reach(function).assigned())])
+        given = parts.of(args)
+        self._leave_out([*filter(is_shared, given), *filter(_is_unsendable, Reach(function).assigned())])
         work = UserFunction(function, Options(), audience=Audience(is_local=True, is_stored=False))
         call: bytes | None = None
-        if not (any(map(is_shared, parts)) or (any(map(is_shared_array, parts)) and _forks(context))):
+        if not (any(map(is_shared, given)) or (any(map(is_shared_array, given)) and _forks(context))):
             with suppress(ArgumentError):
                 bundle, call = work.pack(args, {})
         if call is None:
@@ -74,12 +75,12 @@ class Initializer:
         function, args = self._called
         if function is None:
             return b""
-        parts = [code_bundle.pickled(function, audience=Audience(is_local=True)).key]
+        keys = [code_bundle.pickled(function, audience=Audience(is_local=True)).key]
         for value in args:
-            parts.append(
+            keys.append(
                 type(value).__name__.encode() if _is_unsendable(value) else fingerprint.of_value(value)
             )
-        return fingerprint.of_parts(parts)
+        return fingerprint.of_parts(keys)
 
     def _leave_out(self, values: list[Any]) -> None:
         self._left_out += [synchronizers.inherited.setdefault(id(one), _LeftOut(one)) for one in values]

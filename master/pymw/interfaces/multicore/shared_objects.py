@@ -5,16 +5,14 @@ from __future__ import annotations
 import mmap
 import sys
 from collections.abc import Iterator
-from itertools import islice
-from types import ModuleType, SimpleNamespace
+from types import ModuleType
 from typing import Any
 
-from pymw.programs.changes import immutable
+from pymw.programs.graph import parts
 from pymw.programs.own_modules import imported
-from pymw.programs.own_modules.module_origin import is_own
 
 _SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
-_MAX_ELEMENTS, _MAX_PARTS = 100, 300  # elements of a container, and parts of a value, that are looked at
+_PLAIN = {list, tuple, dict}  # a program may have millions
 
 
 def variables() -> dict[tuple[str, str], dict[str, Any]]:
@@ -22,7 +20,8 @@ def variables() -> dict[tuple[str, str], dict[str, Any]]:
     found: dict[tuple[str, str], dict[str, Any]] = {}
     for owner, names in _own_variables():
         for name, value in names.items():
-            if any(is_shared(part) or is_shared_array(part) for part in parts(value)):
+            inside = [] if name.endswith("__") else parts.of(value)  # __builtins__ has all of Python
+            if any(is_shared(one) or is_shared_array(one) for one in inside if type(one) not in _PLAIN):
                 found.setdefault(owner, {})[name] = value
     return found
 
@@ -39,8 +38,6 @@ def _own_variables() -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:
 
 def is_shared(value: Any) -> bool:
     """Return whether multiprocessing passes an object only to processes that it starts."""
-    if type(value) in immutable.ATOMS:
-        return False
     homes = {str(kind.__module__) for kind in type(value).__mro__}
     return not _SHARED.isdisjoint(homes) or (
         "_ctypes" in homes and "_wrapper" in getattr(value, "__dict__", ())
@@ -55,17 +52,3 @@ def is_shared_array(value: Any) -> bool:
     while isinstance(value, array | memoryview):
         value = value.obj if isinstance(value, memoryview) else value.base
     return type(value) is mmap.mmap or is_shared(value)
-
-
-def parts(value: Any) -> list[Any]:
-    """Return a value, and the first of those in its lists, tuples, dictionaries and the program's objects."""
-    found = [value]
-    for one in found:
-        kind = type(one)
-        if kind is SimpleNamespace or (is_own(str(kind.__module__)) and not isinstance(one, type)):
-            found += getattr(one, "__dict__", {}).values()
-        elif kind in (list, tuple, dict):
-            found += islice(one.values() if kind is dict else one, _MAX_ELEMENTS)
-        if len(found) > _MAX_PARTS:
-            break
-    return found

@@ -111,7 +111,7 @@ class Stored:
         if self._watch is not None and self._watch.is_unchanged():
             return True
         # Not before the second use: watching slows down the program's next write to each page.
-        watch, self._watch = Watch(*_bounds(array)) if self.size >= LEAST else None, None
+        watch, self._watch = Watch(*bounds_of(array)) if self.size >= LEAST else None, None
         row = array.nbytes // len(array)
         rows = max(1, LEAST // row)  # piece by piece: a copy of all would take several times as long
         for at in range(0, len(array), rows):
@@ -238,7 +238,7 @@ def bytes_of(array: Any, order: str = "C") -> memoryview:
     return memoryview(array.ravel(order).view("u1"))
 
 
-def _bounds(array: Any) -> tuple[int, int]:
+def bounds_of(array: Any) -> tuple[int, int]:
     """Return the addresses of an array's first byte, and of the one after its last."""
     steps = [(length - 1) * stride for length, stride in zip(array.shape, array.strides, strict=True)]
     first = array.__array_interface__["data"][0]

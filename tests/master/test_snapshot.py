@@ -1,18 +1,24 @@
 """A function's references are sent as they are when a call is submitted, whatever has changed since."""
 
 import functools
+import random
 import subprocess
 import sys
 import textwrap
 import types
+import warnings
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
+from pymw.programs.graph import parts
 from pymw.programs.graph.names import names_of
 from pymw.programs.graph.reach import Reach
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
+
+from tests.bench.soak import rounds
 
 PROGRAM = """
     import pymw
@@ -258,3 +264,81 @@ def test_names_in_a_text_count_where_it_may_be_evaluated(source, expected):
     made = {}
     exec(f"def function():\n    'eval: x ~ y'\n    return {source}", made)
     assert names_of(made["function"].__code__).globals == expected
+
+
+def warnings_of(names: dict[str, Any], source: str, arguments: str = "()") -> list[str]:
+    """Define `task`, pack a call of it, and return the warnings."""
+    exec(f"import sys\n{source}", names)
+    with warnings.catch_warnings(record=True) as said:
+        warnings.simplefilter("always")
+        UserFunctions().get(names["task"], Options()).pack(eval(arguments, names), {})
+    return [str(one.message) for one in said]
+
+
+@pytest.mark.parametrize("names", ["module"], indirect=True)
+@pytest.mark.parametrize(
+    ("line", "is_said"),
+    [
+        ("return globals().get(name)", True),
+        ("return globals().get('A' + name, 0)", True),
+        ("return globals()[f'A{name}']", True),
+        ("return name in globals()", True),
+        ("return [one for one in globals() if one.isupper()]", True),
+        ("return helper.__globals__.get(name)", True),
+        ("return getattr(sys.modules[__name__], name, None)", True),
+        ("return vars(sys.modules[__name__]).get(name)", True),
+        ("import pymw_test_program as me; return hasattr(me, 'A' + name)", True),
+        ("import pymw_test_program as me; return getattr(me, 'NUMBER', 0)", False),
+        ("return globals()['NUMBER'], globals().get('LIST', 0), 'PAIR' in globals()", False),
+        ("globals()[name] = 1; globals().update(a=1)", False),
+        ("return getattr(THING, name)", False),
+    ],
+)
+def test_computed_names_of_variables_give_a_warning(names: Any, line: str, is_said: bool) -> None:
+    said = warnings_of(names, f"def task(name): {line}")
+    assert ["that it computes" in one for one in said] == [True] * is_said
+
+
+@pytest.mark.parametrize("names", ["module"], indirect=True)
+@pytest.mark.parametrize(
+    ("line", "arguments", "named"),
+    [
+        ("ROW[0] = 1; return ARRAY", "()", "ARRAY and ROW"),
+        ("given[0] += 1; return ARRAY", "(ARRAY[1],)", "ARRAY and the arguments"),
+        ("given[0].fill(1)", "(ARRAY.T, [{'a': ARRAY[1]}])", "the arguments"),
+        ("return numpy.add(1, 1, out=ROW), OPTIONS", "()", "OPTIONS and ROW"),
+        ("return ROW.sum(), ARRAY.sum()", "(ARRAY[1],)", None),
+        ("ARRAY[0] = 1", "(ARRAY, ARRAY[1].copy())", None),
+        ("given[0][0] = 1", "(*ARRAY.T,)", None),
+        ("given[0][0] = 1", "(*numpy.zeros((1000, 2)),)", None),
+    ],
+)
+def test_overlapping_arrays_give_a_warning_if_the_task_may_write(
+    names: Any, line: str, arguments: str, named: str | None
+) -> None:
+    source = f"ROW = ARRAY[0]\nOPTIONS.all = [ARRAY.ravel()]\ndef task(*given): {line}"
+    said = [one.replace("pymw_test_program.", "") for one in warnings_of(names, source, arguments)]
+    assert [one.partition(" share memory")[0] for one in said] == [f"arrays in {named}"] * bool(named)
+
+
+def test_overlap_is_found_exactly_if_a_write_to_one_view_changes_another() -> None:
+    chance, outcomes = random.Random(48), set()
+    for _ in range(rounds(300, 20_000)):
+        whole = np.zeros((6, 6))
+        cuts = [[slice(chance.randrange(5), None, chance.choice([-2, 2, 3, 9])) for _ in "xy"] for _ in "abc"]
+        views = [whole[tuple(cut)] for cut in cuts]
+        for view in views:
+            view[:] += 1
+        (arrays,) = parts.arrays_in([("views", views)]).values()
+        outcomes.add(is_shared := bool(whole.max() > 1))
+        assert (parts.overlapping(arrays) is not None) == is_shared
+    assert outcomes == {True, False}
+
+
+def test_parts_are_found_at_any_depth_and_position() -> None:
+    wanted: Any = object()
+    value = [*range(1000), {"a": types.SimpleNamespace(b=functools.partial(len, wanted))}]
+    for _ in range(2000):
+        value = [[], value]
+    value.append(value)
+    assert any(one is wanted for one in parts.of(value))

@@ -17,6 +17,18 @@ _EVALUATES = frozenset(("eval", "exec", "timeit"))
 _READS_NAMES = frozenset(("evaluate", "sql", "dmatrix", "dmatrices"))
 NAME = re.compile(r"\b[^\W\d]\w*")
 _MARKED_NAME = re.compile(r"@([^\W\d]\w*)")  # as in table.query("a > @limit")
+# Both patterns are searched in the instructions, written as words by _word. This one has the uses of
+# globals(), getattr and the like that miss nothing: the name is in the code, or they only write.
+_HARMLESS = re.compile(
+    r"globals CALL (TEXT \[\]|get TEXT (CALL|TEXT|LOAD_CONST|LOAD_SMALL_INT)|\S+ STORE_SUBSCR|update)"
+    r"|TEXT globals CALL CONTAINS_OP|(get|has)attr \S+ TEXT (?!\S+ (BINARY|FORMAT))"
+    r"|(import_module|__import__) TEXT CALL|modules CALL"
+)
+_WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL POP_TOP")  # as in a[0] = 1, a += 1, a.sort()
+# The means by which code finds variables, attributes and modules by their names.
+OF_GLOBALS = frozenset(("globals", "__globals__", "f_globals"))
+OF_OBJECTS = frozenset(("getattr", "hasattr", "vars", "__dict__"))
+OF_MODULES = frozenset(("import_module", "__import__", "modules"))
 
 
 class Names(NamedTuple):
@@ -29,6 +41,8 @@ class Names(NamedTuple):
         stored: Global names that it assigns. set: attributes that it assigns.
         outer: Variables around it that it assigns, as `nonlocal` allows.
         all: All of these, attributes, and strings that may be passed to getattr.
+        lookups: The means, such as "globals" and "getattr", by which it may use names that it computes.
+        writes: The instructions by which it may write to an array.
     """
 
     read: frozenset[str]
@@ -38,6 +52,8 @@ class Names(NamedTuple):
     set: frozenset[str]
     outer: frozenset[str]
     all: frozenset[str]
+    lookups: frozenset[str]
+    writes: frozenset[str]
 
 
 @lru_cache(maxsize=1 << 14)
@@ -51,6 +67,7 @@ def names_of(code: CodeType) -> Names:
     read = named(*_READS)
     texts = [step.argval for step in steps if step.opcode in dis.hasconst and isinstance(step.argval, str)]
     maybe = read.union(_names_in(texts, read, code.co_names))
+    words = " ".join(filter(None, map(_word, steps)))
     found = [
         read - named("STORE_NAME"),
         maybe,
@@ -63,6 +80,8 @@ def names_of(code: CodeType) -> Names:
         named("STORE_ATTR"),
         named("STORE_DEREF", "DELETE_DEREF"),
         maybe.union(code.co_names, filter(str.isidentifier, texts)),
+        {*_HARMLESS.sub("", words).split()} & (OF_GLOBALS | OF_OBJECTS | OF_MODULES),
+        {*_WRITES.findall(words), *("out" for one in code.co_consts if type(one) is tuple and "out" in one)},
     ]
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
@@ -70,6 +89,18 @@ def names_of(code: CodeType) -> Names:
                 names.update(inner)
     found[5].intersection_update(code.co_freevars)
     return Names(*map(frozenset, found))
+
+
+def _word(step: dis.Instruction) -> str:
+    """Return a word for an instruction that is the same in all versions of Python; "" to leave it out."""
+    name = step.opname
+    if name in _READS or name in _ATTRIBUTE:
+        return str(step.argval)
+    if name in ("BINARY_SUBSCR", "BINARY_OP"):
+        return "[]" if step.argrepr in ("", "[]") else "INPLACE" if step.argrepr.endswith("=") else name
+    if step.opcode in dis.hasconst and isinstance(step.argval, str):
+        return "TEXT"
+    return "" if name in ("PUSH_NULL", "PRECALL") else "CALL" if name.startswith("CALL") else name
 
 
 def _names_in(texts: list[str], used: set[str], attributes: tuple[str, ...]) -> Iterator[str]:

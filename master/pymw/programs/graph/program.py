@@ -19,6 +19,7 @@ from pymw.errors import FunctionError
 from pymw.programs import notices
 from pymw.programs.changes import immutable, versions
 from pymw.programs.graph import call_arguments, references
+from pymw.programs.graph.parts import arrays_in, overlapping
 from pymw.programs.graph.reach import Reach, Reading, Roots
 from pymw.programs.graph.references import Pickler, Variable
 from pymw.programs.large_data import mapped_data
@@ -76,6 +77,14 @@ class Program:
         contents = {one: reading.data for one, reading in reach.readings.items() if one not in reach.fixed}
         del contents[CALLED]
         self.versions = versions.Versions(contents | reach.listings, reach.modules, audience.is_local)
+        for home in sorted(reach.computed):
+            audience.say(
+                f"the function looks up names of {home} that it computes, but tasks have only the variables "
+                "that its code names: put them into a dictionary, or pass them as arguments"
+            )
+        used = [one for one in readings.items() if one[0] in reach.used and _has_arrays(one[1].pickler)]
+        self._arrays = arrays_in((_name(one), reading.value) for one, reading in used if reach.may_write)
+        self._say_of_views(self._arrays.values())
         reach.readings = {}  # they hold copies that pickling has made
 
     def _sendable(self) -> dict[Variable, Reading]:
@@ -94,7 +103,7 @@ class Program:
         return found
 
     def _say_of(self, variable: Variable, reading: Reading, is_withheld: bool) -> None:
-        say, name, home = self._audience.say, describe(variable).removeprefix("__main__."), variable[0]
+        say, name, home = self._audience.say, _name(variable), variable[0]
         is_changed = variable in self.reach.changed
         if is_withheld:
             if is_changed or not self._audience.is_local:  # on this computer the import finds the same
@@ -116,6 +125,14 @@ class Program:
             say(
                 f"{user} uses a random generator that the program created. Each task starts with the same "
                 "copy and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
+            )
+
+    def _say_of_views(self, groups: Iterable[list[tuple[str, Any]]]) -> None:
+        """Warn if arrays overlap. Sending views as views would mean sending all of the array behind each."""
+        for names in filter(None, (overlapping(arrays) for arrays in groups if len(arrays) > 1)):
+            self._audience.say(
+                f"arrays in {' and '.join(sorted(set(names)))} share memory, but are separate copies in the "
+                "task, and changing one does not change the other: make the view in the task, or a copy here"
             )
 
     def _group(self, readings: dict[Variable, Reading], parts: dict[int, Any]) -> Group:
@@ -164,6 +181,9 @@ class Program:
 
         data, pickler: of the arguments alone.
         """
+        if self.reach.may_write and _has_arrays(pickler):
+            given_arrays = arrays_in([("the arguments", call)]).items()
+            self._say_of_views(arrays + self._arrays.get(owner, []) for owner, arrays in given_arrays)
         shared = self._group_of.keys() & pickler.memo.copy().keys() if self._group_of else ()
         groups = {id(group): group for group in map(self._group_of.__getitem__, shared)}.values()
         if not groups:
@@ -174,7 +194,7 @@ class Program:
             # Not for parts that a library shares between its objects, such as the columns of two tables.
             if any(key in given or _is_visible(self._group_of[key].parts[key]) for key in shared):
                 self._audience.say(
-                    f"an argument is also a part of {describe(variables[0]).removeprefix('__main__.')}, "
+                    f"an argument is also a part of {_name(variables[0])}, "
                     "which is too large to send with each call. The task gets a copy, and changing one "
                     "does not change the other: pass its index or key instead"
                 )
@@ -305,9 +325,18 @@ def _explained(variable: Variable, reading: Reading) -> BaseException:
     except FunctionError as error:
         reason = str(error)
     if variable != CALLED:
-        name = describe(variable).removeprefix("__main__.")
+        name = _name(variable)
         reason += f"; this is the variable {name}: make it in the function, or pass plain values"
     return FunctionError(reason)
+
+
+def _has_arrays(pickler: Pickler) -> bool:
+    array = getattr(sys.modules.get("numpy"), "ndarray", ())
+    return any(issubclass(kind, array) for kind in pickler.met.kinds)
+
+
+def _name(variable: Variable) -> str:
+    return str(describe(variable)).removeprefix("__main__.")
 
 
 def _is_visible(obj: Any) -> bool:

@@ -20,7 +20,7 @@ from pymw_worker.task_process.program_state import CALLED, Deleted
 
 from pymw.programs.changes.watch import Watch
 from pymw.programs.graph import references
-from pymw.programs.graph.names import NAME, names_of
+from pymw.programs.graph.names import NAME, OF_GLOBALS, OF_MODULES, OF_OBJECTS, names_of
 from pymw.programs.graph.references import Pickler, Variable
 from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules import imported, module_origin, source_imports
@@ -37,8 +37,6 @@ _BOOKKEEPING = frozenset((*own_annotations.NAMES, "__slotnames__", "__warningreg
 _LAZY = getattr(types, "LazyImportType", None)  # what `lazy import` assigns until a name is used: PEP 810
 _INNER = ("__wrapped__", "__func__", "func", "fget", "fset", "fdel")  # of descriptors and decorators
 _STANDARD = sys.stdlib_module_names  # its decorators keep nothing of the program but the function
-_FINDS_NAMES = frozenset(("eval", "exec", "globals", "vars", "getattr", "__dict__", "__globals__"))
-_FINDS_MODULES = frozenset(("import_module", "__import__", "modules"))
 
 
 class Reading(NamedTuple):
@@ -115,6 +113,8 @@ class Reach:
         homes: The modules that are sent by value. views: those that code imports.
         modules: The program's other modules. libraries: all others. imports: those used as attributes.
         names: All names in the code that it can run. stored: those that this code assigns.
+        computed: The modules that are sent by value, and in which it may look up names that it computes.
+        may_write: Whether that code may write to an array.
         is_anew: Whether calls can change the function itself.
     """
 
@@ -145,19 +145,24 @@ class Reach:
         self.libraries: set[str] = set()
         self.names: set[str] = set()
         self.stored: set[str] = set()
+        self.computed: set[str] = set()
+        self.may_write = False
         self.watch = Watch()
         self.as_text, self._known = as_text, {} if known is None else known
         self._queue: deque[Callable[[], object]] = deque()
         self._seen: dict[Any, Any] = {}  # ids with their objects, so that no others get them
         self._members: list[tuple[str, Callable[[], object]]] = []  # of modules, not visited yet
         self._objects: set[str] = set()
-        self._is_using, self._uses_all = True, False
+        self._whole: set[str] = set()  # modules that code passes around, or gets as arguments
+        self._lookups: set[str] = set()
+        self._is_using = True
         self.is_anew = self._variable(CALLED, function)
         self._objects.update(self.readings[CALLED].pickler.module_objects)
         for one in (Roots.of(self.readings[CALLED].pickler), *roots):
-            self._uses_all |= any(map(imported.of, one.module_objects))
+            self._whole |= one.module_objects
             self._follow(one)
         self._visit_used(may_guess)
+        self.computed.update(filter(is_by_value, self._whole if self._lookups & OF_OBJECTS else ()))
         self.used = set(self.readings)
         self._covered = set(self._seen)
         self.imports = sorted(self._submodules())
@@ -186,14 +191,15 @@ class Reach:
         while True:
             while self._queue:
                 self._queue.popleft()()
-            if may_guess and not _FINDS_MODULES.isdisjoint(self.names):
+            if may_guess and self._lookups & OF_MODULES:
                 self._follow(Roots(modules=frozenset(name for name, _ in imported.own_modules())))
             for name in self._submodules():
                 self._module(name)
             for home in self.homes.keys() & self._objects:
                 for name in self.names:
                     self._global(home, name)
-            everything = self._uses_all or not _FINDS_NAMES.isdisjoint(self.names)
+            computes = self._lookups - OF_MODULES or self.names & {"eval", "exec"}
+            everything = computes or any(map(imported.of, self._whole))
             self._queue += [visit for name, visit in self._members if everything or name in self.names]
             if not self._queue:
                 return
@@ -390,23 +396,34 @@ class Reach:
         if self._is_using:
             self.names |= {*names.all, code.co_name}
             self.stored |= names.stored | names.set
-            self._uses_all |= any(_is_own_module(values.get(name)) for name in names.whole)
+            self._whole.update(values[one].__name__ for one in names.whole if _is_own_module(values.get(one)))
+            self._lookups |= names.lookups
+            self.computed.update([home] if names.lookups & OF_GLOBALS and is_by_value(home) else ())
+            self.may_write |= bool(names.writes)
         self._module(home)
         for one in source_imports.of_code(code, values.get("__package__") or ""):
             for name in (one.module, *one.taken()):
-                self.watch.name(sys.modules, name)
-                if name in sys.modules and is_own(name) and not is_by_value(name):
-                    self._objects.add(name)
-                elif name in sys.modules and is_own(name) and self._is_using:
-                    self.views.add(name)
-                    self._objects.add(name)
-                    self.homes[name] = None
-                self._module(name)
+                self._import(name, is_whole=name != one.module or not one.names)
+        if "modules" in names.all:  # as in sys.modules[__name__]
+            for name in {home} if "__name__" in names.read else names.all & {"__main__"}:
+                self._import(name, is_whole=True)
         if is_by_value(home):
             self.homes[home] = None
             self._need((home, (), name) for name in names.read)
             for name in sorted(names.globals | names.stored):
                 self._global(home, name)
+
+    def _import(self, name: str, is_whole: bool) -> None:
+        """Visit a module that code imports when it runs. is_whole: whether it gets the module itself."""
+        self.watch.name(sys.modules, name)
+        if name in sys.modules and is_own(name) and not is_by_value(name):
+            self._objects.add(name)
+        elif name in sys.modules and is_own(name) and self._is_using:
+            self.views.add(name)
+            self._objects.add(name)
+            self._whole.update([name] if is_whole else ())
+            self.homes[name] = None
+        self._module(name)
 
     def _global(self, home: str, name: str) -> None:
         values = vars(sys.modules[home])

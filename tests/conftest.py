@@ -2,7 +2,6 @@
 
 import gc
 import signal
-from collections.abc import Iterator
 
 import hypothesis
 import pytest
@@ -40,29 +39,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     slow = {item.path for item in items if is_slow(item)}
     wasi = {item.path for item in items if "wasi_runtime" in getattr(item, "fixturenames", ())}
     items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path in wasi, item.path not in slow))
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _each_file_is_a_program(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Hide the other files of tests from PyMW, which reads all of a program's modules for settings.
-
-    Otherwise a task and its key would depend on which tests have run in this process before.
-    """
-    from pymw.programs.own_modules import imported
-    from pymw.programs.settings import in_text, values
-
-    everything = imported.own_modules
-
-    def of_this_file():
-        for name, module in everything():
-            if module is request.module or not (name.startswith("tests.") and ".test_" in name):
-                yield name, module
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(imported, "own_modules", of_this_file)
-        in_text._places.clear()
-        values._last[0] = values._last[0]._replace(program=())
-        yield
 
 
 def pytest_collection_finish() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copyreg
 import decimal
+import functools
 import gc
 import json
 import logging
@@ -105,6 +106,8 @@ def places(text: str, monkeypatch: pytest.MonkeyPatch) -> set[tuple[str, ...]]:
         ("mine = {}\nmine['x'] = painter.volume", set()),
         ("import os\nos.environ['X'] = 'y'", set()),
         ("import numpy\nnumpy.random.seed(1)\nnumpy.random.set_state(0)", set()),
+        ("import linecache\nlinecache.cache[name] = 1", set()),
+        ("import re\nre._cache.clear()", set()),
         ("no python", set()),
     ],
 )
@@ -112,6 +115,31 @@ def test_the_text_of_a_program_says_which_settings_it_makes(
     package: Any, monkeypatch: pytest.MonkeyPatch, line: str, expected: set[Any]
 ) -> None:
     assert places(f"import painter\n{line}\n" if "no " not in line else line, monkeypatch) == expected
+
+
+@pytest.mark.parametrize(
+    ("block", "is_repeated", "is_said"),
+    [
+        ("if wanted and options.fast:\n {}", True, False),
+        ("try:\n import codecs\n {}\nexcept ImportError: pass", True, False),
+        ("try: pass\nfinally: {}", True, False),
+        ("if len(arguments) > 1:\n {}", True, True),
+        ("import sys\nif sys.platform == 'linux':\n {}", True, True),
+        ("try:\n import missing\n {}\nexcept ImportError: pass", True, True),
+        ("try: import missing\nexcept ImportError: {}", False, True),
+        ("while wanted:\n {}", False, True),
+        ("match kind:\n case 1: {}", False, True),
+    ],
+)
+def test_a_registration_that_may_not_have_run_gives_a_warning(
+    monkeypatch: pytest.MonkeyPatch, block: str, is_repeated: bool, is_said: bool
+) -> None:
+    monkeypatch.setattr(in_text, "_line", lambda: float("inf"))
+    with warnings.catch_warnings(record=True) as said:
+        warnings.simplefilter("always")
+        found = places("import codecs\n" + block.format("codecs.register(find)"), monkeypatch)
+    assert len(found) == is_repeated
+    assert ["codecs.register has run" in str(one.message) for one in said] == [True] * is_said
 
 
 def test_a_cell_of_a_notebook_uses_what_earlier_ones_have_imported(
@@ -164,6 +192,15 @@ def test_settings_are_the_same_object_exactly_as_long_as_none_has_changed() -> N
             before = now
     json.JSONEncoder.item_separator = separator
     assert kept > 10
+
+
+def test_a_library_s_function_is_a_setting_only_while_it_is_replaced(
+    package: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (place,) = places("import painter\ndef unrelated():\n    painter.draw = None", monkeypatch)
+    assert place not in dict(values.current())
+    package.draw = functools.wraps(package.draw)(lambda: None)
+    assert place in dict(values.current())
 
 
 def test_modules_may_be_imported_while_settings_are_looked_for(monkeypatch: pytest.MonkeyPatch) -> None:

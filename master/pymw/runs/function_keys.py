@@ -40,7 +40,9 @@ class FunctionKeys:
             key = (
                 self._of_other_python(source, bundle) or self._of_earlier_release(key, bundle, options) or key
             )
-        self._compare(bundle, key not in self._store.functions)
+        if bundle.program is not None and bundle.entry not in self._compared:
+            self._compared.add(bundle.entry)
+            self._compare(bundle, key not in self._store.functions)
         return key, source
 
     def _of_other_python(self, source: bytes | None, bundle: CodeBundle) -> bytes | None:
@@ -65,19 +67,29 @@ class FunctionKeys:
         return None
 
     def _compare(self, bundle: CodeBundle, is_new: bool) -> None:
-        """Name the variables of modules that have changed since the last program, such as a time of day."""
-        if bundle.program is None or bundle.entry in self._compared:
-            return
-        self._compared.add(bundle.entry)
-        name, now = f"variables of {bundle.entry!a}", fingerprint.of_variables(bundle.program)
-        before = json.loads(self._store.setting(name) or "{}")
-        if now != before:
-            self._store.set(name, json.dumps(now, separators=(",", ":")))
+        """Name the settings and variables of modules that differ from the last program's, such as a time."""
+        assert bundle.program is not None
+        entry, now = bundle.entry, fingerprint.of_variables(bundle.program)
+        before = self._replace(f"variables of {entry!a}", now)
         if is_new and (changed := [one for one in now if before.get(one, now[one]) != now[one]]):
             self._say(
-                f"computing {bundle.entry} again, because {', '.join(changed)} has changed: if a variable "
+                f"computing {entry} again, because {', '.join(changed)} has changed: if a variable "
                 "has another value at each start, move it into the program's own file"
             )
+        now = fingerprint.of_settings(bundle.settings)
+        before = self._replace(f"settings of {entry!a}", now)
+        if is_new and (changed := sorted(one for one in {*now, *before} if before.get(one) != now.get(one))):
+            self._say(
+                f"computing {entry} again, because the setting {', '.join(changed)} has changed, or is newly "
+                "made in one of the program's modules"
+            )
+
+    def _replace(self, name: str, now: dict[str, str]) -> dict[str, str]:
+        """Store keys in the run; return those that it had, or the same if it had none."""
+        stored, text = self._store.setting(name), json.dumps(now, separators=(",", ":"))
+        if text != stored:
+            self._store.set(name, text)
+        return dict(json.loads(stored or text))
 
     def _say(self, message: str) -> None:
         if message not in self._said:

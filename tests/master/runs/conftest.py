@@ -1,5 +1,6 @@
 """Fixtures for tests of runs."""
 
+import warnings
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -30,3 +31,9 @@ def master(run: Path) -> Iterator[MakeMaster]:
     yield make
     for each in made:
         each.shutdown(cancel_futures=True)
+
+
+@pytest.fixture(autouse=True)
+def _records_stay_here() -> None:
+    """Expect the warning about the two variables that work.py keeps out of its functions on purpose."""
+    warnings.filterwarnings("ignore", r"tests\.master\.runs\.work\.(calls|fails) cannot be sent")

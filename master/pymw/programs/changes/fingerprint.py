@@ -45,7 +45,7 @@ from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.pickles import cloudpickle_layout, pickling
 from pymw.programs.pickles.pickling import ByValue
-from pymw.programs.settings import handles
+from pymw.programs.settings import handles, statements
 
 # Tuples are written again each time, instead of a reference. With more, they count by their digests.
 _EXPANSIONS = 1 << 20
@@ -92,6 +92,15 @@ def of_variables(program: Program) -> dict[str, str]:
         if variable in reach.used and variable[0] in reach.modules:
             with suppress(Exception):
                 found[describe(variable)] = _hashed(value, partial(_OfProgram, reach=reach))[:8].hex()
+    return found
+
+
+def of_settings(settings: Any) -> dict[str, str]:
+    """Return short keys of settings, by name."""
+    found = {}
+    for place, value in settings:
+        with suppress(Exception):
+            found[statements.describe(place)] = _hashed(value, _Hashing)[:8].hex()
     return found
 
 

@@ -151,17 +151,15 @@ def _all_outer(module: str) -> dict[str, ast.stmt]:
 
 def _outer(text: bytes) -> Iterator[ast.stmt]:
     """Yield a module's statements, with those in `if`, `try` and `with`, but not those of its functions."""
-    remaining: list[Any] = list(reversed(syntax.parse_or_empty(text).body))
-    while remaining:
-        statement = remaining.pop()
+    for statement, around in statements.with_blocks(syntax.parse_or_empty(text).body):
+        if not all(isinstance(block, ast.If | ast.Try) for block in around):
+            continue
         if isinstance(statement, ast.With):
             for item in statement.items:
                 if item.optional_vars is not None:
                     entered = ast.Call(ast.Attribute(item.context_expr, "__enter__"), [], [])
                     yield ast.Assign([item.optional_vars], entered, lineno=0)
         yield statement
-        if isinstance(statement, ast.If | ast.Try | ast.With):
-            remaining += reversed([*statement.body, *getattr(statement, "orelse", ())])
 
 
 def _assigned(statement: ast.stmt) -> set[str]:

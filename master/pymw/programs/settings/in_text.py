@@ -33,7 +33,7 @@ Dotted = tuple[str, ...]  # a module and the path to one of its objects: ("matpl
 Place = tuple[str, ...]
 Imports = tuple[tuple[str, Dotted], ...]
 # These settings mean nothing on another computer, or are in the table.
-_LEFT_OUT = {"os", "sys", "tempfile", "linecache", "decimal", "copyreg"}
+_LEFT_OUT = {"os", "sys", "tempfile", "pymw_worker", "decimal", "copyreg"}
 _IN_TABLE = {top_of(place[0]) for place, _ in TABLE}
 _CONTAINERS = (list, set, MutableMapping)
 _CHANGING = {"update", "setdefault", "pop", "clear", "append", "extend", "insert", "remove", "add", "discard"}
@@ -201,9 +201,8 @@ def places() -> tuple[Place, ...]:
             of_main += [made] if is_main else []
             of_all.append((module, made))
         _waiting.clear()
-        for module, made in sorted(
-            of_all, key=lambda one: one[0] == "__main__"
-        ):  # it has imported the others
+        of_all.sort(key=lambda one: one[0] == "__main__")  # it has imported the others
+        for module, made in of_all:
             found.update(dict.fromkeys(_registered(made, module, bool(of_main) and made is of_main[-1])))
             found.update(dict.fromkeys(_set_in(made)))
             if made.acts and not is_by_value(module) and _is_only_imported(module, of_main):
@@ -238,20 +237,26 @@ def _other_accessors(repeated: list[str]) -> Iterator[Place]:
 def _registered(made: Statements, module: str, is_running: bool) -> Iterator[Place]:
     """Yield the registrations of a text that have run. is_running: whether the program is within the text."""
     line = _line() if is_running else float("inf")
-    for called, text, is_for_others, end, names in made.registrations:
+    for called, text, is_for_others, end, names, is_sure, is_usual in made.registrations:
         if called != statements.ALIAS and not _is_foreign(called[0]):
             continue
         if line <= end:
             _waiting.append(end)
             continue
         place = "builtins" if is_for_others else top_of(called[0]), module, text, statements.KIND
+        if not is_sure and is_by_value(module):
+            errors.warn(
+                f"PyMW cannot tell whether {statements.describe(place)} has run, so tasks may differ: move "
+                "it out of its block, or into the function that the task calls"
+            )
         for name in sorted(names) if is_by_value(module) else ():
             if end < made.stores.get(name, 0) < line:
                 errors.warn(
                     f"tasks repeat {statements.describe(place)} with the value that {name} has now, which "
                     "may be another than it had then: give the later value another name"
                 )
-        yield place
+        if is_usual or not is_by_value(module):
+            yield place
 
 
 def _set_in(made: Statements) -> Iterator[Place]:
@@ -320,6 +325,8 @@ def _is_installed(module: str) -> bool:
 def _contents(path: Dotted) -> Iterator[Place]:
     """Yield a list, dictionary or set under its path from the package: a task may import only the package."""
     value = library_settings.find(path) if len(path) > 1 and _is_foreign(path[0]) else None
+    if notices.words(path[-1])[-1:] == ["cache"]:  # it grows by itself, and each process fills its own
+        return
     if isinstance(value, _CONTAINERS) and value is not library_settings.find(("matplotlib", "rcParams")):
         top = top_of(path[0]), path[-1]
         yield (*(top if library_settings.find(top) is value else path), "contents")

@@ -18,7 +18,8 @@ from types import FunctionType
 from typing import Any, NamedTuple
 
 from pymw.programs import syntax
-from pymw.programs.own_modules import imported
+from pymw.programs.own_modules import imported, source_imports
+from pymw.programs.own_modules.module_origin import top_of
 
 KIND = "registration"
 _REGISTERS = re.compile("[Rr]egist|^add(_|[A-Z])")
@@ -33,15 +34,21 @@ _KEPT_HERE |= {"os", "random", "sys", "tempfile"}
 _READ = {"calendar", "csv", "decimal", "locale", "mimetypes", "socket", "addHandler", "setLevel"}
 ALIAS = "sys", "modules", "[]"  # as in sys.modules["old_name"] = module
 IMPORT = "def again():\n    import {}"
+_UNUSUAL = (ast.ExceptHandler, ast.While, ast.Match)
 _IS_MAIN = "__name__ == '__main__'"
 
 
 class Registration(NamedTuple):
     """A statement that registers something.
 
-    called: the path of the function that it calls. text: a function that does the same. is_for_others: tasks
-    may use it without importing the function's module, as with `pillow_heif.register_heif_opener()`.
-    line: its last one. names: the variables that it, and the conditions around it, read.
+    Attributes:
+        called: The path of the function that it calls.
+        text: A function that does the same.
+        is_for_others: Whether tasks may use it without importing its module, as `register_heif_opener()`.
+        line: Its last line.
+        names: The variables that it, and the conditions around it, read.
+        is_sure: Whether `text` does it exactly if the program has done it.
+        is_usual: Whether it has probably run, which a statement under `except` has not.
     """
 
     called: tuple[str, ...]
@@ -49,53 +56,75 @@ class Registration(NamedTuple):
     is_for_others: bool
     line: int
     names: frozenset[str]
+    is_sure: bool
+    is_usual: bool
 
 
-def found_in(
-    statements: list[ast.stmt], path_of: Callable[[ast.expr], tuple[str, ...]], *around: Any
-) -> Iterator[Registration]:
-    """Yield the registrations among a module's statements.
+Blocks = tuple[Any, ...]
+PathOf = Callable[[ast.expr], tuple[str, ...]]
 
-    path_of: returns the path of an expression. around: the conditions and loops around them, without bodies.
-    """
-    for statement in statements:
-        if isinstance(statement, ast.Try | ast.With):
-            yield from found_in(statement.body, path_of, *around)
-        elif isinstance(statement, ast.For):
-            yield from found_in(
-                statement.body, path_of, *around, ast.For(statement.target, statement.iter, [], [])
-            )
-        elif isinstance(statement, ast.If):
-            test = [] if ast.unparse(statement.test) == _IS_MAIN else [ast.If(statement.test, [], [])]
-            yield from found_in(statement.body, path_of, *around, *test)
-            otherwise = ast.If(ast.UnaryOp(ast.Not(), statement.test), [], [])
-            yield from found_in(statement.orelse, path_of, *around, otherwise)
+
+def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registration]:
+    """Yield the registrations among a module's statements. path_of: returns the path of an expression."""
+    for statement, around in with_blocks(statements):
         for called, single in _calls(statement):
             path = path_of(_function(called))
             is_for_others = len(path) > 1 and _CHANGES_OTHERS.search(path[-1]) is not None
-            if path == ALIAS or (
-                len(path) > 1 and (is_for_others or _registers(path)) and _is_repeated(path)
-            ):
-                is_for_others |= single is statement and not getattr(called, "args", ())
-                for block in map(copy.copy, reversed(around)):
-                    block.body, single = [single], block  # noqa: PLW2901
-                nodes = [node for block in (*around, called) for node in ast.walk(block)]
-                names = {node.id for node in nodes if isinstance(node, ast.Name)}
-                names -= {
-                    node.id for node in nodes if isinstance(node, ast.Name) and type(node.ctx) is ast.Store
-                }
-                yield Registration(
-                    path, as_function(single), is_for_others, statement.end_lineno or 0, frozenset(names)
-                )
+            is_wanted = len(path) > 1 and (is_for_others or _registers(path)) and _is_repeated(path)
+            if not (is_wanted or path == ALIAS):
+                continue
+            is_for_others |= single is statement and not getattr(called, "args", ())
+            repeated = [block for block in around if isinstance(block, ast.If | ast.For)]
+            for block in map(copy.copy, reversed(repeated)):
+                block.body, single = [single], block  # noqa: PLW2901
+            nodes = [node for one in (*repeated, called) for node in ast.walk(one) if type(node) is ast.Name]
+            names = {node.id for node in nodes} - {node.id for node in nodes if type(node.ctx) is ast.Store}
+            is_sure = all(_is_sure(block, statement, path[0], path_of) for block in around)
+            is_usual = not any(isinstance(block, _UNUSUAL) for block in around)
+            text, line = as_function(single), statement.end_lineno or 0
+            yield Registration(path, text, is_for_others, line, frozenset(names), is_sure, is_usual)
+
+
+def with_blocks(statements: list[Any], around: Blocks = ()) -> Iterator[tuple[ast.stmt, Blocks]]:
+    """Yield the statements outside of functions, each with the blocks around it; `if` and `for` are empty."""
+    for one in statements:
+        yield one, around
+        if isinstance(one, ast.If):
+            test = [] if ast.unparse(one.test) == _IS_MAIN else [ast.If(one.test, [], [])]
+            yield from with_blocks(one.body, (*around, *test))
+            yield from with_blocks(one.orelse, (*around, ast.If(ast.UnaryOp(ast.Not(), one.test), [], [])))
+        elif isinstance(one, ast.For):
+            yield from with_blocks(one.body, (*around, ast.For(one.target, one.iter, [], [])))
+        elif isinstance(one, ast.Try):
+            yield from with_blocks([*one.body, *one.orelse], (*around, one))
+            yield from with_blocks([*one.handlers, *one.finalbody], around)
+        elif isinstance(one, ast.With):
+            yield from with_blocks(one.body, around)
+        elif isinstance(one, _UNUSUAL):
+            bodies = [part for case in getattr(one, "cases", [one]) for part in case.body]
+            yield from with_blocks(bodies, (*around, one))
+
+
+def _is_sure(block: Any, statement: ast.stmt, module: str, path_of: PathOf) -> bool:
+    """Return whether a task that repeats a block's statement does as the program did."""
+    if isinstance(block, ast.Try):  # if only the import of that module comes before, it is known to exist
+        before = [one for one in block.body if one.lineno < statement.lineno] if block.handlers else []
+        imports = [path[0] for _, path in source_imports.meanings(before, "")]
+        is_plain = all(isinstance(one, ast.Import | ast.ImportFrom) for one in before)
+        return is_plain and all(top_of(name) == top_of(module) for name in imports)
+    if isinstance(block, ast.If):  # variables are sent, but sys.argv or a file may be another there
+        nodes = ast.walk(block.test)
+        return not any(type(n) is ast.Call or (type(n) is ast.Attribute and path_of(n)) for n in nodes)
+    return isinstance(block, ast.For)
 
 
 def _is_repeated(path: tuple[str, ...]) -> bool:
-    package = path[0].partition(".")[0]
+    package = top_of(path[0])
     return package not in _KEPT_HERE and _READ.isdisjoint((package, path[-1]))
 
 
 def _registers(path: tuple[str, ...]) -> bool:
-    is_standard = path[0].partition(".")[0] in sys.stdlib_module_names
+    is_standard = top_of(path[0]) in sys.stdlib_module_names
     return bool(_REGISTERS.search(path[-1]) or (is_standard and _SETS.search(path[-1])))
 
 
@@ -131,8 +160,11 @@ def as_function(*statements: ast.stmt) -> str:
 
 
 def describe(place: tuple[str, ...]) -> str:
-    """Return the statement of a place on one line, up to its arguments: they may be secret."""
-    return " ".join(place[2].split()[2:]).partition("(")[0]
+    """Return the name of a setting, or a statement on one line up to its arguments, which may be secret."""
+    if place[-1] != KIND:
+        return ".".join(filter(None, place[:-1]))
+    lines = [line.strip() for line in place[2].splitlines()[1:]]
+    return next(line for line in lines if not line.startswith(("if ", "for "))).partition("(")[0]
 
 
 def text_of(place: tuple[str, ...]) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Iterable
+from types import BuiltinFunctionType, FunctionType
 from typing import Any, NamedTuple
 
 from pymw_worker.task_process import library_settings
@@ -59,7 +60,9 @@ def current() -> Settings:
     glances = [Glance(place, None) for place in (*glanced, *in_text.accessor_lists())]
     quick = [one for one in glances if one.place not in written and one.is_readable()]
     checks = [one.is_same for one in glances if one not in quick]
-    found = tuple((place, value) for place in places for value in read(place))
+    found = tuple(
+        (place, value) for place in places for value in read(place) if not _is_original(place, value)
+    )
     # Their functions and objects may change in place.
     deep = [value for place, value in found if place in written and type(value) not in ATOMS]
     deep += [value for place, value in found if place == _REDUCERS and value]
@@ -85,6 +88,16 @@ def read(place: Place) -> list[Any]:
     if place == _REDUCERS:  # libraries add theirs when a task imports them
         return [{kind: one for kind, one in value.items() if is_own(getattr(one, "__module__", None))}]
     return [value]
+
+
+def _is_original(place: Place, value: Any) -> bool:
+    """Return whether a place has the library's own function or class, although some text assigns to it."""
+    if place[-1] != "attribute" or not isinstance(value, FunctionType | BuiltinFunctionType | type):
+        return False
+    # A replacement made with functools.wraps has the original's names, but not its globals.
+    home = value.__globals__.get("__name__") if isinstance(value, FunctionType) else value.__module__
+    is_named_so = (home, value.__qualname__) == (place[0], ".".join(place[1:-1]))
+    return is_named_so and not hasattr(value, "__wrapped__")
 
 
 def that_matter(settings: Settings) -> Settings:
@@ -128,7 +141,7 @@ class Packed:
     def _sent(self, place: Place, value: Any) -> list[Any]:
         """Return the part of a setting that tasks get; [] for none."""
         audience, is_statement = self._audience, place[-1] == statements.KIND
-        name = statements.describe(place) if is_statement else ".".join(filter(None, place[:-1]))
+        name = statements.describe(place)
         if place == ENVIRONMENT:
             first = audience.environment
             audience.changed.update(key for key in {*first, *value} if first.get(key) != value.get(key))

@@ -9,8 +9,7 @@ from __future__ import annotations
 import mmap
 import sys
 import threading
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from pickle import PickleBuffer
 from typing import Any
@@ -27,16 +26,22 @@ _here = threading.local()
 _mappings: WeakSet[mmap.mmap] = WeakSet()
 
 
-@contextmanager
-def storing(store: Store) -> Iterator[None]:
-    """Store the large data of what this thread pickles for one task; they are looked at once."""
-    before = vars(_here).copy()
-    _here.store, _here.task, _here.met = store, Submission(), []
-    try:
-        yield
-    finally:
+class storing:
+    """Stores the large data of what this thread pickles for one task; they are looked at once.
+
+    A class, because a generator's context is slow for each `submit`.
+    """
+
+    def __init__(self, store: Store) -> None:
+        self._now = {"store": store, "task": Submission(), "met": []}
+
+    def __enter__(self) -> None:
+        self._before = vars(_here).copy()
+        vars(_here).update(self._now)
+
+    def __exit__(self, *error: object) -> None:
         vars(_here).clear()
-        vars(_here).update(before)
+        vars(_here).update(self._before)
 
 
 def is_storing() -> bool:

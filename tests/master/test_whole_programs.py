@@ -197,5 +197,5 @@ def test_a_run_repeats_a_task_exactly_if_its_value_may_differ(tmp_path: Path) ->
     assert is_computed(1, "1")
     assert not is_computed(1, "1", more='  # a comment\n    "A docstring."')
     assert is_computed(2, "1") and is_computed(2, "2") and is_computed(2, "2", "*.csv")
-    write(tmp_path, {"program.py": "import json\njson.JSONEncoder.key_separator = '='" + IN_A_RUN})
-    assert "setting json.JSONEncoder.key_separator has changed" in run(tmp_path, str(log), "2").stderr
+    write(tmp_path, {"program.py": "import json\njson.JSONEncoder.item_separator = '='" + IN_A_RUN})
+    assert "setting json.JSONEncoder.item_separator has changed" in run(tmp_path, str(log), "2").stderr

@@ -49,6 +49,12 @@ def test_the_page_says_what_it_costs_and_cannot_be_framed(invited: Project) -> N
     site.close()
 
 
+def test_an_address_works_without_its_folder_and_its_final_slash(site: Site) -> None:
+    for page in ("", "browser/"):
+        for typed in {f"/{page}", f"/{page}".rstrip("/") or "/", f"/pymw/{page}".rstrip("/")}:
+            assert site.get(f"{typed}?live").headers["location"] == f"/pymw/{page}?live"
+
+
 def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None:
     code = segno.make_qr(f"{invited.settings.url}browser/").svg_inline()
     for browsers in (True, False):

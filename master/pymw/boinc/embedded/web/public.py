@@ -52,9 +52,15 @@ class Pages:
     def routes(self) -> list[Route]:
         """Return the routes of all pages."""
         path = self._settings.path
+        # People who type an address from a projector leave out its folder, or its final slash.
+        typed = {
+            shortened: path + page
+            for page in (BROWSER_PAGE, "")
+            for address in (path + page, f"/{page}")
+            for shortened in (address, address.rstrip("/") or "/")
+        }
         return [
             Route(path, self._front, methods=["GET"]),
-            *([Route(path.rstrip("/"), self._add_slash)] if path != "/" else []),
             Route(f"{path}static/{{name}}", self._render.static, methods=["GET"]),
             # What BOINC's Manager opens when an account was made, and for a forgotten password.
             Route(f"{path}account_finish.php", partial(self._words, "joined.html"), methods=["GET"]),
@@ -63,6 +69,7 @@ class Pages:
             Route(f"{path}{BROWSER_PAGE}{browser.EVERYBODY}", self._send_everybody, methods=["GET"]),
             *([self._browser_page.route(path)] if self._browser_page else []),
             *self._owner.routes(),
+            *(Route(shortened, partial(_redirect, page)) for shortened, page in typed.items()),
         ]
 
     def close(self) -> None:
@@ -110,13 +117,13 @@ class Pages:
     async def _words(self, template: str, http: Request) -> Response:
         return self._render.page(template, contact_is_email=is_email(self._settings.contact))
 
-    async def _add_slash(self, http: Request) -> Response:
-        """Redirect to the URL with its final slash, on whichever host the browser used."""
-        query = http.url.query
-        return RedirectResponse(f"{self._settings.path}?{query}" if query else self._settings.path)
-
     def _current_figures(self, db: sqlite3.Connection) -> Figures:
         now = time.time()
         if self._figures is None or not 0 <= now - self._figures.at < FRESH_SECONDS:
             self._figures = figures.read(db, self._settings.show_account_names, now)
         return self._figures
+
+
+async def _redirect(path: str, http: Request) -> Response:
+    """Redirect to a path, on whichever host the browser used."""
+    return RedirectResponse(f"{path}?{http.url.query}" if http.url.query else path)

@@ -1,6 +1,7 @@
 """`pymw project serve` builds app versions for a project that has none, and starts with faulty ones."""
 
 import io
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -10,6 +11,7 @@ import pytest
 import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
+from pymw.cli import project_serve
 from pymw.cli.main import main
 from pymw_packager import launcher_config, usual
 from pymw_packager.client_process import free_port
@@ -53,6 +55,26 @@ def test_one_command_builds_for_browsers_and_prints_their_address(tmp_path: Path
     code = io.StringIO()
     segno.make_qr(page).terminal(code, compact=True)
     assert f"{code.getvalue()}\nvolunteers open {page}" in server.log.read_text(encoding="utf-8")
+
+
+def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(
+    project: Project, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pymw.boinc.embedded.http.serve.serve", lambda *_: None)
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    monkeypatch.setattr(project_serve, "own_address", lambda: "192.0.2.7")
+    settings = Layout(project.folder).settings
+    created = settings.read_text(encoding="utf-8")
+
+    def advice(url: str, *options: str) -> list[str]:
+        settings.write_text(created.replace(project.settings.url, url), encoding="utf-8")
+        assert main(["project", "serve", str(project.folder), "--browser", "--no-build", *options]) == 0
+        return re.findall('does not lead here, set url = "(.*)"', capsys.readouterr().out)
+
+    assert advice("http://127.0.0.1:8080/pymw/") == []
+    assert advice("https://lab.example.org/pymw/", "--port", "8080") == [], "a proxy serves it"
+    assert advice("http://127.0.0.1:8080/pymw/", "--port", "8081") == ["http://192.0.2.7:8081/pymw/"]
+    assert advice("http://203.0.113.9:8080/pymw/") == ["http://192.0.2.7:8080/pymw/"]
 
 
 def test_only_what_is_missing_is_built_and_nothing_once_the_owner_has_built_any(tmp_path: Path) -> None:

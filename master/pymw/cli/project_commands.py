@@ -24,7 +24,7 @@ _COMPUTERS = 20  # that `status` shows
 
 def create(options: argparse.Namespace) -> int:
     """Create a project."""
-    url = options.url or f"http://{_address()}:8080/pymw/"
+    url = options.url or f"http://{own_address()}:8080/pymw/"
     name = options.name or options.folder.absolute().name
     settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
     settings |= {"description": options.description, "keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
@@ -168,7 +168,7 @@ def remove(options: argparse.Namespace) -> int:
     return OK
 
 
-def _address() -> str:
+def own_address() -> str:
     """Return this computer's address in its network. Connecting a UDP socket sends no packet."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:

@@ -10,6 +10,7 @@ import time
 from contextlib import suppress
 from logging.handlers import TimedRotatingFileHandler
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import segno
 from pymw_packager import usual
@@ -22,6 +23,7 @@ from pymw.boinc.embedded.http.serve import Listening
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project, app_versions_in
 from pymw.boinc.embedded.settings import normal_url
+from pymw.cli.project_commands import own_address
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import in_a_line, visible
@@ -78,11 +80,13 @@ def serve(options: argparse.Namespace) -> int:
                     print(f"added {folder}", flush=True)
         has_versions = project.counts().app_versions > 0
     missing = usual.missing(layout.apps, has_versions=has_versions) if options.build else []
+    listening = _listening(settings.url, options)
     if options.browser:
         missing = []
         _invite(settings.url)
+        _check_address(settings.url, listening.port, layout)
     with usual.building(missing, layout.apps, key):
-        server.serve(layout, _listening(settings.url, options), options.browsers)
+        server.serve(layout, listening, options.browsers)
     return OK
 
 
@@ -95,6 +99,13 @@ def _invite(url: str) -> None:
         print(f"\x1b[97;40m{code.getvalue()}\x1b[0m" if sys.stdout.isatty() else code.getvalue())
     print(f"volunteers open {url}{BROWSER_PAGE}\nthe code for a projector is at {url}owner")
     print('programs need pymw.Master(..., runtime="wasi")', flush=True)
+
+
+def _check_address(url: str, port: int, layout: Layout) -> None:
+    """Warn if a URL may not lead here, as after the laptop has joined another network."""
+    if url.startswith("http:") and (port != server.default_port(url) or not server.default_host(url, port)):
+        own = f"http://{own_address()}:{port}{urlsplit(url).path}"
+        print(f'if {url} does not lead here, set url = "{own}" in {layout.settings} and restart', flush=True)
 
 
 def _serve_files(options: argparse.Namespace) -> int:

@@ -84,7 +84,9 @@ def build(platform: Platform, wasm: Path, progress: Progress) -> Path:
 
 def inputs(platform: Platform, wasm: Path) -> str:
     """Return the hash of all that a program is made of, apart from the compilers."""
-    host = cache.digest_of_files(HOST, [path for path in HOST.rglob("*.*") if path.suffix != ".md"])
+    other_system = "posix" if platform.system == "windows" else "windows"  # zig does not compile its files
+    files = [path for path in HOST.rglob("*.*") if path.suffix != ".md" and other_system not in path.name]
+    host = cache.digest_of_files(HOST, files)
     pin = sources.pinned()["zstd"]["sha256"]
     flags = [
         *compiler.FLAGS,

@@ -14,7 +14,6 @@ from pymw_platforms import load
 
 from tests.bench.chroot import Chroot
 from tests.bench.require import require
-from tests.bench.soak import only_soaking
 from tests.bench.wine import Wine
 from tests.wasi.host.task import Bench, Program, compiled_guest
 
@@ -48,7 +47,7 @@ def bench(program: Program, tmp_path: Path) -> Bench:
 
 @pytest.fixture(scope="session")
 def on_windows(guest: Path, chroot: Chroot) -> Iterator[Program]:
-    """The host for a Windows, which Wine plays."""
+    """The host for a Windows, under Wine."""
     with chroot.folder() as folder:
         wine = Wine.create(chroot, folder / "windows")
         program = host_in(wine.c, "windows_intelx86", guest)
@@ -62,12 +61,8 @@ def on_windows(guest: Path, chroot: Chroot) -> Iterator[Program]:
 _numbers = itertools.count()
 
 
-# A known defect: about one start in thirty ends with SIGSEGV under Wine, after the guest's last output.
-_WINDOWS = pytest.param("windows", marks=only_soaking("the host sometimes crashes at its exit under Wine"))
-
-
-@pytest.fixture(params=["linux", _WINDOWS])
-def anywhere(request: pytest.FixtureRequest, tmp_path: Path) -> Bench:
+@pytest.fixture(params=["linux", "windows"])
+def anywhere(request: pytest.FixtureRequest, guest: Path, tmp_path: Path) -> Bench:
     """A folder for a guest on each system."""
     if request.param == "linux":
         return Bench(request.getfixturevalue("program"), tmp_path)

@@ -64,12 +64,10 @@ def test_a_pipe_in_the_folder_is_not_waited_for(bench: Bench) -> None:
     assert bench.run("open-read /w/pipe 1", "list /w") == ["open-read: Permission denied", "list"]
 
 
-@pytest.mark.parametrize("name", ["nul", "COM1.txt", "a:b", "a.", "aux", "q?", "\\x"])
-def test_names_that_windows_cannot_store_are_refused_everywhere(anywhere: Bench, name: str) -> None:
-    assert anywhere.run(f"open /w/{name} 1", f"mkdir /w/{name}") == [
-        "open: Invalid argument",
-        "mkdir: Invalid argument",
-    ]
+def test_names_that_windows_cannot_store_are_refused_everywhere(anywhere: Bench) -> None:
+    names = ["nul", "COM1.txt", "a:b", "a.", "aux", "q?", "\\x"]
+    steps = [step for name in names for step in (f"open /w/{name} 1", f"mkdir /w/{name}")]
+    assert anywhere.run(*steps) == ["open: Invalid argument", "mkdir: Invalid argument"] * len(names)
 
 
 def test_single_files_can_only_be_read(bench: Bench) -> None:

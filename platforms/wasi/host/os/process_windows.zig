@@ -68,14 +68,22 @@ fn guaranteeStack() void {
     _ = @as(*const fn (*u32) callconv(.winapi) w.Bool, @ptrCast(@alignCast(found)))(&size);
 }
 
-/// Runs `function` beside the guest.
+/// Runs `function` beside the guest, and returns when its thread runs.
+///
+/// 32-bit Wine 8.0 crashes with SIGSEGV if a process ends while one of its threads is still starting, and a short
+/// task can end that soon.
 pub fn runBeside(comptime function: fn () noreturn) bool {
-    const main = struct {
+    const thread = struct {
+        var has_started: std.atomic.Value(bool) = .init(false);
+
         fn run(_: ?*anyopaque) callconv(.withStackAlign(.winapi, 1)) u32 {
+            has_started.store(true, .release);
             function();
         }
-    }.run;
-    return w.CreateThread(null, 0, main, null, 0, null) != null;
+    };
+    if (w.CreateThread(null, 0, thread.run, null, 0, null) == null) return false;
+    while (!thread.has_started.load(.acquire)) w.Sleep(1);
+    return true;
 }
 
 /// Calls `ended` when the guest's thread touches what is not there: its stack's end, or anything else.

@@ -99,7 +99,7 @@ def test_a_task_has_no_folders_that_other_programs_have_registered(wine: Wine, r
     # What a task's process does first of all.
     code = (
         "import sys; sys.path[0] = sys.argv[1]; before = sys.path[:]\n"
-        "from pymw_worker.task_process import task; task.use_own_packages()\n"
+        "from pymw_worker.task_process import confinement; confinement.use_own_packages()\n"
         "gone = [path for path in before if path not in sys.path]\n"
         "print('C:\\\\others' in before, 'C:\\\\others' in gone, len(sys.path) > 2)"
     )

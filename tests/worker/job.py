@@ -46,7 +46,7 @@ class Job:
     source: Python source that defines the function `task`. client: whether a client starts the worker. forks:
     whether the worker is started as in a Python that the launcher has unpacked. network: whether the task was
     submitted to use it. timeout: seconds that the task may run. live: what its program wants to hear of it.
-    code: a code bundle in the place of the one that is made of `source`. agreement: as the arguments have it.
+    code: a code bundle in the place of the one that is made of `source`. agreement, gpu: as in the arguments.
     """
 
     def __init__(
@@ -64,6 +64,7 @@ class Job:
         live: arguments.Live | None = None,
         code: bytes = b"",
         agreement: str = "",
+        gpu: tuple[str, int] | None = None,
     ) -> None:
         self.slot = folder / "slots" / "0"
         self.project = folder / "projects" / "a test"
@@ -80,7 +81,7 @@ class Job:
         digest = bundle.read(code).digest
         call = pickle.dumps((args, {}), 2)
         facts = arguments.pack(
-            digest, "test", call, network=network, agreement=agreement, timeout=timeout, live=live
+            digest, "test", call, network=network, agreement=agreement, timeout=timeout, live=live, gpu=gpu
         )
         self._put("pymw_arguments", facts)
         if self.client:

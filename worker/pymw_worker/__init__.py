@@ -1,7 +1,7 @@
 """The worker, which runs tasks on volunteers' computers. Standard library only, for Python 2.5 and newer.
 
-For task authors: pymw_worker.progress(fraction), pymw_worker.report(value), and the module
-pymw_worker.checkpoint.
+For task authors: pymw_worker.progress(fraction), pymw_worker.report(value), and the modules
+pymw_worker.checkpoint and pymw_worker.gpu.
 """
 
 from pymw_worker.reporting import progress

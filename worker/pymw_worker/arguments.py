@@ -10,6 +10,7 @@ _TIMEOUT = "timeout"
 _WITH_OUTPUT = " output"
 _ARGUMENTS = "arguments"
 _OUTPUTS = "outputs"  # a member, so that older workers, which would lose the files, refuse the task
+_GPU = "gpu"  # likewise: they would run it without a card
 
 
 class Arguments(object):
@@ -56,11 +57,12 @@ def pack(
     outputs=(),
     most=None,
     timeout=None,
+    gpu=None,
 ):
     """Return the bytes of an arguments file. Parameters as in Arguments and container.pack, and these:
 
     outputs: patterns of the output files to return. most: bytes that these may have; None for no limit.
-    timeout: seconds that the task may run; None for no limit.
+    timeout: seconds that the task may run; None for no limit. gpu: as the function `gpu` returns it.
     """
     facts = {"bundle": bundle, "task": task}
     if run:
@@ -76,13 +78,16 @@ def pack(
     members = {_ARGUMENTS: pickle}
     if outputs:
         members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (most or 0)] + list(outputs)))
+    if gpu:
+        members[_GPU] = text.to_bytes("%s %d" % gpu)
     return container.pack(KIND, facts, members, compress)
 
 
 def read(source):
     """Read an arguments file (path or bytes) and check all of it; returns Arguments. Raises FormatError."""
     box = container.read(source, KIND)
-    if [name for name in box.members if name != _OUTPUTS] != [_ARGUMENTS] or "bundle" not in box.facts:
+    required = [name for name in box.members if name not in (_OUTPUTS, _GPU)]
+    if required != [_ARGUMENTS] or "bundle" not in box.facts:
         raise FormatError("the arguments file lacks its arguments or its code bundle, or has other members")
     facts = box.facts
     return Arguments(
@@ -141,6 +146,18 @@ def ask_for_network(path):
         return _network(container.read(path, KIND))
     except FormatError:
         return False  # the task will not run at all
+
+
+def gpu(path):
+    """Return the kind of graphics card that a task needs, and its least bytes of memory; None for no card."""
+    try:
+        box = container.read(path, KIND)
+        if _GPU not in box.members:
+            return None
+        kind, _, memory = str(box.read(_GPU).decode("ascii", "ignore")).partition(" ")
+    except FormatError:
+        return None  # the task will not run at all
+    return kind, memory.isdigit() and int(memory) or 0
 
 
 def live(source):

@@ -7,6 +7,7 @@ Exception
         ModuleMissing   the task uses a module that this computer lacks
     Unloadable          the function cannot be loaded on this computer
         Untrusted       the job is not signed by a trusted key
+        NoCard          the task's graphics card is missing, or its driver fails
     Unreturnable        what the function returned cannot be sent back
 """
 
@@ -34,6 +35,10 @@ class Untrusted(Unloadable):
 
     def __init__(self, message):
         Unloadable.__init__(self, message, Unloadable.UNTRUSTED)
+
+
+class NoCard(Unloadable):
+    """The task's graphics card is missing, or its driver fails. A project then tries another computer."""
 
 
 class ModuleMissing(ImportError):

@@ -21,6 +21,7 @@ REPORTS = "pymw_reports"
 PRINTED = "pymw_printed"
 SCRATCH = "pymw_scratch"
 SANDBOX = "pymw_sandbox"
+CARD = "pymw_card"
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"
 
@@ -46,6 +47,12 @@ CHECKPOINT_VARIABLE = "PYMW_CHECKPOINT"
 
 # ... and the folders of its layers with packages.
 LAYERS_VARIABLE = "PYMW_LAYERS"
+
+# ... and its graphics card (gpu/cards.py).
+CARD_VARIABLE = "PYMW_CARD"
+
+# ... and what starts a Python that can load the card's driver (gpu/system_libc.py), if sys.executable cannot.
+STARTER_VARIABLE = "PYMW_STARTER"
 
 # ... and the number of processors that the client gives it. Since 3.13, Python itself reads this at startup.
 PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"

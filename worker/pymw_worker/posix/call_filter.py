@@ -22,6 +22,8 @@ _NUMBER, _ARCHITECTURE, _FIRST, _SECOND = 0, 4, 16, 24
 _ALLOW, _FAIL = 0x7FFF0000, 0x00050000
 
 _LOCAL, _STREAM, _KIND_OF_SOCKET = 1, 1, 0xF  # AF_UNIX, SOCK_STREAM, without flags such as SOCK_CLOEXEC
+# This mask makes SOCK_SEQPACKET (5), which needs a connection too, look like a stream: for drivers of cards.
+_STREAM_OR_PACKETS = 0xB
 _SOCKETCALL, _CALLS_SOCKET = 102, 1  # 32-bit Intel: most programs create sockets with this
 _X32 = 0x40000000  # 64-bit Intel: the x32 ABI has these numbers for the same calls
 
@@ -39,12 +41,12 @@ _TOO_NEW = (435, 439)
 NO_NETWORK = errno.ENETUNREACH  # the error that a task gets when it creates a socket
 
 
-def enter(network):
+def enter(network, gpu=False):
     """Filter the calls of this process and its future children; return whether the system supports that.
 
-    network: whether it may use the network.
+    network, gpu: whether it may use the network, and graphics cards.
     """
-    instructions = program(os.uname()[4], struct.calcsize("P") == 4, network)
+    instructions = program(os.uname()[4], struct.calcsize("P") == 4, network, gpu)
     if not instructions:
         return False
     try:
@@ -77,7 +79,7 @@ def _is_arm(machine):
     return machine == "aarch64" or machine.startswith("arm")
 
 
-def program(machine, is_32_bit, network):
+def program(machine, is_32_bit, network, gpu=False):
     """Return the filter for a computer in the kernel's format; "" if this computer has none.
 
     machine: as in os.uname. is_32_bit: whether this Python is.
@@ -85,13 +87,13 @@ def program(machine, is_32_bit, network):
     if sys.byteorder != "little":
         return ""
     if machine == "x86_64" or machine[:1] == "i" and machine[2:] == "86":
-        return _packed(_of(_X86_64, network) + _of(_I386, network, not is_32_bit))
+        return _packed(_of(_X86_64, network, gpu) + _of(_I386, network, gpu, not is_32_bit))
     if _is_arm(machine):
-        return _packed(_of(_AARCH64, network) + _of(_ARM, network))
+        return _packed(_of(_AARCH64, network, gpu) + _of(_ARM, network, gpu))
     return ""
 
 
-def _of(architecture, network, no_socketcall=False):
+def _of(architecture, network, gpu, no_socketcall=False):
     """Return the instructions for the calls of one architecture. Jumps count the instructions to skip."""
     identity, socket, forbidden = architecture
     rules = [(_LOAD, 0, 0, _NUMBER)]
@@ -115,7 +117,7 @@ def _of(architecture, network, no_socketcall=False):
             (_LOAD, 0, 0, _FIRST),
             (_IF_EQUAL, 0, 3, _LOCAL),
             (_LOAD, 0, 0, _SECOND),
-            (_AND, 0, 0, _KIND_OF_SOCKET),
+            (_AND, 0, 0, gpu and _STREAM_OR_PACKETS or _KIND_OF_SOCKET),
             (_IF_EQUAL, 1, 0, _STREAM),
             (_RETURN, 0, 0, _FAIL | NO_NETWORK),
         ]

@@ -44,9 +44,12 @@ _SETTINGS = (
     "xml sgml papersize java* jvm* .java python* pypy* perl R julia octave* matplotlibrc texmf ghostscript "
     "ImageMagick* gnuplot* openmpi* pmix* hwloc libibverbs.d flexiblasrc* fftw OpenCL vulkan drirc"
 ).split()
-# Locks of multiprocessing live in /dev/shm; graphics cards can compute.
+# Locks of multiprocessing live in /dev/shm.
 _DEVICES = ["/dev/" + name for name in "null zero full random urandom shm pts ptmx tty".split()]
-_GRAPHICS = ("nvidia", "kfd", "dri")
+# For tasks with a graphics card: how the names of its devices begin (also in WSL, on Jetson and Mali), and
+# the drivers' settings.
+_GRAPHICS = ("nvidia", "kfd", "dri", "dxg", "nvmap", "nvhost", "nvgpu", "mali")
+_DRIVER_SETTINGS = ("/etc/nvidia", "/etc/amd", "/etc/glvnd", "/etc/egl", "/run/opengl-driver")
 _RESOLVERS = ("/run/systemd/resolve", "/run/nscd")  # services that libc uses to resolve host names
 
 _system = []  # libc's function for system calls without a wrapper
@@ -63,11 +66,12 @@ def version():
     return number >= _OLDEST and number or 0
 
 
-def enter(slot, readable, network, scratch):
+def enter(slot, readable, network, scratch, gpu=False):
     """Restrict this process and its future children. Return the version in force, 0 for none.
 
     slot: absolute path of the slot folder. readable: paths of files and folders that the task needs. network:
     whether it may use the network. scratch: its folder for temporary files, which may be mounted elsewhere.
+    gpu: whether it may use graphics cards.
     """
     interface = version()
     if not interface:
@@ -80,11 +84,17 @@ def enter(slot, readable, network, scratch):
     try:
         for path in _READABLE + list(readable):
             _allow(rules, path, _READ)
-        for path in _settings():
+        for path in _settings() + list(gpu and _DRIVER_SETTINGS or ()):
             for part, rights in _public(os.path.realpath(path)):
                 _allow(rules, part, rights)
-        for path in _DEVICES + _graphics():
+        for path in _DEVICES + (gpu and _graphics() or []):
             _allow(rules, path, everything & ~_EXECUTE)
+        if gpu and os.path.exists("/dev/nvidiactl"):
+            # CUDA fails unless it can name its threads in /proc/PID/task (NVIDIA/OpenShell#1486). Only a rule
+            # for all of /proc covers the task's children, but root could then change the kernel's settings.
+            _allow(
+                rules, os.geteuid() and "/proc" or "/proc/self/task", everything & (_WRITE_FILE | _TRUNCATE)
+            )
         for path in network and _RESOLVERS or ():
             _allow(rules, path, everything & _CONNECT_TO_PATHS)
         _allow(rules, scratch, everything)

@@ -5,12 +5,15 @@ import sys
 
 from pymw_worker import names
 
+_DRIVER_PATHS = ("OCL_ICD_VENDORS", "OCL_ICD_FILENAMES", "VK_ICD_FILENAMES", "VK_DRIVER_FILES")
 
-def enter(slot, readable, network):
+
+def enter(slot, readable, network, gpu=False):
     """Restrict this process and its future children; return a description for the task's log.
 
     slot: absolute path of the slot folder. readable: paths of files and folders that the task needs. network:
-    whether it may use the network. Returns text such as "landlock 7, seccomp, no network", or "none".
+    whether it may use the network. gpu: whether it may use graphics cards. Returns text such as
+    "landlock 7, seccomp, no network", or "none".
     """
     readable = list(readable) + python_folders()
     if sys.platform == "darwin":
@@ -21,10 +24,13 @@ def enter(slot, readable, network):
         return "seatbelt, " + (network and "network" or "no network")
     if not sys.platform.startswith("linux"):
         return "none"
-    return _enter_linux(slot, readable, network)
+    if gpu:  # the volunteer may keep drivers outside the system's folders
+        paths = os.pathsep.join([os.environ.get(name, "") for name in _DRIVER_PATHS]).split(os.pathsep)
+        readable += [path for path in paths if os.path.isabs(path)]
+    return _enter_linux(slot, readable, network, gpu)
 
 
-def _enter_linux(slot, readable, network):
+def _enter_linux(slot, readable, network, gpu):
     from pymw_worker.posix import call_filter, landlock, private_tmp, short_path
 
     def attempt(enter, *values):
@@ -38,9 +44,9 @@ def _enter_linux(slot, readable, network):
         # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed from one mount to another.
         short_path.replace(temporary, scratch)
     short_path.mend_variables()
-    files = attempt(landlock.enter, slot, readable, network, scratch)
-    calls = attempt(call_filter.enter, network)
-    parts = [files and "landlock %d" % files, calls and "seccomp"]
+    files = attempt(landlock.enter, slot, readable, network, scratch, gpu)
+    calls = attempt(call_filter.enter, network, gpu)
+    parts = [files and "landlock %d" % files, calls and "seccomp", gpu and "gpu"]
     if not files and not calls:
         return "none"
     if network:

@@ -81,6 +81,11 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     facts = _facts(workspace, run)
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
+    if os.path.exists(workspace.path(names.CARD)):
+        from pymw_worker.gpu import cards
+
+        card = cards.parse(str(_read(workspace.path(names.CARD)).decode("ascii", "ignore")))
+        facts.update(card and card.facts() or {})
     if run.packages:
         facts["packages"] = " ".join(run.packages)
         facts["python"] = dict([pin.split("==") for pin in run.packages]).get("python", facts["python"])

@@ -26,6 +26,13 @@ _NEEDED = tuple(
 # The volunteer's language must not change results, but Pythons before 3.7 need it for file names.
 if sys.version_info < (3, 7):
     _NEEDED += ("LANG", "LC_")
+# These decide which cards the drivers show: a task must find the ones that the client has found.
+_OF_DRIVERS = tuple(
+    (
+        "CUDA_VISIBLE_DEVICES= CUDA_DEVICE_ORDER= ROCR_VISIBLE_DEVICES= GPU_DEVICE_ORDINAL= HSA_ "
+        "ZE_AFFINITY_MASK= RUSTICL_ OPENCL_VENDOR_PATH= VK_ICD_FILENAMES= VK_DRIVER_FILES="
+    ).split()
+)
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 
 # The same on all volunteers' computers. The sandbox hides git's settings, and a user may have no name.
@@ -148,6 +155,11 @@ def variables(inherited, slot, scratch, has_client, processors):
 def proxies(inherited):
     """Return the variables that a task needs to use the network. They may hold passwords."""
     return dict([(name, value) for name, value in inherited.items() if name.upper() in _PROXIES])
+
+
+def of_drivers(inherited):
+    """Return the variables that a task needs to use a graphics card."""
+    return dict([item for item in inherited.items() if (item[0].upper() + "=").startswith(_OF_DRIVERS)])
 
 
 def common_variables(inherited, has_client):

@@ -1,10 +1,11 @@
 """Runs a task in a Python process: a new one, or a fork of this one."""
 
 import os
+import sys
 
 from pymw_worker import names, outcome
-from pymw_worker.arguments import ask_for_network
-from pymw_worker.boinc import exit_codes
+from pymw_worker.arguments import ask_for_network, gpu
+from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.supervisor import environment, portable, workspace
 
 
@@ -41,13 +42,18 @@ class PythonProcess(object):
         variables[names.CHECKPOINT_VARIABLE] = os.path.basename(self._files.checkpoint)
         if ask_for_network(arguments):
             variables.update(environment.proxies(os.environ))
+        variables.pop(names.CARD_VARIABLE, None)  # of a task that has started this worker
+        if gpu(arguments):
+            variables.update(self._card_variables())
         start, readable, python, layers = self._start, [], None, self._layers.chosen
-        variables.pop(names.LAYERS_VARIABLE, None)  # of a task that has started this worker
+        variables.pop(names.LAYERS_VARIABLE, None)  # likewise
         if layers:
             variables.update(layers.variables())
             if self._layers.must_unpack():
                 return layers.unpack(self._files.task_folder, variables)
             readable, python = layers.paths(), layers.command()
+        if names.CARD_VARIABLE in variables:
+            python = self._python_for_drivers(python, variables)
         if python:
             start = environment.Starter(python).start
         if portable.is_wanted(arguments):
@@ -60,6 +66,24 @@ class PythonProcess(object):
             self._files.task_folder,
             variables,
         )
+
+    def _card_variables(self):
+        """Return the variables that lead to the task's graphics card; none if it has been given no card."""
+        from pymw_worker.gpu import cards
+
+        if self._slot.has_client:  # a server writes the command line
+            card = cards.of_client(init_data.known(self._slot.folder))
+        else:
+            card = cards.parse(self._options.card or "")
+        return card and dict(environment.of_drivers(os.environ), **{names.CARD_VARIABLE: card.line()}) or {}
+
+    def _python_for_drivers(self, python, variables):
+        """Return the words that start a Python which can load drivers, in place of these or of None."""
+        from pymw_worker.gpu import system_libc
+
+        words, folder = python or [sys.executable], os.path.join(self._slot.path(names.SCRATCH), "pymw_bin")
+        variables[names.STARTER_VARIABLE] = starter = system_libc.write_starter(words[0], folder) or ""
+        return starter and [starter] + words[1:] or python
 
     def save_if_due(self):
         """Do nothing: the task itself saves checkpoints."""

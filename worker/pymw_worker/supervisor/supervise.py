@@ -7,10 +7,10 @@
 The supervisor's loop polls, and never blocks on the task. The two share only the slot: the task writes its
 outcome, progress and checkpoints there (docs/worker.md), and the supervisor trusts none of them to be whole.
 
-<suspend/> and <resume/> suspend and resume the task. <quit/>, <abort/>, a dead client or a signal to this
-process end it without a result: the tree of its processes is killed. When the task's process ends by itself,
-or has run for as long as it may, its outcome is delivered: result, log, last report and finish file, in this
-order.
+<suspend/> and <resume/> suspend and resume the task; one with a graphics card is ended, and started again.
+<quit/>, <abort/>, a dead client or a signal to this process end it without a result: the tree of its
+processes is killed. When the task's process ends by itself, or has run for as long as it may, its outcome is
+delivered: result, log, last report and finish file, in this order.
 
 What must never happen:
 
@@ -50,8 +50,14 @@ AT_ONCE = 1  # seconds
 SOON = 60  # seconds
 LATER = 600  # seconds in which memory or disk space may become free
 
+# A stopped process keeps its memory on a graphics card, so it is ended after this many seconds. A client that
+# limits the use of processors lets tasks run for a second and suspends them for up to 99 (client/app.cpp,
+# throttler): a task that was ended each time would never finish.
+CARD_PATIENCE, THROTTLED_PATIENCE = 3.0, 120.0
+THROTTLED_RUN = 2.0  # seconds
+
 # Why watching the task ended, besides the client's requests.
-ENDED, INTERRUPTED, LATE = "ended", "interrupted", "late"
+ENDED, INTERRUPTED, LATE, FREE_CARD = "ended", "interrupted", "late", "suspended, to free the graphics card"
 # After these the task may be started again.
 _INTERRUPTIONS = (INTERRUPTED, clients.QUIT, clients.GONE)
 
@@ -108,6 +114,13 @@ class Supervisor(object):
         Raises Postponed, Interrupted, or EnvironmentError if the operating system refuses something. In all
         these cases no process of the task is left.
         """
+        code = None
+        while code is None:
+            code = self._run_once()
+        return code
+
+    def _run_once(self):
+        """Do the same with one process; return None if another one must follow."""
         misnamed = trust.misnamed(self._slot, self._options)
         if misnamed:
             say_unloadable(message_of(misnamed), misnamed.kind)
@@ -140,14 +153,19 @@ class Supervisor(object):
             if self._tree is not None:
                 self._tree.kill(self._runner.grace)
             self._tidy()
+        if end == FREE_CARD:
+            self._say("ending: %s" % end)
+            end = self._await_resume()
+            if end == clients.RESUME:
+                return None
         if end == ENDED:
             if self._has_unpacked():
                 self._workspace.state.starts -= 1  # the task itself has not started yet
-                return self.run()
+                return None
             if self._runner.has_refused(self._tree.status):
                 self._say("starting from the beginning, the checkpoint cannot be used")
                 self._workspace.clear()
-                return self.run()
+                return None
             return self._conclude()
         if end == LATE:
             return self._conclude_late()
@@ -216,6 +234,8 @@ class Supervisor(object):
         self._stopwatch.start()
         self._next_report = self._clock.now() + REPORT_PERIOD
         self._pause = 0.0
+        self._has_card = bool(arguments.gpu(self._arguments)) and not self._layers.is_unpacking
+        self._running_since = self._clock.now()
 
     def _watch(self):
         """Obey requests and report progress until the task has ended or must end; return the reason."""
@@ -235,14 +255,30 @@ class Supervisor(object):
                 return LATE
             if self._suspended:
                 self._messages.tell_suspended()
+                if self._has_card and self._clock.now() >= self._free_card_at:
+                    return FREE_CARD
             else:
                 self._runner.save_if_due()
                 if self._clock.now() >= self._next_report:
                     self._report()
             self._sleep()
 
+    def _await_resume(self):
+        """Wait, without a task's process, for any request but another <suspend/>; return it."""
+        while self._interruption.signal is None:
+            requests = [request for request in self._client.requests() if request != clients.SUSPEND]
+            if requests:
+                self._suspended = False
+                return requests[-1]
+            self._messages.tell_suspended()
+            time.sleep(POLL_PERIOD)
+        return INTERRUPTED
+
     def _suspend(self):
         if not self._suspended:
+            now = self._clock.now()
+            is_throttled = now - self._running_since < THROTTLED_RUN
+            self._free_card_at = now + (is_throttled and THROTTLED_PATIENCE or CARD_PATIENCE)
             self._suspended = True
             self._tree.suspend()
             self._messages.suspend()
@@ -251,6 +287,7 @@ class Supervisor(object):
     def _resume(self):
         if self._suspended:
             self._suspended = False
+            self._running_since = self._clock.now()
             self._tree.resume()
             self._stopwatch.start()
 

@@ -22,6 +22,7 @@ _FILES = (
     names.REPORTS,
     names.PRINTED,
     names.SANDBOX,
+    names.CARD,
     names.CHECKPOINT,
     names.STATE,
 )
@@ -182,6 +183,7 @@ class Workspace(object):
             names.TRACEBACK,
             names.PROGRESS,
             names.SANDBOX,
+            names.CARD,
         ):
             remove(self._slot.path(name))
         for path in (self.task_folder, self._slot.path(names.SCRATCH)):

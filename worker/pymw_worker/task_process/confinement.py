@@ -30,6 +30,27 @@ if sys.platform == "darwin":
 _offline = []
 
 
+def enter(paths):
+    """Confine this process, and let it import the task's packages. paths: from BUNDLE on, as in task.py."""
+    if apply(paths[2], paths[1], paths[:2] + paths[3:]):
+        note_offline()
+    use_own_packages()
+    if names.LAYERS_VARIABLE in os.environ:
+        from pymw_worker.layers import importing
+
+        importing.begin()
+
+
+def use_own_packages():
+    """Limit an embedded Python to its own packages.
+
+    On Windows Python also looks in the folders that other programs have registered for its version.
+    """
+    if os.name == "nt" and getattr(getattr(sys, "flags", None), "no_user_site", 0):
+        own = os.path.join(sys.prefix, "")
+        sys.path[1:] = [path for path in sys.path[1:] if os.path.join(path, "").startswith(own)]
+
+
 def apply(slot, arguments_path, readable):
     """Confine this process and its future children; return whether that has disabled their network.
 
@@ -50,14 +71,15 @@ def apply(slot, arguments_path, readable):
     except init_data.Unreadable:  # the server writes parts of it
         data = init_data.InitData("")
     os.umask(sys.platform == "darwin" and _UMASK_OF_MACOS or _UMASK)
-    protection = _enter_sandbox(slot, readable, arguments.ask_for_network(arguments_path))
+    network, gpu = arguments.ask_for_network(arguments_path), bool(arguments.gpu(arguments_path))
+    protection = _enter_sandbox(slot, readable, network, gpu)
     disk = data.integer("rsc_disk_bound")
     if disk > 0:
         _limit("RLIMIT_FSIZE", disk)
     return protection.endswith((", no network", ", no TCP"))
 
 
-def _enter_sandbox(slot, readable, network):
+def _enter_sandbox(slot, readable, network, gpu):
     """Enter the system's sandbox; return its description for the log."""
     if os.name == "nt":
         from pymw_worker.windows import sandbox
@@ -66,7 +88,7 @@ def _enter_sandbox(slot, readable, network):
     else:
         from pymw_worker.posix import sandbox
 
-        protection = sandbox.enter(slot, readable, network)
+        protection = sandbox.enter(slot, readable, network, gpu)
     _tell(slot, protection)
     return protection
 

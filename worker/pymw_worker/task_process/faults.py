@@ -11,9 +11,9 @@ import re
 import stat
 import sys
 
-from pymw_worker import durable, text
+from pymw_worker import durable, names, text
 from pymw_worker.boinc import init_data
-from pymw_worker.errors import Unloadable
+from pymw_worker.errors import NoCard, Unloadable
 
 # The disk is broken, full or read-only; too many open files on the whole computer.
 _BROKEN = [
@@ -23,6 +23,15 @@ _BROKEN = [
 ]
 # Refusals without an errno: no more threads; the client's user is in no table, as with `docker run --user`.
 _REFUSALS = ((RuntimeError, "start new thread"), (KeyError, "getpwuid(): "), (KeyError, "getgrgid(): "))
+# Errors of OpenCL, CUDA and WebGPU that depend on the card or its driver, not on the program.
+_OF_CARD = (
+    "OUT_OF_RESOURCES|OUT_OF_HOST_MEMORY|MEM_OBJECT_ALLOCATION_FAILURE|PLATFORM_NOT_FOUND"
+    "|DEVICE_NOT_(FOUND|AVAILABLE)|COMPILER_NOT_AVAILABLE"
+    "|CUDA_ERROR_(OUT_OF_MEMORY|NO_DEVICE|NO_BINARY_FOR_GPU|UNSUPPORTED_PTX_VERSION|LAUNCH_TIMEOUT)"
+    "|cudaError(MemoryAllocation|InsufficientDriver|NoDevice|NoKernelImageForDevice|LaunchTimeout)"
+    "|CUDA (error: )?out of memory|Out of memory allocating|no kernel image is available"
+    "|NVIDIA driver on your system is too old|[Dd]evice (is|was) lost|Not enough memory left"
+)
 _MOST_CAUSES = 10  # they may form a circle
 # The files of the innermost frame if a module's file cannot be used.
 _IMPORT_SYSTEM = ("<frozen importlib._bootstrap_external>", "<frozen zipimport>")
@@ -91,6 +100,8 @@ def _field(error, name):
 def _fault(error, frames, slot, folder):
     """Return an Unloadable if the computer caused this very exception, otherwise None."""
     kind = type(error)
+    if names.CARD_VARIABLE in os.environ and (kind is NoCard or re.search(_OF_CARD, text.message_of(error))):
+        return NoCard("this computer's graphics card has failed: %s" % text.message_of(error))
     # Before the imports: another Python would be refused the same, and then hide this reason with its own.
     refusal = _refusal(kind, error, slot)
     if refusal:
@@ -146,11 +157,11 @@ def is_of_program(error):
         return False
     frames, is_own = getattr(error, "__traceback__", None), False
     while frames is not None:
-        code, names = frames.tb_frame.f_code, frames.tb_frame.f_globals
+        code, namespace = frames.tb_frame.f_code, frames.tb_frame.f_globals
         # The program may have called the standard library, which is the same everywhere.
         if not code.co_filename.startswith(("<frozen ", _LIBRARY)) or "-packages" in code.co_filename:
             # Functions that were sent by value are not in an imported module.
-            is_own = names.get("__spec__") is None or _is_own(names.get("__file__"), os.getcwd())
+            is_own = namespace.get("__spec__") is None or _is_own(namespace.get("__file__"), os.getcwd())
         frames = frames.tb_next
     return is_own
 
@@ -174,11 +185,11 @@ def _is_from_import(kind, error, frames, folder):
         return True
     code = None
     while frames is not None:
-        code, names = frames.tb_frame.f_code, frames.tb_frame.f_globals
+        code, namespace = frames.tb_frame.f_code, frames.tb_frame.f_globals
         # Functions of the program are not in a module's frame, and code that it runs by exec has no file.
-        if code.co_name == "<module>" and names.get("__name__") != "__main__":
+        if code.co_name == "<module>" and namespace.get("__name__") != "__main__":
             # Python 2 has already cleared the namespace.
-            if _is_foreign(names.get("__file__") or code.co_filename, folder):
+            if _is_foreign(namespace.get("__file__") or code.co_filename, folder):
                 return True
         last, frames = frames, frames.tb_next
     if code is None or code.co_filename not in _IMPORT_SYSTEM or issubclass(kind, EnvironmentError):

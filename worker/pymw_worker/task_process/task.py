@@ -9,7 +9,7 @@ import os
 import sys
 import types
 
-from pymw_worker import durable, names, outcome, text
+from pymw_worker import arguments, durable, names, outcome, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.task_process import confinement, leaving
 
@@ -26,20 +26,20 @@ def main(preloaded=()):
     """
     bundle_path, arguments_path, slot = sys.argv[1:4]
     os.environ[names.SLOT_VARIABLE] = slot
-    if confinement.apply(slot, arguments_path, sys.argv[1:3] + sys.argv[4:]):
-        confinement.note_offline()
-    use_own_packages()
-    if names.LAYERS_VARIABLE in os.environ:
-        from pymw_worker.layers import importing
+    card, gpu = None, arguments.gpu(arguments_path)
+    if gpu:
+        from pymw_worker.task_process import graphics
 
-        importing.begin()
+        card = graphics.find(gpu[0], gpu[1], sys.argv[1:])
+    confinement.enter(sys.argv[1:])
     if names.PROCESSORS_VARIABLE in os.environ:
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
     _open_streams()
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     try:
-        outcome.write(os.path.join(slot, names.OUTCOME), **_run(bundle_path, arguments_path, slot, preloaded))
+        result = _run(bundle_path, arguments_path, slot, preloaded, card)
+        outcome.write(os.path.join(slot, names.OUTCOME), **result)
     except EnvironmentError:
         why = text.reason(sys.exc_info()[1])
         sys.stderr.write("pymw worker: the task's files cannot be written: %s\n" % why)
@@ -47,23 +47,17 @@ def main(preloaded=()):
     leaving.end(0)
 
 
-def use_own_packages():
-    """Limit an embedded Python to its own packages.
-
-    On Windows Python also looks in the folders that other programs have registered for its version.
-    """
-    if os.name == "nt" and getattr(getattr(sys, "flags", None), "no_user_site", 0):
-        own = os.path.join(sys.prefix, "")
-        sys.path[1:] = [path for path in sys.path[1:] if os.path.join(path, "").startswith(own)]
-
-
-def _run(bundle_path, arguments_path, slot, preloaded):
-    """Run the task; return its outcome as keyword arguments of outcome.write."""
-    from pymw_worker import arguments, reports
+def _run(bundle_path, arguments_path, slot, preloaded, card):
+    """Run the task; return its outcome as keyword arguments of outcome.write. card: from graphics.find."""
+    from pymw_worker import reports
     from pymw_worker.task_process import function
 
     folder = os.getcwd()
     try:
+        if card is not None:
+            from pymw_worker.task_process import graphics
+
+            graphics.take(card, slot)
         called, args, kwargs = function.load(bundle_path, arguments_path, folder, preloaded)
         agreement = arguments.agreement(arguments_path)
         patterns, most = arguments.outputs(arguments_path)

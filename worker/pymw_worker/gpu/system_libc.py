@@ -1,0 +1,53 @@
+"""Linux: runs an embedded Python with the computer's C library, if that is newer than its own.
+
+A card's driver is built for the computer's glibc and libstdc++, and does not load with older ones: Debian
+12's Mesa needs glibc 2.36, and our Python brings 2.34.
+"""
+
+import os
+import re
+import subprocess
+
+from pymw_worker import durable
+from pymw_worker.boinc.init_data import decode
+
+# The Python's RPATH leads to its own copies, so these must be loaded before it looks for them.
+_LIBRARIES = (
+    "libc.so.6 libm.so.6 libdl.so.2 libpthread.so.0 librt.so.1 libutil.so.1 libgcc_s.so.1 libstdc++.so.6"
+).split()
+_SCRIPT = "#!/bin/sh\nexec %s --argv0 %s --preload %s --library-path '$ORIGIN/../lib' %s \"$@\"\n"
+
+
+def write_starter(python, folder):
+    """Write a script that starts a Python in this way; return its path, or None if none is needed.
+
+    python: the path of its program. folder: for the script. Raises EnvironmentError.
+    """
+    root = os.path.dirname(python)
+    own, program = os.path.join(root, "lib", "ld.so"), os.path.join(root, "bin", "python")
+    if not os.path.exists(own):
+        return None
+    named = re.search(
+        "\0(/[!-~]*/ld[!-~]*\\.so[.0-9]*)\0", durable.read_bytes(program, 4096).decode("latin-1")
+    )
+    loader = named and str(named.group(1))
+    if not loader or _version(loader) <= _version(own):
+        return None
+    libraries = [os.path.join(os.path.dirname(os.path.realpath(loader)), name) for name in _LIBRARIES]
+    words = loader, python, " ".join([path for path in libraries if os.path.exists(path)]), program
+    script = _SCRIPT % tuple(["'%s'" % word.replace("'", "'\\''") for word in words])
+    os.mkdir(folder)
+    path = os.path.join(folder, "python")
+    durable.write_in_place(path, getattr(os, "fsencode", str)(script))
+    os.chmod(path, 448)  # 0700
+    return path
+
+
+def _version(loader):
+    """Return the version of a loader of glibc; () if it is missing, or from before 2.33 and --argv0."""
+    try:
+        child = subprocess.Popen([loader, "--version"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    except EnvironmentError:
+        return ()
+    found = re.search("version ([0-9]+)\\.([0-9]+)", decode(child.communicate()[0]))
+    return found and tuple([int(number) for number in found.groups()]) or ()

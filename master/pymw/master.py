@@ -187,6 +187,8 @@ class Master(concurrent.futures.Executor):
                 f'runtime="{options.runtime}" is for volunteers and for the interface "generic": leave it '
                 "out here, where tasks run in the program's own Python"
             )
+        if options.gpu and not self._interface.has_cards:
+            raise FunctionError('the option gpu is for the interfaces "boinc", "multicore" and "generic"')
         work = self._functions.get(fn, options)
         bundle, call = self._interface.prepare(work, args, kwargs)
         task = self._task_class(work, bundle, call, options, self._dispatcher)

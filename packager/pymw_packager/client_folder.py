@@ -113,7 +113,7 @@ def preferences(checkpoint_seconds: int) -> str:
     values = {
         "run_on_batteries": 1,
         "run_if_user_active": 1,
-        "run_gpu_if_user_active": 0,
+        "run_gpu_if_user_active": 1,
         "suspend_cpu_usage": 0,
         "max_ncpus_pct": 100,
         "cpu_usage_limit": 100,

@@ -18,7 +18,7 @@ from pathlib import Path
 from pymw_packager import subprocesses
 from pymw_packager.errors import MissingToolError, PackagerError
 
-OPTIONS = ("--allow_multiple_clients", "--no_gpus", "--no_info_fetch", "--skip_cpu_benchmarks")
+OPTIONS = ("--allow_multiple_clients", "--no_info_fetch", "--skip_cpu_benchmarks")
 START_SECONDS = 30.0
 # A client gives its applications 60 s to obey `quit`, kills them, and waits 5 s more.
 STOP_SECONDS = 70.0
@@ -38,14 +38,17 @@ class ClientProcess:
         options: more options for the client, besides those that isolate it.
         prefix: a command that runs the client elsewhere, such as in a chroot. It must start the client in
             `folder`, and must end it when its standard input is closed.
+        gpus: whether it looks for graphics cards, and uses them.
 
     Raises:
         MissingToolError: `boinc` or `boinccmd` is not installed.
     """
 
-    def __init__(self, folder: Path, options: Sequence[str] = (), prefix: Sequence[str] = ()) -> None:
+    def __init__(
+        self, folder: Path, options: Sequence[str] = (), prefix: Sequence[str] = (), gpus: bool = False
+    ) -> None:
         self.folder = folder.absolute()
-        self._options = (*OPTIONS, *options)
+        self._options = (*OPTIONS, *options, *([] if gpus else ["--no_gpus"]))
         self._prefix = tuple(prefix) or dies_with_us()
         self._process: subprocess.Popen[bytes] | None = None
         self._port = 0

@@ -90,6 +90,9 @@ class Interface(OriginalMethods, ABC):
     has_runtimes: bool = False
     """Whether tasks may run outside a Python process (the option runtime)."""
 
+    has_cards: bool = False
+    """Whether it gives graphics cards to tasks (the option gpu)."""
+
     on_volunteers: bool = False
     """Whether tasks run on other people's computers, which get no secrets and no environment variables."""
 

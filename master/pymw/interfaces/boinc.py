@@ -53,7 +53,7 @@ class BOINCInterface(Interface):
     """Sends tasks to the volunteers of a project."""
 
     any_python = True
-    has_runtimes = on_volunteers = shares_arguments = True
+    has_cards = has_runtimes = on_volunteers = shares_arguments = True
     job_seconds: float = 600.0
     """Target run time in seconds for jobs with calls of a map."""
     message_seconds: float = 60.0

@@ -79,6 +79,26 @@ class Refusals:
             "server, or serve an embedded project with a newer PyMW"
         )
 
+    def of_card(self, options: Options) -> InterfaceError | None:
+        """Return why a task cannot have its graphics card, or cannot run without one; None if it can."""
+        if not options.gpu and self._backend.learns:
+            return None
+        kinds, memory = self._backend.cards()
+        if options.gpu in kinds and (memory is None or (options.gpu_memory or 0) <= memory):
+            return None
+        if not options.gpu:
+            return InterfaceError(f'all tasks of this project get a graphics card: set gpu="{kinds[0]}"')
+        if self._backend.learns:
+            return InterfaceError(
+                "the project's server or its app versions are too old for the option gpu: restart it with a "
+                "newer PyMW, and build new versions with pymw-package"
+            )
+        least = f" --gpu-memory {options.gpu_memory}" if options.gpu_memory else ""
+        return InterfaceError(
+            f"the project does not offer such a graphics card: run pymw_setup --upgrade --gpu {options.gpu}"
+            f"{least} on its server"
+        )
+
     def _of_runtime(self, runtime: str) -> PyMWError | None:
         if self._backend.offers_runtime(runtime):
             return None
@@ -200,6 +220,8 @@ class JobMaker:
         options = task.options
         agreement = options.agreement or self.agreement
         quorum, outputs = self.demand.min_quorum, options.outputs
+        if no_card := self._refusals.of_card(options):
+            return no_card
         try:
             plan = self._environments.plan(bundle, options)
         except InterfaceError as error:
@@ -254,6 +276,7 @@ class JobMaker:
             timeout=task.options.timeout,
             outputs=task.options.outputs,
             most=demand.disk,
+            gpu=task.options.card,
         )
         return Job(
             name=name,
@@ -274,6 +297,8 @@ class JobMaker:
                 by_program=agreements.kind_of(agreement) == agreements.FUNCTION,
                 sends_files=bool(task.options.outputs),
                 runtime=task.options.runtime,
+                gpu=task.options.gpu,
+                gpu_memory=task.options.gpu_memory or 0,
             ),
         )
 

@@ -52,7 +52,8 @@ class Environments:
                 self._known, self._plans = known, {}
         if code.digest not in self._imports:
             self._imports[code.digest] = installed_imports(code)
-        key = self._imports[code.digest], options.packages, options.environment, code.python
+        packages = (*options.packages, *_for_card(code, options))
+        key = self._imports[code.digest], packages, options.environment, code.python
         if key not in self._plans:
             from pymw_packager.layers.planner import Planner
 
@@ -61,6 +62,15 @@ class Environments:
             except PackagerError as error:
                 raise InterfaceError(f"the task's environment cannot be used: {error}".rstrip(".")) from error
         return self._plans[key]
+
+
+def _for_card(code: CodeBundle, options: Options) -> list[str]:
+    """Return the packages that pymw_worker.gpu imports for a task, unless the user has stated all."""
+    if not options.gpu or isinstance(options.environment, str):
+        return []
+    needed = ["wgpu"] * (options.gpu == "webgpu") + ["pyopencl"] * (b"opencl_context" in code.data)
+    named = {re.split(r"[^\w.-]", request.strip().lower())[0] for request in options.packages}
+    return [name for name in needed if name not in named]
 
 
 def completed(code: CodeBundle, plan: Plan) -> CodeBundle:

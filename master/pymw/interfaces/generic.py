@@ -25,6 +25,7 @@ from pymw_worker.arguments import Live
 from pymw.errors import InterfaceError, ModuleMissing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.cards import LocalCards
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
@@ -72,7 +73,7 @@ def _unpacked(app_version: Path, folder: Path) -> Path:
 class GenericInterface(Interface):
     """Runs each task in a new process, in the worker that volunteers run, under any Python."""
 
-    has_runtimes = shares_arguments = True
+    has_cards = has_runtimes = shares_arguments = True
 
     def __init__(
         self,
@@ -106,6 +107,8 @@ class GenericInterface(Interface):
         self._environments = environments.Environments(of_this_computer, "pymw-package")
         self._lock = threading.Lock()
         self._idle = list(range(num_workers))
+        self._cards = LocalCards(num_workers, self._python)
+        self._waiting: list[Task] = []  # for a worker with a graphics card
         self._residents: dict[int, ResidentWorker] = {}
         self._tasks: dict[int, Task] = {}  # by worker; a worker that is busy without one was told to stop
         self._folder = TemporaryFolder()
@@ -129,7 +132,7 @@ class GenericInterface(Interface):
 
     def room(self) -> int:
         """Return how many workers have nothing to do."""
-        return len(self._idle)
+        return max(0, len(self._idle) - len(self._waiting))
 
     def get_available_workers(self) -> list[Any]:
         """Return the numbers of the workers that have nothing to do."""
@@ -137,10 +140,23 @@ class GenericInterface(Interface):
             return list(self._idle)
 
     def start(self, tasks: list[Task]) -> None:
-        """Hand each task to an idle worker."""
-        for task in tasks:
+        """Hand each task to an idle worker, as soon as one has the graphics card that it needs."""
+        with self._lock:
+            self._waiting += tasks
+            waiting = list(self._waiting)
+        for task in waiting:
+            try:
+                workers = self._cards.of(task.options) if task.options.gpu else range(self._number)
+            except InterfaceError as error:
+                self.cancel(task)
+                self.listener.ended([(task, Ending(ending.REFUSED, error=error))])
+                continue
             with self._lock:
-                number = task.worker if task.worker in self._idle else self._idle[0]
+                idle = [number for number in self._idle if number in workers]
+                if not idle or task not in self._waiting:
+                    continue
+                number = task.worker if task.worker in idle else idle[0]
+                self._waiting.remove(task)
                 self._idle.remove(number)
                 self._tasks[number] = task
             if not self.listener.started(task, number):
@@ -154,9 +170,17 @@ class GenericInterface(Interface):
                 reason = f"the worker cannot be started with {self._python}: {error.strerror or error}"
                 self._ended(number, Ending(ending.REFUSED, error=InterfaceError(reason)))
 
+    def no_task(self) -> bool:
+        self.start([])
+        return False
+
+    def no_match(self) -> bool:
+        return self.no_task()
+
     def cancel(self, task: Task) -> None:
         """Stop a task; its worker stays."""
         with self._lock:
+            self._waiting = [other for other in self._waiting if other is not task]
             number = self._worker_of(task)
             resident = self._residents.get(number)
             self._tasks.pop(number, None)
@@ -169,6 +193,7 @@ class GenericInterface(Interface):
             residents = list(self._residents.values())
             self._residents.clear()
             self._tasks.clear()
+            self._waiting.clear()
         for resident in residents:
             resident.end()
         for resident in residents:
@@ -227,6 +252,8 @@ class GenericInterface(Interface):
         assert task.bundle is not None
         folder = self._made_folder()
         options = self._runtime_options(task, folder) if task.options.runtime else []
+        if task.options.gpu:
+            options.append(f"--card={self._cards.of(task.options)[number].line()}")
         if task.options.environment or task.options.packages:
             plan = self._environments.plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
@@ -246,6 +273,7 @@ class GenericInterface(Interface):
                 live=Live(output=task.options.live_output),
                 outputs=task.options.outputs,
                 timeout=task.options.timeout,
+                gpu=task.options.card,
             )
             (resident.folder / names.ARGUMENTS).write_bytes(arguments)
         with self._lock:

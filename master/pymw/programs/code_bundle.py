@@ -186,13 +186,15 @@ class CodeBundle:
         outputs: tuple[str, ...] = (),
         most: int | None = None,
         timeout: float | None = None,
+        gpu: tuple[str, int] | None = None,
     ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
         task, run: the master's names of the task and its run. compress: for sending over a network. network:
         whether volunteers' computers should let the task use it. agreement: when results agree, as written by
         tasks/agreement.py. live: the messages that the program wants while the task runs. outputs, most:
-        which files to return, and their maximum total bytes. timeout: the time limit in seconds.
+        which files to return, and their maximum total bytes. timeout: the time limit in seconds. gpu: as
+        Options.card.
         """
         return bytes(
             arguments.pack(
@@ -207,6 +209,7 @@ class CodeBundle:
                 outputs,
                 most,
                 timeout,
+                gpu,
             )
         )
 

@@ -17,6 +17,7 @@ from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
 from pymw_worker import bundle
 from pymw_worker.errors import FormatError
+from pymw_worker.gpu.cards import TITLES
 
 from pymw.tasks import agreement, checks, file_names
 from pymw.tasks.agreement import Agreement
@@ -110,6 +111,15 @@ def _runtime(name: str, value: Any) -> str:
     return value
 
 
+def _gpu(name: str, value: Any) -> str:
+    if value is None or value is False:
+        return ""
+    if not isinstance(value, str) or value.lower() not in ("", *TITLES):
+        error = ValueError if isinstance(value, str) else TypeError
+        raise error(f'{name} is {value!r}: it must be "opencl", "webgpu", "cuda" or None')
+    return value.lower()
+
+
 def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> None:
     """Check the other options of a task in the runtime. Raises ValueError for unsupported ones."""
     if network:
@@ -163,6 +173,9 @@ class Options:
         cores: Processors that it uses at once; None: 1, or as set_boinc_args says. For boinc and multicore.
         runtime: Where it runs: "wasi" is PyMW's own Python, which computes the same bits on all computers
             (docs/wasi.md); "" a normal Python. For boinc and generic.
+        gpu: The task needs a graphics card for "opencl", "webgpu" or "cuda", and has it to itself
+            (docs/gpu.md). For boinc, multicore and generic.
+        gpu_memory: Bytes of memory that this card must have.
 
     Raises:
         TypeError, ValueError: An option has a wrong type or value.
@@ -194,12 +207,20 @@ class Options:
     packages: tuple[str, ...] = _option((), _packages)
     environment: str | bool | None = _option(None, _environment)
     in_place: bool = _option(False, checks.flag)
+    gpu: str = _option("", _gpu)
+    gpu_memory: int | None = _option(None, checks.nbytes)
 
     def __post_init__(self) -> None:
         for name, check in _CHECKS.items():
             value = getattr(self, name)
             if value is not _DEFAULTS[name]:
                 object.__setattr__(self, name, check(name, value))
+        if self.gpu_memory and not self.gpu:
+            raise ValueError(
+                'gpu_memory is for tasks with a graphics card: set gpu="opencl", "webgpu" or "cuda"'
+            )
+        if self.gpu and self.runtime:
+            raise ValueError(f'gpu="{self.gpu}" does not go with runtime="wasi": tasks there reach no card')
         if self.runtime:
             _check_for_wasi(self.network, self.cores, self.memory)
 
@@ -207,6 +228,11 @@ class Options:
     def code(self) -> tuple[Any, ...]:
         """The options that a function's code bundle depends on: tasks that differ in others share one."""
         return self.portable, self.python, self.modules, self.dep_funcs, self.files, self.runtime
+
+    @property
+    def card(self) -> tuple[str, int] | None:
+        """The options gpu and gpu_memory, as an arguments file has them; None without a card."""
+        return (self.gpu, self.gpu_memory or 0) if self.gpu else None
 
     def to_keep(self) -> dict[str, Any]:
         """Return what `from_kept` makes these options of, for a file; without what the code bundle has."""
@@ -265,6 +291,8 @@ class TaskOptions(TypedDict, total=False):
     packages: str | Iterable[str]
     environment: str | PathLike[str] | bool | None
     in_place: bool
+    gpu: str | None
+    gpu_memory: float | None
 
 
 _CHECKS: dict[str, Callable[[str, Any], Any]] = {

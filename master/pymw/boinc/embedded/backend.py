@@ -54,6 +54,9 @@ class EmbeddedBackend(Backend):
     def sends_files(self) -> bool:
         return self._project.sends_files()
 
+    def cards(self) -> tuple[Sequence[str], int | None]:
+        return self._project.gpus(), None
+
     def pythons(self) -> Sequence[Pythons]:
         return self._project.pythons()
 

@@ -3,7 +3,7 @@
     pymw_project.toml      settings, for the owner to edit
     project.sqlite         accounts, computers, jobs (with -wal and -shm while it is open)
     server.lock            held by the one server
-    layers.lock            held by it too, unless it is from before layers
+    jobs.lock              held by it too, unless it is from before layers and graphics cards
     backup.lock            held while a backup is written
     keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
                            account keys owner_key and volunteer_key
@@ -72,9 +72,9 @@ class Layout:
         return self.folder / "server.lock"
 
     @property
-    def layers_lock(self) -> Path:
-        """Held by a server that can read jobs with layers."""
-        return self.folder / "layers.lock"
+    def jobs_lock(self) -> Path:
+        """Held by a server that can read jobs with layers and graphics cards."""
+        return self.folder / "jobs.lock"
 
     @property
     def backup_lock(self) -> Path:
@@ -127,8 +127,8 @@ class Layout:
         return _is_held(self.lock)
 
     def has_older_server(self) -> bool:
-        """Return whether a server of an earlier PyMW still runs, which a job with layers would stop."""
-        return self.is_served() and not _is_held(self.layers_lock)
+        """Return whether a server of an earlier PyMW still runs, which our newer jobs would stop."""
+        return self.is_served() and not _is_held(self.jobs_lock)
 
     def is_copied(self) -> bool:
         """Return whether a backup is being written: until it is complete, no file may be removed."""

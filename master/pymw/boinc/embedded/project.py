@@ -244,6 +244,12 @@ class Project:
         with self._reading() as db:
             return app_versions.targets(db, self._layout)
 
+    def gpus(self) -> tuple[str, ...]:
+        """Return the values of the option gpu that its server and its app versions support."""
+        with self._reading() as db:
+            versions = app_versions.all_versions(db)
+        return ("",) if self._layout.has_older_server() else app_versions.gpus(self._layout, versions)
+
     def sends_files(self) -> bool:
         """Return whether volunteers get a worker that supports output files."""
         with self._reading() as db:

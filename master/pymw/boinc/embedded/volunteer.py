@@ -29,13 +29,15 @@ _FLAGS = "<sched_op_debug>1</sched_op_debug><file_xfer_debug>1</file_xfer_debug>
 class Volunteer(ClientProcess):
     """A client in its own folder, which attaches to a project when it starts."""
 
-    def __init__(self, folder: Path, url: str, key: str, ncpus: int = 1, prefix: Sequence[str] = ()) -> None:
+    def __init__(
+        self, folder: Path, url: str, key: str, ncpus: int = 1, prefix: Sequence[str] = (), gpus: bool = False
+    ) -> None:
         """Make the client's folder. Raises MissingToolError, OSError.
 
-        url: of the project. key: of an account there; "" to attach to nothing. ncpus: tasks at once. prefix:
-        as in ClientProcess.
+        url: of the project. key: of an account there; "" to attach to nothing. ncpus: tasks at once. prefix,
+        gpus: as in ClientProcess.
         """
-        super().__init__(folder, _RETRY_DELAYS, prefix)
+        super().__init__(folder, _RETRY_DELAYS, prefix, gpus)
         self.url = url
         folder.mkdir(parents=True)
         password = folder / client_folder.PASSWORD_FILE

@@ -99,6 +99,8 @@ class Job:
             alike=demand.alike,
             by_program=demand.by_program,
             runtime=demand.runtime,
+            gpu=demand.gpu,
+            gpu_memory=demand.gpu_memory,
             platforms=self.platforms,
         )
 
@@ -197,6 +199,10 @@ class Backend(ABC):
     def offers_runtime(self, runtime: str) -> bool:
         """Return whether there are app versions with this runtime; "" is a normal Python."""
         return True
+
+    def cards(self) -> tuple[Sequence[str], int | None]:
+        """Return the values that the options gpu ("" for no card) and gpu_memory (at most) may have."""
+        return ("",), None
 
     def pythons(self) -> Sequence[Pythons]:
         """Return the Pythons of the volunteers' app versions; empty if the project does not report them."""
@@ -313,6 +319,9 @@ class DescribedBackend(Backend):
 
     def offers_runtime(self, runtime: str) -> bool:
         return runtime in self._facts.runtimes
+
+    def cards(self) -> tuple[Sequence[str], int | None]:
+        return self._facts.gpus, self._facts.gpu_memory
 
     def pythons(self) -> Sequence[Pythons]:
         """Return the Pythons of the app versions that pymw_setup built."""

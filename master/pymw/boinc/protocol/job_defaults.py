@@ -35,6 +35,7 @@ class Demand:
         by_program: whether the program compares results that are not equal: see Backend.comparisons.
         sends_files: whether the task has output files, whose bytes count as `disk`.
         runtime: where it runs, as in Workunit.
+        gpu, gpu_memory: its graphics card, as in Workunit.
     """
 
     target_nresults: int = 1
@@ -51,6 +52,8 @@ class Demand:
     by_program: bool = False
     sends_files: bool = False
     runtime: str = ""
+    gpu: str = ""
+    gpu_memory: int = 0
 
     def changed(self, **changes: Any) -> Demand:
         """Return the demand with some values changed; None leaves a value unchanged.

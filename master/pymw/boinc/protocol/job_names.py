@@ -10,12 +10,16 @@ from pathlib import Path, PureWindowsPath
 from typing import Any
 
 from pymw_packager.names import WASI
+from pymw_worker.gpu.cards import AMD, APPLE, INTEL, NVIDIA
 
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]{0,199}")
 
 REMOTE_PREFIX = "pymw_remote_"
 REMOTE_FILE = re.compile(REMOTE_PREFIX + "(?:bundle|arguments)_[0-9a-f]{32}")
 MULTITHREADED = "pymw_mt"  # the number of cores follows
+GRAPHICS = "pymw_gpu"
+# How plan classes name the types of cards. Not "ati": clients take such a class to need AMD's old CAL.
+VENDORS = {NVIDIA: "nvidia", AMD: "amd", INTEL: "intel_gpu", APPLE: "apple_gpu"}
 _PREFIX = "pymw_"
 _LONGEST = 40
 _KERNELS = ("ipykernel_launcher", "colab_kernel_launcher")  # programs that run notebooks
@@ -33,8 +37,6 @@ def remote_file(kind: str, data: bytes) -> str:
 
 
 # Names of plan classes: BOINC treats each as a separate app version, even with the same files.
-#
-# A class for graphics processors would get a separate prefix beside this one.
 
 
 def plan_class(cores: int) -> str:
@@ -42,9 +44,19 @@ def plan_class(cores: int) -> str:
     return f"{MULTITHREADED}{cores}" if cores > 1 else ""
 
 
+def card_class(kind: str, card: str, cores: int, megabytes: int = 0) -> str:
+    """Return the plan class of tasks with a graphics card.
+
+    kind: the option gpu; clients check that the card has the "opencl" or "cuda" of a class's name
+    (client/client_types.cpp). card: the client's type of it. megabytes: that it must have, if the class says.
+    """
+    vendor = VENDORS.get(card) or hashlib.sha256(card.encode()).hexdigest()[:8]
+    return f"{GRAPHICS}_{kind}_{vendor}" + f"_{megabytes}mb" * (megabytes > 0) + f"_mt{cores}" * (cores > 1)
+
+
 def is_plan_class(plan_class: str) -> bool:
     """Return whether app versions of a plan class may come from pymw_setup."""
-    return plan_class in ("", WASI) or plan_class.startswith(MULTITHREADED)
+    return plan_class in ("", WASI) or plan_class.startswith((MULTITHREADED, GRAPHICS))
 
 
 def label(run: str | os.PathLike[str] | None) -> str:

@@ -28,6 +28,7 @@ MOST_FPOPS = 1e17
 VERSION = "version"  # one of the values of Workunit.alike
 
 _BOUNDS = ("max_nbytes", "delay_bound", "rsc_fpops_est", "rsc_fpops_bound", "memory_bound", "disk_bound")
+_ADDED = {"alike": False, "by_program": False, "cores": 1, "runtime": "", "gpu": "", "gpu_memory": 0}
 
 # Clients keep sticky files forever, unless the server limits the time after their last use.
 STICKY_SECONDS = 14 * 86400
@@ -108,6 +109,7 @@ class Workunit:
         by_program: whether the program that submitted it decides which results agree, if they are not equal.
         runtime: the one that the app version must have; "" for a Python. Its replicas go to any platforms.
         platforms: only app versions of these may run it; empty: all may.
+        gpu, gpu_memory: what its graphics card must be for, "" if it needs none; and its least bytes.
     """
 
     name: str
@@ -130,6 +132,8 @@ class Workunit:
     by_program: bool = False
     runtime: str = ""
     platforms: tuple[str, ...] = ()
+    gpu: str = ""
+    gpu_memory: int = 0
 
     def on(self, platform: str) -> Workunit:
         """Return it with only the inputs for the app version of a platform."""
@@ -188,7 +192,7 @@ class Workunit:
     def text(self) -> str:
         """Return the workunit as JSON. Equal workunits have equal texts."""
         fields = asdict(self)
-        for name, usual in (("alike", False), ("by_program", False), ("cores", 1), ("runtime", "")):
+        for name, usual in _ADDED.items():
             if fields[name] == usual:  # the text stays as it was before the field existed, for resubmissions
                 del fields[name]
         for part in (fields, *fields["inputs"]):

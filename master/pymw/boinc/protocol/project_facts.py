@@ -115,6 +115,8 @@ class Facts:
         cores: of each task; ANY_CORES if programs choose.
         runtimes: where tasks may run; "" is a normal Python.
         targets: the app versions that its computers get.
+        gpus: the values that the option gpu may have; "" is no card.
+        gpu_memory: bytes that each task's card has at least; None if programs choose.
     """
 
     app: str
@@ -127,6 +129,8 @@ class Facts:
     cores: int = 1
     runtimes: tuple[str, ...] = ("",)
     targets: tuple[Target, ...] = ()
+    gpus: tuple[str, ...] = ("",)
+    gpu_memory: int | None = None
 
     def can_agree(self, agreement: Agreement) -> bool:
         """Return whether the project can check that results agree in this way."""
@@ -140,7 +144,7 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        for name, value in {**usual, "targets": ()}.items():
+        for name, value in {**usual, "targets": (), "gpus": ("",), "gpu_memory": None}.items():
             if content[name] == value:
                 del content[name]
         return json.dumps(content, indent=2) + "\n"
@@ -186,6 +190,11 @@ def parse(data: bytes) -> Facts:
     runtimes = content.get("runtimes", [""])
     if not isinstance(runtimes, list) or not all(isinstance(word, str) for word in runtimes):
         raise ValueError("has runtimes that are not words")
+    gpus, gpu_memory = content.get("gpus", [""]), content.get("gpu_memory")
+    if not isinstance(gpus, list) or not gpus or not all(isinstance(word, str) for word in gpus):
+        raise ValueError("has gpus that are not words")
+    if not isinstance(gpu_memory, int | None):
+        raise ValueError("has a gpu_memory that is not a number of bytes")
     return Facts(
         app,
         tuple(keys),
@@ -197,6 +206,8 @@ def parse(data: bytes) -> Facts:
         cores,
         tuple(runtimes),
         targets.parse(content.get("targets", [])),
+        tuple(gpus),
+        gpu_memory,
     )
 
 

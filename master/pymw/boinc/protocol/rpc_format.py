@@ -49,6 +49,7 @@ def job(workunit: Workunit) -> str:
         f"<alike>{workunit.alike if workunit.alike == VERSION else ''}</alike>\n" if workunit.alike else "",
         "<by_program/>\n" if workunit.by_program else "",
         element("runtime", workunit.runtime) if workunit.runtime else "",
+        element("gpu", workunit.gpu) + element("gpu_memory", workunit.gpu_memory) if workunit.gpu else "",
         _platforms(workunit.platforms),
     )
 
@@ -83,6 +84,8 @@ def read_job(text: str) -> Workunit:
         alike=VERSION if job_fields.get("alike") == VERSION else "alike" in job_fields,
         by_program="by_program" in job_fields,
         runtime=job_fields.name("runtime") if "runtime" in job_fields else "",
+        gpu=job_fields.name("gpu"),
+        gpu_memory=job_fields.integer("gpu_memory", 0, 0, 2**53),
         platforms=tuple(job_fields.get("platforms", "").split()),
     )
 

@@ -154,7 +154,7 @@ class ServerBackend(DescribedBackend):
         stopped = "" if self._home.folder.exists() else waiting_reasons.no_folder(self._home.folder)
         if not stopped and (programs := self._stopped_daemons()):
             stopped = waiting_reasons.no_daemons(programs, self._home.folder)
-        return self._table.reasons(names, self._app, stopped)
+        return self._table.reasons(names, self._app, stopped, self._facts.gpus[0])
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
         """Return which jobs the database or TASK_DIR has. From now on their batches' journals are read."""

@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 import pymysql
 from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.gpu.cards import CUDA, TITLES
 
 from pymw.boinc.protocol import endings, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
@@ -106,11 +107,33 @@ class JobsTable:
                 hosts.setdefault(name, []).append(host)
         return hosts
 
-    def reasons(self, names: Sequence[str], app: int, stopped: str) -> dict[str, Reason]:
-        """Return why jobs have not ended. app: its id. stopped: a sentence about the stopped daemons."""
+    def reasons(self, names: Sequence[str], app: int, stopped: str, gpu: str = "") -> dict[str, Reason]:
+        """Return why jobs have not ended. app: its id. stopped: a sentence about the stopped daemons.
+
+        gpu: what each task's graphics card is for; "" if tasks have none.
+        """
         if stopped:
             return dict.fromkeys(names, Reason("stopped", stopped, True))
-        return waiting_reasons_of(self._rows, names, [name for name, _ in self.app_versions(app)])
+        reasons = waiting_reasons_of(self._rows, names, [name for name, _ in self.app_versions(app)])
+        if gpu and not self._knows_card(gpu):
+            no_card = Reason(
+                "needs",
+                f"no known computer can take it: it needs a graphics card for {TITLES.get(gpu, gpu)}",
+                True,
+            )
+            return {name: no_card if reason.kind == "queue" else reason for name, reason in reasons.items()}
+        return reasons
+
+    def _knows_card(self, gpu: str) -> bool:
+        """Return whether a computer of the last month has a card. Newer servers list cards in `misc`."""
+        columns = (
+            "serialnum, misc" if self._rows("SHOW COLUMNS FROM host LIKE %s", ("misc",)) else "serialnum"
+        )
+        pattern = '[[]CUDA|"nvidia"' + (
+            "" if gpu == CUDA else '|[[](CAL|INTEL|apple_gpu)|"(amd|intel|apple)"'
+        )
+        query = f"SELECT 1 FROM host WHERE rpc_time > %s AND CONCAT_WS(' ', {columns}) REGEXP %s LIMIT 1"
+        return bool(self._rows(query, (time.time() - 30 * DAY, pattern)))
 
     def counts(self, batch: str) -> dict[str, int]:
         """Return how many jobs of a batch are unsent, in_progress, done and failed."""

@@ -19,6 +19,7 @@ from pymw_packager.user_path import user_path
 from pymw.errors import InterfaceError
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.cards import LocalCards
 from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
@@ -45,7 +46,7 @@ class MulticoreInterface(Interface):
     batches.
     """
 
-    in_place = True
+    has_cards = in_place = True
 
     def __init__(self, num_workers: int | None = None, python_loc: str | None = None) -> None:
         """num_workers: None for one a core that this process may use.
@@ -65,6 +66,7 @@ class MulticoreInterface(Interface):
         self._cores = cores.usable() // self.num_workers if self.num_workers > 1 else math.inf
         self.origin = {"name": "multicore", "num_workers": num_workers}
         self._pool = WorkerPool(self.num_workers)
+        self._cards = LocalCards(self.num_workers)
         self._loop: Loop | None = None
         self._data = Store(lambda: str(self._pool.scratch.path))
         self._environment: dict[str, str] = {}
@@ -181,8 +183,15 @@ class MulticoreInterface(Interface):
         if refused := [task for task in tasks if task.options.cores and task.options.cores > most]:
             tasks = [task for task in tasks if task not in refused]
             self.listener.ended([(task, self._refusal(task)) for task in refused])
+        cards = {}
+        for task in [task for task in tasks if task.options.gpu]:
+            try:
+                cards[task] = self._cards.of(task.options)
+            except InterfaceError as error:
+                tasks = [other for other in tasks if other is not task]
+                self.listener.ended([(task, Ending(ending.REFUSED, error=error))])
         with self._pool.lock:
-            self._pool.add(tasks)
+            self._pool.add(tasks, cards)
         self._feed()
 
     def cancel(self, task: Task) -> None:

@@ -195,7 +195,7 @@ class Loop:
         process = None
         ended: Reports = []
         try:
-            process = Process(self._environment, pool.settings)
+            process = Process(self._environment, pool.settings, worker.card)
         except Exception as error:  # including errors from pickling the initializer's arguments
             how = f"could not be started ({error or type(error).__name__})"
         with pool.lock:

@@ -11,7 +11,10 @@ import sys
 import time
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
+from pymw_worker import names
+from pymw_worker.gpu import cards
 from pymw_worker.posix import census
 from pymw_worker.supervisor.process import describe
 
@@ -26,8 +29,15 @@ _MAX_GROWTH = 300_000_000  # bytes, as in loky
 class Process:
     """A worker process. pid: its number, which is also that of its process group."""
 
-    def __init__(self, environment: dict[str, str], settings: Settings) -> None:
-        """Start it; it is ready when it takes its first batch. Raises the exceptions of launching.start."""
+    def __init__(self, environment: dict[str, str], settings: Settings, card: Any = None) -> None:
+        """Start it; it is ready when it takes its first batch. Raises the exceptions of launching.start.
+
+        card: the graphics card of its tasks, if any.
+        """
+        self.card = card
+        if card is not None:
+            own = {**cards.environment(card, environment), names.CARD_VARIABLE: card.line()}
+            environment = {**environment, **own}
         self.served = 0  # batches that were sent to it
         self.was_killed = False
         self._first_size = 0  # bytes of memory after the first batch

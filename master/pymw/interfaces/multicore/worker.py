@@ -6,6 +6,8 @@ It stays when its process is replaced.
 from __future__ import annotations
 
 import pickle
+from collections.abc import Mapping
+from typing import Any
 
 from pymw_worker import bundle, container
 
@@ -33,12 +35,24 @@ class Entry:
     number: its position in the order of arrival. batch: its batch, None while it waits. position: its
     position among its worker's tasks. told: whether the listener knows that it has started. worker: name of
     the worker that must run it, None for any. is_special: whether not every worker can run it at every
-    moment. late: how it ends, once it has exceeded its time limit.
+    moment. late: how it ends, once it has exceeded its time limit. cards: as LocalCards.of returns them,
+    if it needs one.
     """
 
-    __slots__ = ("batch", "is_special", "late", "number", "position", "task", "told", "wanted", "worker")
+    __slots__ = (
+        "batch",
+        "cards",
+        "is_special",
+        "late",
+        "number",
+        "position",
+        "task",
+        "told",
+        "wanted",
+        "worker",
+    )
 
-    def __init__(self, task: Task, number: int) -> None:
+    def __init__(self, task: Task, number: int, cards: Mapping[int, Any] | None = None) -> None:
         self.task = task
         self.number = number
         self.batch: Batch | None = None
@@ -46,9 +60,12 @@ class Entry:
         self.told = False
         self.wanted = True
         self.late: Ending | None = None
-        self.worker: str | None = task.worker
+        self.cards = cards
+        self.worker: str | None = None if cards else task.worker
         options = task.options
-        self.is_special = options.fresh or options.timeout is not None or task.worker is not None
+        self.is_special = (
+            options.fresh or options.timeout is not None or task.worker is not None or bool(cards)
+        )
 
 
 class Batch:
@@ -114,6 +131,7 @@ class Worker:
     def __init__(self, number: int, scratch: TemporaryFolder) -> None:
         self.name = f"worker {number}"
         self.process: Process | None = None
+        self.card: Any = None  # the graphics card that its next process gets, if any
         self.is_wanted = False  # whether to start a process
         self.is_worn = False  # whether to replace the process, for a task that needs a fresh one
         self.batches: list[Batch] = []

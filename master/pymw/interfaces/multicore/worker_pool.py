@@ -11,9 +11,11 @@ import pickle
 import threading
 import time
 from collections import deque
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
+from typing import Any
 
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
@@ -66,10 +68,10 @@ class WorkerPool:
         self._backlog: list[tuple[float, int, Entry]] = []
         self._numbers = count()
 
-    def add(self, tasks: list[Task]) -> None:
-        """Queue tasks."""
+    def add(self, tasks: list[Task], cards: Mapping[Task, Mapping[int, Any]]) -> None:
+        """Queue tasks. cards: for those that need a graphics card, as LocalCards.of returns them."""
         for task in tasks:
-            entry = self.entries[task] = Entry(task, next(self._numbers))
+            entry = self.entries[task] = Entry(task, next(self._numbers), cards.get(task) if cards else None)
             self._put(entry)
 
     def drop(self, task: Task) -> None:
@@ -204,6 +206,13 @@ class WorkerPool:
         options = entry.task.options
         if entry.worker not in (None, worker.name):
             return False
+        if entry.cards and worker.process is not None:
+            card = entry.cards.get(self.workers.index(worker))
+            if card is not None and card is not worker.process.card:
+                # Drivers read their variables once, so only a new process can have another card.
+                worker.card, worker.is_worn = card, True
+            if card is None or worker.is_worn:
+                return False
         if options.fresh and worker.process is not None and worker.process.served:
             # Replace one process, unless another one is about to be replaced.
             if not any(other.is_worn or other.is_wanted for other in self.workers):
@@ -221,7 +230,8 @@ class WorkerPool:
             self.printed.append((kind, bytes(view[1:])))
             return []
         if kind == pool_batch.FACTS:
-            worker.facts = pickle.loads(view[1:])
+            card = worker.process and worker.process.card
+            worker.facts = {**pickle.loads(view[1:]), **(card.facts() if card else {})}
             return []
         if kind == pool_batch.BROKEN:  # it ends by itself, after sending what it has put into queues
             reason = bytes(view[1:]).decode("utf-8", "replace")

@@ -15,6 +15,7 @@ from pymw_packager import launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets as described
 from pymw_platforms import PlatformError
+from pymw_worker.gpu.cards import TITLES
 
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol import code_signing
@@ -213,8 +214,17 @@ def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
 
     Computers with other versions refuse tasks with output files. versions: newest first.
     """
+    return _any_has(layout, versions, "outputs.")
+
+
+def gpus(layout: Layout, versions: Sequence[AppVersion]) -> tuple[str, ...]:
+    """Return the values of the option gpu that the newest versions support, in the same way."""
+    return ("", *TITLES) if _any_has(layout, versions, "gpu/") else ("",)
+
+
+def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
     archives = [file.name for version in newest(versions) for file in version.files if _is_worker(file.name)]
-    return not archives or any(_sends_files(layout.download(name)) for name in archives)
+    return not archives or any(_has(layout.download(name), module) for name in archives)
 
 
 def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -> list[AppVersion]:
@@ -250,10 +260,10 @@ def _is_worker(name: str) -> bool:
 
 
 @functools.lru_cache(maxsize=100)
-def _sends_files(archive: Path) -> bool:
+def _has(archive: Path, module: str) -> bool:
     try:
         with zipfile.ZipFile(archive) as worker:
-            return any(name.startswith("pymw_worker/outputs.") for name in worker.namelist())
+            return any(name.startswith(f"pymw_worker/{module}") for name in worker.namelist())
     except (OSError, zipfile.BadZipFile):
         return False
 

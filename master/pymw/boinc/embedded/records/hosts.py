@@ -6,6 +6,7 @@ import json
 import sqlite3
 from dataclasses import dataclass
 
+from pymw.boinc.embedded.scheduling import cards
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol.statuses import Outcome, State
@@ -19,7 +20,7 @@ UPDATE host SET sent_that_day = CASE WHEN day = ? THEN sent_that_day ELSE 0 END 
 _LOOKS = ("domain_name", "address", "os", "ncpus", "memory")
 _COLUMNS = (
     "rpc_seqno, last_rpc, cpid, domain_name, platform, platforms, os, client, ncpus, fpops, memory, address, "
-    "processors, lent_disk, lent_memory"
+    "processors, lent_disk, lent_memory, cards"
 )
 # A client that gets a new host id counts its requests from 0 again. If it had one before, it may also take a
 # new CPID (client: cs_scheduler.cpp); until its next request, the stored CPID has this prefix.
@@ -208,7 +209,7 @@ def _values(
     return (
         *(seqno, now, cpid, computer.domain_name, platform, " ".join(request.platforms)),
         *(computer.os, request.client, computer.ncpus, computer.fpops, computer.memory, address),
-        *(computer.processors, computer.lent_disk, computer.lent_memory),
+        *(computer.processors, computer.lent_disk, computer.lent_memory, cards.to_text(computer.cards)),
     )
 
 
@@ -216,7 +217,7 @@ def _insert(
     db: sqlite3.Connection, request: SchedulerRequest, account: int, address: str, now: float
 ) -> Host:
     identity = db.execute(
-        f"INSERT INTO host (account, created, {_COLUMNS}) VALUES ({','.join('?' * 17)})",
+        f"INSERT INTO host (account, created, {_COLUMNS}) VALUES ({','.join('?' * 18)})",
         (account, now, *_values(request, address, _FIRST_SEQNO, now, True)),
     ).lastrowid
     assert identity is not None
@@ -232,7 +233,7 @@ def _update(
     now: float,
     assigned: bool = False,
 ) -> Host:
-    computer, marks = request.computer, ",".join("?" * 15)
+    computer, marks = request.computer, ",".join("?" * 16)
     seqno = _FIRST_SEQNO if assigned else request.rpc_seqno
     values = (*_values(request, address, seqno, now, assigned), row["id"])
     db.execute(f"UPDATE host SET ({_COLUMNS}) = ({marks}) WHERE id = ?", values)

@@ -204,6 +204,18 @@ WHEN NEW.received IS NOT NULL AND OLD.received IS NULL AND NEW.{_COUNTED} BEGIN
     DELETE FROM minutely WHERE minute < NEW.received / 60 - {KEPT_MINUTES};
 END;
 """
+# Results for graphics cards wait in a separate queue: neither kind must hide the other. `card` is "" for
+# processors, cards.ANY until a result is sent, and then the type of its card.
+_CARDS = f"""
+ALTER TABLE host ADD COLUMN cards TEXT NOT NULL DEFAULT '';
+CREATE INDEX host_cards ON host (last_rpc) WHERE cards != '';
+ALTER TABLE result ADD COLUMN card TEXT NOT NULL DEFAULT '';
+CREATE INDEX result_queue ON result (card, retry, id) WHERE {_UNSENT};
+CREATE TRIGGER result_for_card AFTER INSERT ON result
+WHEN (SELECT instr(job, '"gpu":') FROM workunit WHERE id = NEW.workunit) BEGIN
+    UPDATE result SET card = '*' WHERE id = NEW.id;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -244,6 +256,7 @@ CREATE TABLE IF NOT EXISTS notice (
     "result.problem": "ALTER TABLE result ADD COLUMN problem TEXT NOT NULL DEFAULT '';",
     "result_problem_of_host": _PROBLEMS,
     "minutely_received": _LIVE,
+    "result_for_card": _CARDS,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

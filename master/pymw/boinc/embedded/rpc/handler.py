@@ -204,6 +204,7 @@ class RemoteHandler:
             output_files=app_versions.send_files(self._layout, versions),
             cores=ANY_CORES,
             runtimes=("", WASI),
+            gpus=app_versions.gpus(self._layout, versions),
             targets=app_versions.targets(db, self._layout),
         ).text()
 

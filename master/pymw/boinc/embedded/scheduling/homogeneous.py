@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import sqlite3
 
+from pymw.boinc.embedded.scheduling.cards import Cards
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
 from pymw.boinc.protocol.jobs import VERSION
 from pymw.boinc.protocol.statuses import Outcome, State
@@ -29,12 +30,17 @@ def add(db: sqlite3.Connection, workunit: int, alike: bool | str) -> None:
     db.execute("INSERT INTO alike VALUES (?, ?)", (workunit, _VERSION if alike == VERSION else ""))
 
 
-def kind_of(request: SchedulerRequest, version: int) -> str:
-    """Return the kind of a computer. version: id of its app version, which also identifies the system."""
+def kind_of(request: SchedulerRequest, version: int, cards: Cards | None = None) -> str:
+    """Return the kind of a computer. version: id of its app version, which also identifies the system.
+
+    cards: those that would run the task.
+    """
     features = request.computer.processor_features.split()
     used = [feature for feature in _FEATURES if feature in features]
     if request.computer.os.startswith("Darwin"):
         used += _MODEL.findall(request.computer.processor_model)[:1]
+    if cards:
+        used += [cards.name, cards.driver]
     return " ".join([str(version), request.computer.processor_vendor or "-", *used])
 
 

@@ -71,11 +71,12 @@ def app_files(versions: Iterable[AppVersion], urls: ProjectUrls) -> str:
     return "".join(infos.values())
 
 
-def app_version(version: AppVersion, cores: int, flops: float) -> str:
-    """Return an app version for tasks that use this many processors.
+def app_version(assigned: Assignment, flops: float) -> str:
+    """Return the app version for tasks with the processors and the graphics card of this one.
 
     flops: of one processor of the computer that gets it, as estimates are of a task's run time.
     """
+    version, cores = assigned.version, assigned.workunit.cores
     references = "".join(
         block("file_ref", element("file_name", file.name), "" if position else "<main_program/>\n")
         for position, file in enumerate(version.files)
@@ -85,7 +86,8 @@ def app_version(version: AppVersion, cores: int, flops: float) -> str:
         element("app_name", APP),
         element("version_num", version.version_num),
         element("platform", version.platform),
-        _plan_class(version, cores),
+        _plan_class(assigned),
+        block("coproc", element("type", escape(assigned.card)), element("count", 1)) if assigned.card else "",
         element("avg_ncpus", cores),
         element("flops", f"{flops:f}"),
         element("cmdline", f"--nthreads {cores}") if cores > 1 else "",
@@ -142,7 +144,7 @@ def result(assigned: Assignment, secret: bytes, urls: ProjectUrls) -> str:
         element("report_deadline", int(assigned.deadline)),
         element("platform", version.platform),
         element("version_num", version.version_num),
-        _plan_class(version, job.cores),
+        _plan_class(assigned),
         "<report_immediately/>\n",
         references,
     )
@@ -158,8 +160,8 @@ def work(
     """Return everything that a client needs for these results. staged: the inputs of their workunits."""
     versions = {assignment.version.id: assignment.version for assignment in assigned}
     parts, sent = [app(), app_files(versions.values(), urls)], set[str]()
-    for identity, cores in sorted({(each.version.id, each.workunit.cores) for each in assigned}):
-        parts.append(app_version(versions[identity], cores, flops))
+    kinds = {(each.version.id, _plan_class(each)): each for each in assigned}
+    parts += [app_version(kinds[kind], flops) for kind in sorted(kinds)]
     for assignment in assigned:
         for job_input in assignment.workunit.inputs:
             if job_input.file not in sent:
@@ -169,13 +171,14 @@ def work(
     return "".join(parts)
 
 
-def _plan_class(version: AppVersion, cores: int) -> str:
+def _plan_class(assigned: Assignment) -> str:
     """Return the plan class: to a client, that makes another app version of the same files.
 
-    Each number of cores needs its own, since a client has one number for all tasks of an app version.
+    Each number of cores and each type of card needs its own: to a client, they belong to the app version.
     """
-    names = filter(None, [version.plan_class, job_names.plan_class(cores)])
-    plan_class = "_".join(names)
+    job, card = assigned.workunit, assigned.card
+    needs = job_names.card_class(job.gpu, card, job.cores) if card else job_names.plan_class(job.cores)
+    plan_class = "_".join(filter(None, [assigned.version.plan_class, needs]))
     return element("plan_class", plan_class) if plan_class else ""
 
 

@@ -9,6 +9,8 @@ from operator import itemgetter
 
 from pymw_worker.supervisor import live
 
+from pymw.boinc.embedded.scheduling import cards
+from pymw.boinc.embedded.scheduling.cards import Cards
 from pymw.boinc.protocol import markup, task_messages
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -55,7 +57,8 @@ class Computer:
     `on_fraction` of the time. fpops: floating-point operations per second of a processor. memory:
     bytes. processor_vendor, processor_model, processor_features: in the system's words, "GenuineIntel",
     "Intel(R) Core(TM) i7 [Family 6 Model 158 Stepping 10]" and "fpu vme de sse2". lent_memory, lent_disk:
-    bytes that the volunteer gives to the project's tasks; 0 if the client does not report them.
+    bytes that the volunteer gives to the project's tasks; 0 if the client does not report them. cards: its
+    graphics cards, with the work that it asks for them.
     """
 
     cpid: str
@@ -71,15 +74,16 @@ class Computer:
     on_fraction: float = 1.0
     lent_memory: float = 0.0
     lent_disk: float = 0.0
+    cards: tuple[Cards, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class SchedulerRequest:
     """A request to the scheduler.
 
-    platforms: the client's own first, then others that it accepts. wants_work: whether it asks for tasks, of
-    `seconds` run time in all, or enough for `instances` idle processors. others: names of the tasks that it
-    has besides those it reports; None if it does not list them. files: the project's sticky files that it
+    platforms: the client's own first, then others that it accepts. wants_work: whether it asks for tasks; for
+    its processors `seconds` of run time, or enough for `instances` idle ones. others: names of the tasks that
+    it has besides those it reports; None if it does not list them. files: the project's sticky files that it
     has. trickles: how many trickle-up messages it sends. messages: those about running tasks, with the tasks'
     names, oldest first. multiple_clients: whether several clients may run on this computer; each counts as a
     computer. no_new_tasks: whether the volunteer wants no tasks, not even lost ones again. taken: how many of
@@ -158,18 +162,19 @@ def _read(text: str) -> SchedulerRequest:
             fields.setdefault(tag, inner)
     version = "core_client_major_version", "core_client_minor_version", "core_client_release"
     seconds = max(fields.number("work_req_seconds"), fields.number("cpu_req_secs"))
-    instances = fields.number("cpu_req_instances")
+    instances, computer = fields.number("cpu_req_instances"), _computer(fields)
+    asks = seconds > 0 or instances > 0 or any(each.want_work for each in computer.cards)
     return SchedulerRequest(
         authenticator=fields.text("authenticator"),
         hostid=fields.integer("hostid"),
         rpc_seqno=fields.integer("rpc_seqno"),
         client=".".join(str(fields.integer(part)) for part in version),
         platforms=tuple(dict.fromkeys(filter(None, [fields.name("platform_name"), *alternatives])))[:20],
-        wants_work=(seconds > 0 or instances > 0) and not fields.integer("dont_send_work"),
+        wants_work=asks and not fields.integer("dont_send_work"),
         seconds=seconds,
         instances=instances,
         code_sign_key=fields.get("code_sign_key", "").strip(),
-        computer=_computer(fields),
+        computer=computer,
         reports=reports,
         others=others,
         files=[name for name in files if name],
@@ -206,6 +211,7 @@ def _computer(request: Fields) -> Computer:
         on_fraction=min(1.0, max(_LEAST_ON, on_fraction)),
         lent_memory=memory * (lent or 100) / 100,
         lent_disk=_lent_disk(fields, Fields(request.get("disk_usage", "")), preferences),
+        cards=cards.read(request.get("coprocs", "")),
     )
 
 

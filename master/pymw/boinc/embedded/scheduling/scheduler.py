@@ -26,6 +26,7 @@ import json
 import logging
 import sqlite3
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 
 from pymw_platforms import BROWSER
 
@@ -40,7 +41,7 @@ from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
 from pymw.boinc.embedded.scheduling.work_choice import Assignment, ResultQueue, SilentHosts, WorkRequest
-from pymw.boinc.embedded.scheduling.workload import Shares, Task, Workload
+from pymw.boinc.embedded.scheduling.workload import Shares, Task, Workload, width
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import transitions
 from pymw.boinc.protocol import jobs
@@ -67,7 +68,7 @@ WHERE result.host = ? OR (result.account = ? AND result.state = {State.IN_PROGRE
 _REMOVED = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM input_file WHERE name = value)"""
 _IN_PROGRESS = f"""
-SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, workunit.job,
+SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, result.card, workunit.job,
     workunit.error_mask, workunit.canonical
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
@@ -220,16 +221,22 @@ class Scheduler:
         resent, log_lines = self._resend_lost(db, request, rows, versions, estimates, now), ""
         if resent:
             log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
-        limit = hosts.allowance(host, self.settings, now) - len(rows)
-        limit = min(limit, self.settings.max_results_per_rpc - len(resent))
-        assigned = list(resent)
-        if request.wants_work and limit > 0:
-            limit = min(limit, hosts.left_today(db, host, self.settings, now))
-            if not limit:
-                log_lines += message("This computer has reached its daily limit of tasks")
-        if request.wants_work and limit > 0:
-            workload = _workload(request, rows, resent, host, estimates, now)
-            processors = request.computer.processors
+        assigned, notes = list(resent), set[str]()
+        # Cards come first: the limits of a reply and of a day are for all tasks together.
+        for cards in (*request.computer.cards, None) if request.wants_work else ():
+            asked, card = cards or request, cards.type if cards else ""
+            held = [row for row in rows if row["card"] == card]
+            allowance = hosts.allowance(
+                replace(host, ncpus=cards.number) if cards else host, self.settings, now
+            )
+            limit = min(allowance - len(held), self.settings.max_results_per_rpc - len(assigned))
+            if limit <= 0 or not (asked.seconds or asked.instances):
+                continue
+            if not (limit := min(limit, hosts.left_today(db, host, self.settings, now))):
+                notes.add("This computer has reached its daily limit of tasks")
+                continue
+            processors = cards.number if cards else request.computer.processors
+            workload = _workload(request, processors, held, resent, host, estimates, now)
             share = self._shares.of(db, host.ncpus * host.fpops, processors, workload.cores, pause, now)
             wanted = WorkRequest(
                 request=request,
@@ -239,21 +246,32 @@ class Scheduler:
                 workload=workload,
                 share=share,
                 estimates=estimates,
+                cards=cards,
             )
-            new = self._queue.take(db, wanted, now)
-            is_idle = not new and not rows
-            if is_idle and (extra := self._silent_hosts.replace(db, host, min(limit, processors), now)):
-                new = self._queue.take(db, wanted, now)
-                self._silent_hosts.withdraw(db, extra)
-            assigned += new
-            if new:
-                hosts.count_sent(db, host.id, len(new), now)
-            elif workload.lacking:
-                log_lines += message(workload.lacking)
+            assigned += (new := self._take(db, wanted, not held, now))
+            if not new and workload.lacking:
+                notes.add(workload.lacking)
+        log_lines += "".join(map(message, sorted(notes)))
         if not assigned:
             return log_lines
         staged = _staged(db, assigned)
         return log_lines + replies.work(assigned, host.fpops, staged, self._secret, self._urls)
+
+    def _take(
+        self, db: sqlite3.Connection, wanted: WorkRequest, is_idle: bool, now: float
+    ) -> list[Assignment]:
+        """Assign waiting results; to idle processors or cards also those that silent computers have."""
+        new, most = self._queue.take(db, wanted, now), min(wanted.limit, wanted.workload.processors)
+        if (
+            is_idle
+            and not new
+            and (extra := self._silent_hosts.replace(db, wanted.host, most, now, bool(wanted.cards)))
+        ):
+            new = self._queue.take(db, wanted, now)
+            self._silent_hosts.withdraw(db, extra)
+        if new:
+            hosts.count_sent(db, wanted.host.id, len(new), now)
+        return new
 
     def _resend_lost(
         self,
@@ -267,19 +285,24 @@ class Scheduler:
         """Send tasks again that the client should have: a reply was lost, or its folder is new.
 
         A volunteer who wants no new tasks may have removed them: then they go to others. A client that does
-        not list its tasks gets none again, unless this is its first request.
+        not list its tasks gets none again, unless this is its first request. A task for a graphics card
+        waits until the client asks for work for that card, and goes to others if the card is gone.
         """
         if request.others is None and request.hostid:
             return []
         has = (request.others or set()) | {report.name for report in request.reports}
         lost = [row for row in rows if row["name"] not in has][: self.settings.max_results_per_rpc]
-        resent = list[Assignment]()
+        resent, cards = list[Assignment](), {each.type: each for each in request.computer.cards}
         for row in lost:
             over = row["error_mask"] != ErrorMask.NONE or row["canonical"] is not None
-            if over or request.no_new_tasks:
+            card = cards.get(row["card"])
+            lacks_card = row["card"] and not (card and card.fit(jobs.read(row["job"])))
+            if over or lacks_card or request.no_new_tasks:
                 ended = (State.OVER, Outcome.CLIENT_DETACHED, row["id"])
                 db.execute("UPDATE result SET state = ?, outcome = ? WHERE id = ?", ended)
                 transitions.settle(db, row["workunit"], now)
+                continue
+            if card and not card.want_work:
                 continue
             workunit = estimates.apply(jobs.read(row["job"]))
             if (
@@ -292,7 +315,9 @@ class Scheduler:
                 self._forget(jobs.output_name(row["name"], row["nonce"], position))
             deadline, nonce = now + workunit.delay_bound, jobs.new_nonce()
             db.execute("UPDATE result SET deadline = ?, nonce = ? WHERE id = ?", (deadline, nonce, row["id"]))
-            resent.append(Assignment(row["name"], nonce, deadline, workunit.on(version.platform), version))
+            resent.append(
+                Assignment(row["name"], nonce, deadline, workunit.on(version.platform), version, row["card"])
+            )
         return resent
 
     def _all_versions(self, db: sqlite3.Connection) -> Sequence[AppVersion]:
@@ -307,13 +332,14 @@ class Scheduler:
 
 def _workload(
     request: SchedulerRequest,
+    processors: int,
     rows: Sequence[sqlite3.Row],
     resent: Sequence[Assignment],
     host: Host,
     estimates: Estimates,
     now: float,
 ) -> Workload:
-    """Return a computer's workload. rows: of _IN_PROGRESS. resent: those that got a new deadline."""
+    """Return the workload of processors or cards. rows: of _IN_PROGRESS. resent: have new deadlines."""
     deadlines = {assignment.name: assignment.deadline for assignment in resent}
     needed = [row for row in rows if row["error_mask"] == ErrorMask.NONE and row["canonical"] is None]
     tasks, unknown = [], 0
@@ -321,8 +347,8 @@ def _workload(
         workunit = estimates.apply(jobs.read(row["job"]))
         unknown += learning.is_unknown(workunit)
         deadline = deadlines.get(row["name"], row["deadline"]) - now
-        tasks.append(Task(deadline, workunit.seconds_on(host.fpops), workunit.cores))
-    workload = Workload(request.computer.processors, tasks, request.computer.on_fraction)
+        tasks.append(Task(deadline, workunit.seconds_on(host.fpops), width(workunit)))
+    workload = Workload(processors, tasks, request.computer.on_fraction)
     workload.unknown = unknown
     return workload
 

@@ -20,9 +20,10 @@ from pymw_platforms import BROWSER
 from pymw.boinc.embedded.records.app_versions import AppVersion, for_workunit
 from pymw.boinc.embedded.records.hosts import Host
 from pymw.boinc.embedded.scheduling import homogeneous, learning
+from pymw.boinc.embedded.scheduling.cards import ANY, Cards
 from pymw.boinc.embedded.scheduling.learning import Estimates
-from pymw.boinc.embedded.scheduling.request import Computer, SchedulerRequest
-from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload, lacking
+from pymw.boinc.embedded.scheduling.request import SchedulerRequest
+from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload, lacking, width
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol import jobs
@@ -43,7 +44,8 @@ _HOSTS = 100_000  # whose position in the queue is remembered
 _QUEUE = f"""
 SELECT result.id, result.name, result.nonce, result.workunit, workunit.job, alike.kind
 FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id
-WHERE result.state = {State.UNSENT:d} AND result.retry = ? AND result.id > ? ORDER BY result.id LIMIT ?"""
+WHERE result.state = {State.UNSENT:d} AND result.card = ? AND result.retry = ? AND result.id > ?
+ORDER BY result.id LIMIT ?"""
 _HAD_BY_HOST = (
     f"SELECT 1 FROM result WHERE workunit = :workunit AND host = :host AND {deadlines.COUNT} LIMIT 1"
 )
@@ -52,7 +54,7 @@ SELECT 1 FROM result WHERE workunit = :workunit AND (host = :host OR account = :
 LIMIT 1"""
 _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
-    deadline = ? WHERE id = ?"""
+    deadline = ?, card = ? WHERE id = ?"""
 
 _SILENT_SECONDS, _PERIODS = 600.0, 20.0  # seconds without a request; multiples of next_rpc_delay
 _CLOSED = 5  # a page in a browser is often closed, so that a fifth of this time without a request is enough
@@ -64,7 +66,8 @@ _FIND = f"""
 SELECT workunit.id, workunit.name, workunit.target_nresults,
     (SELECT count(*) FROM result WHERE workunit = workunit.id) AS results
 FROM (
-    SELECT host, workunit, deadline FROM result WHERE state = {State.IN_PROGRESS:d}
+    SELECT host, workunit, deadline FROM result
+    WHERE state = {State.IN_PROGRESS:d} AND (card != '') = :on_card
     ORDER BY deadline LIMIT {_EXAMINED}
 ) AS held JOIN host ON host.id = held.host JOIN workunit ON workunit.id = held.workunit
 WHERE NOT {_HEARD_OF} AND canonical IS NULL AND error_mask = 0
@@ -83,18 +86,22 @@ GROUP BY workunit.id ORDER BY min(held.deadline) LIMIT :limit"""
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """A result that a computer gets. deadline: unix time. version: the app version for it."""
+    """A result that a computer gets. deadline: unix time. version: the app version for it.
+
+    card: the type of its graphics card; "" for none.
+    """
 
     name: str
     nonce: int
     deadline: float
     workunit: Workunit
     version: AppVersion
+    card: str = ""
 
 
 @dataclass(slots=True, kw_only=True)
 class WorkRequest:
-    """A computer's request for work, with everything that decides which results it gets.
+    """A request for work for processors or one type of cards, with all that decides which results it gets.
 
     Attributes:
         request: as the client sent it.
@@ -104,6 +111,7 @@ class WorkRequest:
         workload: the tasks that it already has.
         share: its share of the waiting work.
         estimates: the learned run times and memory of functions on this computer.
+        cards: the graphics cards that it is for; None for the processors.
     """
 
     request: SchedulerRequest
@@ -113,6 +121,7 @@ class WorkRequest:
     workload: Workload
     share: Share
     estimates: Estimates
+    cards: Cards | None = None
 
 
 class ResultQueue:
@@ -120,7 +129,7 @@ class ResultQueue:
 
     def __init__(self, one_result_per_account: bool) -> None:
         self._per_account = one_result_per_account
-        self._positions: dict[tuple[int, int], int] = {}
+        self._positions: dict[int, dict[tuple[str, int], int]] = {}  # by computer, type of card, retry
         self._cleared_at = time.monotonic()
 
     def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
@@ -128,18 +137,20 @@ class ResultQueue:
         request, host, versions, workload = wanted.request, wanted.host, wanted.versions, wanted.workload
         taken = list[Assignment]()
         seconds, cores, examined, postponed = 0.0, 0, 0, 0
-        kind = homogeneous.kind_of(request, versions[""].id if "" in versions else 0)
+        cards, positions = wanted.cards, self._positions_of(host.id)
+        asked, card = cards or request, cards.type if cards else ""
+        kind = homogeneous.kind_of(request, versions[""].id if "" in versions else 0, cards)
         for retry in (1, 0):
-            position = self._position(host.id, retry)
+            position = positions.get((card, retry), 0)
             window = _FIRST_WINDOW
             later: int | None = None  # the position before the first result that is for later
             while examined < _MOST_EXAMINED:
-                rows = db.execute(_QUEUE, (retry, position, window)).fetchall()
+                rows = db.execute(_QUEUE, (ANY if cards else "", retry, position, window)).fetchall()
                 for row in rows:
-                    filled = seconds >= request.seconds and cores >= request.instances
+                    filled = seconds >= asked.seconds and cores >= asked.instances
                     filled = filled or not wanted.share.allows_more(workload.cores, workload.seconds)
                     if filled or len(taken) >= wanted.limit or postponed >= _MOST_LATER:
-                        self._positions[host.id, retry] = position if later is None else later
+                        positions[card, retry] = position if later is None else later
                         return taken
                     examined += 1
                     before, position = position, row["id"]
@@ -149,11 +160,11 @@ class ResultQueue:
                     if (version := for_workunit(versions, workunit)) is None:
                         continue
                     run_time = workunit.seconds_on(host.fpops)
-                    if run_time > workunit.delay_bound or _lacks(request.computer, workunit, workload):
+                    if run_time > workunit.delay_bound or _lacks(wanted, workunit):
                         continue
                     is_unknown = learning.is_unknown(workunit)
-                    may_have = not is_unknown or workload.unknown < _UNKNOWN * request.computer.processors
-                    task = Task(workunit.delay_bound, run_time, workunit.cores)
+                    may_have = not is_unknown or workload.unknown < _UNKNOWN * workload.processors
+                    task = Task(workunit.delay_bound, run_time, width(workunit))
                     if not may_have or not workload.add(task):
                         postponed += 1
                         later = before if later is None else later
@@ -161,25 +172,24 @@ class ResultQueue:
                     workload.unknown += is_unknown
                     if row["kind"] is not None:
                         homogeneous.bind(db, row["workunit"], kind)
-                    taken.append(self._send(db, row, workunit, host, version, now))
-                    seconds += run_time * workunit.cores
-                    cores += workunit.cores
+                    taken.append(self._send(db, row, workunit, host, version, card, now))
+                    seconds += run_time * task.cores
+                    cores += task.cores
                 if len(rows) < window:
                     break
                 window = min(2 * window, _MAX_WINDOW)
-            self._positions[host.id, retry] = position if later is None else later
+            positions[card, retry] = position if later is None else later
         return taken
 
     def start_again(self, host: int) -> None:
         """Forget a computer's position in the queue, because its assignments were rolled back."""
-        for retry in (0, 1):
-            self._positions.pop((host, retry), None)
+        self._positions.pop(host, None)
 
-    def _position(self, host: int, retry: int) -> int:
-        if time.monotonic() - self._cleared_at > _REMEMBER_SECONDS or len(self._positions) > 2 * _HOSTS:
+    def _positions_of(self, host: int) -> dict[tuple[str, int], int]:
+        if time.monotonic() - self._cleared_at > _REMEMBER_SECONDS or len(self._positions) > _HOSTS:
             self._positions.clear()
             self._cleared_at = time.monotonic()
-        return self._positions.get((host, retry), 0)
+        return self._positions.setdefault(host, {})
 
     def _suits(self, db: sqlite3.Connection, row: sqlite3.Row, host: Host, kind: str, now: float) -> bool:
         if not homogeneous.suits(db, row["workunit"], row["kind"], kind):
@@ -194,17 +204,18 @@ class ResultQueue:
         workunit: Workunit,
         host: Host,
         version: AppVersion,
+        card: str,
         now: float,
     ) -> Assignment:
         deadline = now + workunit.delay_bound
-        db.execute(_SEND, (host.id, host.account, version.id, now, deadline, row["id"]))
-        return Assignment(row["name"], row["nonce"], deadline, workunit.on(version.platform), version)
+        db.execute(_SEND, (host.id, host.account, version.id, now, deadline, card, row["id"]))
+        return Assignment(row["name"], row["nonce"], deadline, workunit.on(version.platform), version, card)
 
 
-def _lacks(computer: Computer, workunit: Workunit, workload: Workload) -> bool:
+def _lacks(wanted: WorkRequest, workunit: Workunit) -> bool:
     """Return whether a computer lacks something for a workunit, and remember what."""
-    shortage = lacking(computer, workunit)
-    workload.lacking = shortage or workload.lacking
+    shortage = lacking(wanted.request.computer, workunit, wanted.cards)
+    wanted.workload.lacking = shortage or wanted.workload.lacking
     return bool(shortage)
 
 
@@ -214,13 +225,16 @@ class SilentHosts:
     def __init__(self, settings: Settings) -> None:
         self._silent_seconds = max(_SILENT_SECONDS, _PERIODS * settings.next_rpc_delay)
         self._per_account = settings.one_result_per_account
-        self._started = self._next = time.monotonic()
+        self._started = time.monotonic()
+        self._next = {False: 0.0, True: 0.0}  # for processors, and for graphics cards
 
-    def replace(self, db: sqlite3.Connection, host: Host, limit: int, now: float) -> list[str]:
+    def replace(
+        self, db: sqlite3.Connection, host: Host, limit: int, now: float, on_card: bool = False
+    ) -> list[str]:
         """Make at most `limit` results for an idle computer; return their names. Call it in a transaction."""
-        if time.monotonic() < self._next:
+        if time.monotonic() < self._next[on_card]:
             return []
-        self._next = time.monotonic() + _PAUSE
+        self._next[on_card] = time.monotonic() + _PAUSE
         account = host.account if self._per_account else None
         values = {
             "since": self._since(self._silent_seconds, now),
@@ -228,6 +242,7 @@ class SilentHosts:
             "host": host.id,
             "account": account,
             "limit": limit,
+            "on_card": on_card,
             "now": now,
         }
         rows = db.execute(_FIND, values).fetchall()

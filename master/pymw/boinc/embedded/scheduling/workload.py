@@ -8,8 +8,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from pymw_worker.gpu.cards import TITLES
+
 from pymw.boinc.embedded.records import tallies
 from pymw.boinc.embedded.scheduling import pauses
+from pymw.boinc.embedded.scheduling.cards import Cards, fitting_hosts
 from pymw.boinc.embedded.scheduling.request import Computer
 from pymw.boinc.protocol.jobs import Workunit
 
@@ -43,6 +46,11 @@ class Task(NamedTuple):
     cores: int = 1
 
 
+def width(workunit: Workunit) -> int:
+    """Return how many processors a workunit takes in a Workload; or cards, which have their own."""
+    return 1 if workunit.gpu else workunit.cores
+
+
 class Workload:
     """The tasks of a computer, which is taken to begin them in the order of their deadlines, as clients do.
 
@@ -53,7 +61,7 @@ class Workload:
 
     def __init__(self, processors: int, tasks: Iterable[Task] = (), on_fraction: float = 1.0) -> None:
         """Take the tasks that it has. on_fraction: of the time, in which the computer computes."""
-        self._processors = max(1, processors)
+        self.processors = max(1, processors)
         self.unknown = 0
         self.lacking = ""
         self._stretch = 1 / on_fraction
@@ -64,7 +72,7 @@ class Workload:
 
     def add(self, task: Task) -> bool:
         """Add a task, unless it or another one would be late because of it; return whether it was added."""
-        if task.cores > self._processors:
+        if task.cores > self.processors:
             return False
         if not self._tasks or task >= self._tasks[-1]:  # it comes last: nothing else changes
             free = list(self._free)
@@ -84,7 +92,7 @@ class Workload:
 
     def _schedule(self, tasks: Iterable[Task]) -> tuple[list[float], int]:
         """Return when each processor is free again, and how many tasks are late."""
-        free, late = [0.0] * self._processors, 0
+        free, late = [0.0] * self.processors, 0
         for task in tasks:
             late += self._place(task, free) > task.deadline
         return free, late
@@ -94,7 +102,7 @@ class Workload:
 
         free: when each is free, a heap; it is changed.
         """
-        cores = min(task.cores, self._processors)
+        cores = min(task.cores, self.processors)
         start = [heapq.heappop(free) for _ in range(cores)][-1]
         seconds = self._stretch * task.seconds
         for _ in range(cores):
@@ -166,8 +174,10 @@ class Shares:
         return Share(share(tallies.tally(db).unsent, held, part), processors, self._soon + pause)
 
 
-def lacking(computer: Computer, workunit: Workunit) -> str:
+def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None) -> str:
     """Return what a computer lacks for a workunit, in a sentence for its volunteer; "" if nothing."""
+    if cards and not cards.fit(workunit):
+        return f"Tasks need {_card(workunit)}, and {cards.name} is not one"
     if 0 < computer.lent_memory < workunit.memory_bound:
         return _sentence("memory", workunit.memory_bound, computer.lent_memory)
     if 0 < computer.lent_disk < workunit.disk_bound:
@@ -179,6 +189,8 @@ def lacking(computer: Computer, workunit: Workunit) -> str:
 
 def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
     """Return why no computer seen since this time can take a workunit; "" if one can."""
+    if workunit.gpu and not any(fitting_hosts(db, workunit, since)):
+        return _card(workunit)
     values = {"memory": workunit.memory_bound, "disk": workunit.disk_bound, "cores": workunit.cores}
     if db.execute(_FITTING, {**values, "since": since}).fetchone() is not None:
         return ""
@@ -201,6 +213,11 @@ def size(nbytes: float) -> str:
         if nbytes >= unit:
             return f"{nbytes / unit:.3g} {name}"
     return f"{nbytes / 1e6:.0f} MB"
+
+
+def _card(workunit: Workunit) -> str:
+    memory = f" with {size(workunit.gpu_memory)} of memory" if workunit.gpu_memory else ""
+    return f"a graphics card for {TITLES.get(workunit.gpu, workunit.gpu)}{memory}"
 
 
 def _sentence(what: str, needed: float, lent: float) -> str:

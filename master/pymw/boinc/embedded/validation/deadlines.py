@@ -11,9 +11,10 @@ import sqlite3
 
 from pymw_worker.boinc import exit_codes
 
-from pymw.boinc.embedded.scheduling import pauses
+from pymw.boinc.embedded.scheduling import cards, pauses
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import transitions
+from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
@@ -57,8 +58,11 @@ SELECT DISTINCT workunit FROM (
     SELECT 1 FROM result WHERE result.workunit = waiting.workunit AND host IS NOT NULL) LIMIT
     {_PER_TRANSACTION}"""
 _NOT_TRIED = f"""
-SELECT 1 FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
-    SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT}) LIMIT 1"""
+SELECT id FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
+    SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})"""
+_JOB_FOR_CARD = """
+SELECT job FROM workunit JOIN result ON result.workunit = workunit.id
+WHERE workunit.id = ? AND card != '' LIMIT 1"""
 _IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
 _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workunit = ? LIMIT 1"
 # The validity of one of its successes: they are inconclusive if there are enough, and too few agree.
@@ -98,8 +102,15 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
 
 
 def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: float = _DAY) -> bool:
-    """Return whether all computers that have asked in the last `recent` seconds have had a workunit."""
-    return db.execute(_NOT_TRIED, {"workunit": workunit, "now": now, "recent": recent}).fetchone() is None
+    """Return whether all computers that have asked in the last `recent` seconds have had a workunit.
+
+    If it needs a graphics card, only computers with such a card count.
+    """
+    values = {"workunit": workunit, "now": now, "recent": recent}
+    if (row := db.execute(_JOB_FOR_CARD, (workunit,)).fetchone()) is None:
+        return db.execute(f"{_NOT_TRIED} LIMIT 1", values).fetchone() is None
+    fitting = set(cards.fitting_hosts(db, jobs.read(row["job"]), now - recent))
+    return bool(fitting) and fitting.isdisjoint(host for (host,) in db.execute(_NOT_TRIED, values))
 
 
 def adjust(db: sqlite3.Connection, seconds: float) -> None:

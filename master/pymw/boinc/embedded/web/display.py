@@ -8,8 +8,10 @@ import time
 import unicodedata
 
 from pymw_platforms import BROWSER, all_platforms, load
+from pymw_worker.gpu.cards import TITLES
 from rich.filesize import decimal
 
+from pymw.boinc.embedded.scheduling.cards import from_text
 from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
 from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
@@ -53,6 +55,17 @@ _UNITS = ((86_400.0, "d"), (3600.0, "h"), (60.0, "min"), (0.0, "s"))
 def line(text: str, longest: int = 60) -> str:
     """Return a stranger's text on one line, shortened, without invisible characters."""
     return _shortened(" ".join(_visible(_decoded(text[: 20 * longest])).split()), longest)
+
+
+def cards(text: str) -> str:
+    """Return a computer's graphics cards, from their column in the table `host`."""
+    parts = []
+    for each in from_text(text):
+        facts = [decimal(int(each.memory))] * (each.memory > 0) + [
+            TITLES[kind] for kind in each.kinds.split()
+        ]
+        parts.append(f"{each.number} x {line(each.name)}: {', '.join(facts)}")
+    return "; ".join(parts)
 
 
 def block(text: str, longest: int) -> str:

@@ -71,7 +71,7 @@ FROM (SELECT * FROM host ORDER BY last_rpc DESC, id DESC LIMIT {_RECENT}) AS hos
 WHERE tasks > 0 ORDER BY tasks DESC, host.id LIMIT {SHOWN}"""
 _HOSTS = f"""
 SELECT host.id, host.domain_name, host.platform, host.os, host.client, host.ncpus, host.last_rpc,
-    host.credit, host.errors, account.name AS account_name,
+    host.credit, host.errors, host.cards, account.name AS account_name,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     {problems.LAST_OF_HOST} AS problem

@@ -15,13 +15,14 @@ from pymw_packager.errors import PackagerError
 from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
 from pymw_platforms import BROWSER, PlatformError
+from pymw_worker.gpu.cards import OPENCL, TITLES
 
 from pymw.boinc.stock import daemons
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup import preflight
 from pymw.boinc.stock.setup.installation import read_installation
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, PYTHON, Plan, make_plan
+from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, Plan, make_plan
 from pymw.boinc.stock.setup.steps import Setup, Step
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import locks
@@ -106,6 +107,15 @@ def _parser() -> argparse.ArgumentParser:
     )
     add("--all", action="store_true", help="build for all platforms that this computer can build for")
     add("--cores", metavar="N", type=int, help="processors that each task has (default: 1, or as before)")
+    add(
+        "--gpu",
+        nargs="?",
+        const=OPENCL,
+        choices=[*TITLES, NO_GPU],
+        help="give each task a graphics card: for opencl (the default) and webgpu any vendor's, for cuda "
+        "NVIDIA's; programs set gpu= (docs/gpu.md). Without this option: none, or as before",
+    )
+    add("--gpu-memory", metavar="BYTES", type=float, help="memory that the card must have, such as 4e9")
     add("--app-version", metavar="V", help="its version MAJOR.MINOR (default: the next free one)")
     _add_trust(parser)
     recipes.add_python_options(parser)

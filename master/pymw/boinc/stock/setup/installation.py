@@ -74,6 +74,11 @@ class Installation:
         return WASI if self.facts and self.facts.runtimes == (WASI,) else ""
 
     @property
+    def gpu(self) -> str:
+        """Return what the graphics card of each task is for; "" if tasks have none."""
+        return self.facts.gpus[0] if self.facts else ""
+
+    @property
     def newest(self) -> int:
         """Return the highest version number in the database and in apps/; 0 if there is none."""
         numbers = {version.version_num for version in self.versions} | {number for number, _ in self.folders}

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterable
-from dataclasses import dataclass
+import math
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Literal
 
@@ -14,6 +14,7 @@ from pymw_packager.names import folder_name, normal_version, platform_of, versio
 from pymw_packager.recipes import Recipe
 from pymw_packager.task_keys import id_of, key_id, read_public
 from pymw_platforms import BROWSER, Platform, all_platforms, load
+from pymw_worker.gpu.cards import CUDA, NVIDIA, OPENCL
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.job_defaults import MOST_CORES
@@ -26,6 +27,7 @@ DEFAULT_PLATFORMS = ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "windows_intelx
 MAX_QUORUM = 100
 FIRST_VERSION = 100  # 1.00
 PYTHON = "python"  # the value for tasks without a runtime
+NO_GPU = "none"
 Mode = Literal["install", "upgrade", "folder"]
 
 # Options for building an application version, and their defaults.
@@ -37,6 +39,8 @@ _VERSION_OPTIONS = {
     "revoked": [],
     "network": False,
     "cores": None,
+    "gpu": None,
+    "gpu_memory": None,
     "runtime": None,
     "runtime_source": [],
     "runtime_from": None,
@@ -61,6 +65,7 @@ class Plan:
         alike: whether it sends the results of a task to computers of one kind; None leaves it unchanged.
         cores: number of processors for each task.
         runtime: where all tasks run; "" is a normal Python.
+        gpu, gpu_memory: each task's graphics card is for OPENCL or CUDA, "" for none; and its least bytes.
         version: of the application, such as 1.04; "" with mode "folder".
         recipes: its app versions, one for each platform.
         optional: names of the platforms that are skipped if they cannot be built here.
@@ -74,6 +79,8 @@ class Plan:
     alike: bool | None = None
     cores: int = 1
     runtime: str = ""
+    gpu: str = ""
+    gpu_memory: int = 0
     version: str = ""
     recipes: tuple[Recipe, ...] = ()
     optional: frozenset[str] = frozenset()
@@ -86,13 +93,29 @@ class Plan:
         return [recipe.platform for recipe in self.recipes]
 
     @property
-    def plan_class(self) -> str:
-        """Return the plan class of the app versions."""
-        return _plan_class(self.cores, self.runtime)
+    def plan_classes(self) -> dict[str, dict[str, str]]:
+        """Return the plan classes of the app versions, with their entries in plan_class_spec.xml.
 
-    def folder_name(self, platform: Platform) -> str:
-        """Return the name of the folder for this platform's app version."""
-        return folder_name(platform.name, self.plan_class)
+        The only class is "" if the versions need none. BOINC needs a class for each vendor of cards.
+        """
+        cores = str(self.cores)
+        if self.gpu:
+            megabytes = math.ceil(self.gpu_memory / 2**20)
+            # With all of the work on the processor, BOINC estimates run times as for other tasks.
+            entries = {self.gpu: "1", "min_gpu_ram_mb": str(megabytes), "avg_ncpus": cores, "cpu_frac": "1"}
+            return {
+                job_names.card_class(self.gpu, card, self.cores, megabytes): {"gpu_type": vendor, **entries}
+                for card, vendor in job_names.VENDORS.items()
+                if self.gpu != CUDA or card == NVIDIA
+            }
+        # Estimates are for the run time on one processor, whatever it uses.
+        scale = {"projected_flops_scale": f"{1 / self.cores:.6f}"}
+        threads = {"min_ncpus": cores, "max_threads": cores, "nthreads_cmdline": "1", **scale}
+        return {self.runtime or job_names.plan_class(self.cores): threads if self.cores > 1 else {}}
+
+    def folder_names(self, platform: Platform) -> list[str]:
+        """Return the names of the folders for this platform's app versions, which have the same files."""
+        return [folder_name(platform.name, plan_class) for plan_class in self.plan_classes]
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -112,13 +135,14 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         raise ProjectError(f"the {runtime} runtime gives equal results on all computers: leave out --alike")
     if state.installed and not options.upgrade:
         _refuse_version_options(options)
-        return Plan("folder", task_dir, options.quorum, options.agreement, options.alike, runtime=runtime)
+        return Plan(
+            "folder", task_dir, options.quorum, options.agreement, options.alike, 1, runtime, state.gpu
+        )
     cores = _cores(options, state, runtime)
     platforms, optional = _platforms(options, state, runtime)
     trust, revoked = _trust(options, state)
-    version = _version(options.app_version, state, _folders(platforms, _plan_class(cores, runtime)))
-    wanted = recipes.read(options, platforms, version=version, runtime=runtime, trust=trust, revoked=revoked)
-    return Plan(
+    gpu, gpu_memory = _gpu(options, state, runtime)
+    plan = Plan(
         mode="upgrade" if state.installed else "install",
         task_dir=task_dir,
         quorum=options.quorum or (state.facts.min_quorum if state.facts else 1),
@@ -126,12 +150,16 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         alike=options.alike,
         cores=cores,
         runtime=runtime,
-        version=version,
-        recipes=tuple(wanted),
+        gpu=gpu,
+        gpu_memory=gpu_memory,
         optional=optional,
         trust=trust,
         revoked=revoked,
     )
+    folders = {name for platform in platforms for name in plan.folder_names(platform)}
+    version = _version(options.app_version, state, folders)
+    wanted = recipes.read(options, platforms, version=version, runtime=runtime, trust=trust, revoked=revoked)
+    return replace(plan, version=version, recipes=tuple(wanted))
 
 
 def _runtime(options: argparse.Namespace, state: Installation) -> str:
@@ -149,12 +177,17 @@ def _cores(options: argparse.Namespace, state: Installation, runtime: str) -> in
     return 1
 
 
-def _plan_class(cores: int, runtime: str) -> str:
-    return runtime or job_names.plan_class(cores)
-
-
-def _folders(platforms: Iterable[Platform], plan_class: str) -> set[str]:
-    return {folder_name(platform.name, plan_class) for platform in platforms}
+def _gpu(options: argparse.Namespace, state: Installation, runtime: str) -> tuple[str, int]:
+    """Return Plan.gpu and Plan.gpu_memory: the options', or the same as before."""
+    # Clients don't look for WebGPU: drivers for OpenCL bring it.
+    gpu = {None: state.gpu, NO_GPU: "", CUDA: CUDA}.get(options.gpu, OPENCL)
+    if gpu and runtime:
+        raise ProjectError(f"a task in the {runtime} runtime reaches no graphics card: use --gpu {NO_GPU}")
+    if options.gpu_memory is None:
+        return gpu, (gpu and state.facts and state.facts.gpu_memory) or 0
+    if not gpu or not 0 <= options.gpu_memory <= 1e15:
+        raise ProjectError(f"--gpu-memory {options.gpu_memory:g}: it must be a number of bytes, with --gpu")
+    return gpu, int(options.gpu_memory)
 
 
 def _task_dir(option: Path | None, home: ServerHome) -> Path:

@@ -117,20 +117,22 @@ def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
 def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None:
     """Check that a new plan_class_spec.xml does not invalidate other plan classes. Raises ProjectError."""
     path = home.folder / project_files.NAME
-    if not plan.plan_class or path.exists():
+    needed = next(iter(plan.plan_classes))
+    if not needed or path.exists():
         return
     classes = {str(name) for (name,) in database.rows(_PLAN_CLASSES)}
     if others := sorted(name for name in classes if not job_names.is_plan_class(name)):
         raise ProjectError(
             f"the project has app versions with the plan class {others[0]}, which BOINC knows only while "
-            f"there is no {path}, and {plan.plan_class} needs that file: first write it with "
+            f"there is no {path}, and {needed} needs that file: first write it with "
             f"{', '.join(others)}, as BOINC's sched/plan_class_spec.xml.sample shows"
         )
 
 
 def check_tasks(home: ServerHome, database: Database, state: Installation, plan: Plan) -> None:
     """Check that the new app versions can run the tasks that BOINC already has. Raises ProjectError."""
-    if plan.runtime != state.runtime and (waiting := database.rows(_WAITING, (APP,))):
+    is_other_kind = plan.runtime != state.runtime or plan.gpu != state.gpu
+    if is_other_kind and (waiting := database.rows(_WAITING, (APP,))):
         name = str(waiting[0][0])
         remove = f'pymw.interfaces.boinc.Manager("{home.folder}").delete_batch("{batch_of(name)}")'
         raise ProjectError(
@@ -186,8 +188,7 @@ def _check_signing(home: ServerHome) -> None:
 
 def _is_signed(home: ServerHome, state: Installation, plan: Plan) -> bool:
     """Return whether each file that update_versions will add was signed on another computer."""
-    for platform in plan.platforms:
-        name = plan.folder_name(platform)
+    for name in [plan.folder_names(platform)[0] for platform in plan.platforms]:  # the others are copies
         if state.version(version_num(plan.version), name):
             continue
         folder = home.folder / "apps" / APP / plan.version / name

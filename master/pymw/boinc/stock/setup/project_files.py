@@ -6,7 +6,7 @@ import contextlib
 import itertools
 import os
 import stat
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 from pathlib import Path
 
 from pymw_packager.names import APP
@@ -66,8 +66,8 @@ def put_program(path: Path, text: str) -> bool:
     return True
 
 
-def add_plan_class(project: Path, name: str, cores: int) -> bool:
-    """Add a plan class for tasks with this many cores; return False if it exists. Raises ProjectError.
+def add_plan_class(project: Path, name: str, entries: Mapping[str, str]) -> bool:
+    """Add a plan class with these entries; return False if it exists. Raises ProjectError.
 
     project: its folder. Other classes in the file are kept.
     """
@@ -78,15 +78,7 @@ def add_plan_class(project: Path, name: str, cores: int) -> bool:
     names = {text.text(entry).strip() for each in text.root.all("plan_class") for entry in each.all("name")}
     if name in names:
         return False
-    content = [New("name", name)]
-    if cores > 1:
-        content += [
-            New("min_ncpus", str(cores)),
-            New("max_threads", str(cores)),
-            New("nthreads_cmdline", "1"),
-            # Estimates are for the run time on one processor, whatever it uses.
-            New("projected_flops_scale", f"{1 / cores:.6f}"),
-        ]
+    content = [New(tag, value) for tag, value in {"name": name, **entries}.items()]
     text.append(text.root, New("plan_class", children=tuple(content)))
     if path.exists():
         rewrite(path, text.data)

@@ -120,6 +120,14 @@ def begin_version(folder: Path) -> None:
         (folder / _UNFINISHED).touch()
 
 
+def copy_version(folder: Path, name: str) -> None:
+    """Copy an app version's folder to another name beside it, unless that exists. Raises OSError."""
+    if not folder.with_name(name).exists():
+        temporary = folder.with_name(f".{name}")
+        shutil.rmtree(temporary, ignore_errors=True)
+        shutil.copytree(folder, temporary).rename(folder.with_name(name))
+
+
 def remove_unpublished(home: ServerHome, installation: Installation) -> None:
     """Remove the unpublished app versions in all marked folders, and the marks. Raises OSError.
 

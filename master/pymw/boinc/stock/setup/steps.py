@@ -14,12 +14,13 @@ from pymw_packager import launcher_config
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets
 from pymw_packager.layers.targets import Target
-from pymw_packager.names import APP, BROWSER_PAGE, WASI, launcher_name, version_num
+from pymw_packager.names import APP, BROWSER_PAGE, launcher_name, version_num
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 from pymw_platforms import BROWSER, Platform, load
+from pymw_worker.gpu.cards import OPENCL, WEBGPU
 
-from pymw.boinc.protocol import job_names, project_facts
+from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.project_facts import Facts, Pythons
 from pymw.boinc.stock import daemons, tools
 from pymw.boinc.stock.database import Database
@@ -44,7 +45,7 @@ cmp -s "$1" "$2" || exec {shlex.quote(sys.executable)} -m pymw.comparison "$1" "
 """
 _END_OTHERS = """
 UPDATE app_version SET deprecated = 1 WHERE appid = (SELECT id FROM app WHERE name = %s)
-AND plan_class <> %s AND (plan_class IN ('', %s) OR plan_class LIKE %s)"""
+AND plan_class = %s"""
 
 
 @dataclass(frozen=True)
@@ -102,8 +103,9 @@ class Setup:
                 title = f"{recipe.platform.title} ({recipe.platform.name})"
                 yield Step(f"the application for {title}", partial(self._build, recipe))
             yield Step("bin/xadd, which puts the application into the database", self._add_application)
-            if plan.plan_class:
+            if any(plan.plan_classes):
                 what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
+                what = "with a graphics card" if plan.gpu else what
                 yield Step(f"{project_files.NAME}, for tasks {what}", self._put_plan_class)
             yield Step("bin/update_versions, which gives it to volunteers", self._add_versions)
             if BROWSER in [platform.name for platform in plan.platforms]:
@@ -185,13 +187,16 @@ class Setup:
         from rich.filesize import decimal  # noqa: PLC0415
 
         plan, platform = self._plan, recipe.platform
-        recipe = replace(recipe, folder_name=plan.folder_name(platform))
+        first, *others = plan.folder_names(platform)
+        recipe = replace(recipe, folder_name=first)
         try:
             built = app_version.build(recipe, self._home.folder / "apps", self._progress)
         except PackagerError as error:
             if platform.name in plan.optional:
                 return f"skipped, because it cannot be built here: {str(error).rstrip('.')}"
             raise
+        for name in others:
+            publishing.copy_version(self._home.folder / "apps" / APP / plan.version / first, name)
         self._built.append(platform)
         python = f"Python {built.python}" if built.python else "the volunteer's own Python"
         if platform.name == BROWSER:
@@ -218,13 +223,12 @@ class Setup:
         number = version_num(self._plan.version)
         before = read_installation(self._home, self._database)
         built = self._home.folder / "apps" / APP / self._plan.version
-        folders = (built / self._plan.folder_name(platform) for platform in self._built)
-        output = publishing.add_versions(self._home, folders)
+        folders = {name: platform for platform in self._built for name in self._plan.folder_names(platform)}
+        output = publishing.add_versions(self._home, [built / name for name in folders])
         after = read_installation(self._home, self._database)
         reported, done = tools.added_versions(output), []
-        for platform in self._built:
-            version = after.version(number, self._plan.folder_name(platform))
-            is_new = not before.version(number, self._plan.folder_name(platform))
+        for name, platform in folders.items():
+            version, is_new = after.version(number, name), not before.version(number, name)
             if version is None or (is_new and version.id not in reported):
                 raise ProjectError(f"it did not add {platform.name}, and printed: {tools.error_line(output)}")
             if launcher_name(self._plan.version, platform, self._plan.runtime) not in version.files:
@@ -237,15 +241,17 @@ class Setup:
         return ", ".join(done)
 
     def _put_plan_class(self) -> str:
-        name = self._plan.plan_class
-        is_new = project_files.add_plan_class(self._home.folder, name, self._plan.cores)
-        return f"{name} {'added' if is_new else 'exists'}"
+        done = []
+        for name, entries in self._plan.plan_classes.items():
+            is_new = project_files.add_plan_class(self._home.folder, name, entries)
+            done.append(f"{name} {'added' if is_new else 'exists'}")
+        return ", ".join(done)
 
     def _put_browser_page(self) -> str:
         if BROWSER not in [platform.name for platform in self._built]:
             return "skipped, because its application was not built"
         version = (
-            self._home.folder / "apps" / APP / self._plan.version / self._plan.folder_name(load(BROWSER))
+            self._home.folder / "apps" / APP / self._plan.version / self._plan.folder_names(load(BROWSER))[0]
         )
         name = scheduling.setting(self._config, "long_name") or self._home.folder.name
         publishing.write_browser_page(self._home, name, version)
@@ -253,12 +259,13 @@ class Setup:
 
     def _other_classes(self) -> set[str]:
         """Return the folders of current versions with other plan classes."""
-        return {name for name in self._state.current() if name.partition("__")[2] != self._plan.plan_class}
+        classes = self._plan.plan_classes
+        return {name for name in self._state.current() if name.partition("__")[2] not in classes}
 
     def _end_others(self) -> str:
         # BOINC would choose the version that it considers the fastest.
-        others = WASI, f"{job_names.MULTITHREADED}%"
-        self._database.change(_END_OTHERS, (APP, self._plan.plan_class, *others))
+        for plan_class in {name.partition("__")[2] for name in self._other_classes()}:
+            self._database.change(_END_OTHERS, (APP, plan_class))
         if left := self._other_classes() & read_installation(self._home, self._database).current().keys():
             raise ProjectError(f"the database still offers {min(left)}")
         return "volunteers get no more of them"
@@ -278,6 +285,7 @@ class Setup:
         cores = plan.cores if plan.mode != "folder" or old is None else old.cores
         quorum = plan.quorum or (old.min_quorum if old else 1)
         runtimes = (plan.runtime,)
+        gpu_memory = plan.gpu_memory if plan.mode != "folder" or old is None else old.gpu_memory
         facts = Facts(
             APP,
             keys,
@@ -288,6 +296,8 @@ class Setup:
             cores=cores,
             runtimes=runtimes,
             targets=built,
+            gpus=tuple(dict.fromkeys([plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
+            gpu_memory=gpu_memory if plan.gpu else None,
         )
         facts.write(path)
         if project_facts.read(path) != facts:
@@ -300,9 +310,10 @@ class Setup:
 
         The Pythons in versions with a runtime do not run tasks.
         """
-        built = {self._plan.folder_name(platform) for platform in self._built}
-        if self._plan.runtime or self._state.current().keys() - self._other_classes() - built:
+        names = [self._plan.folder_names(platform) for platform in self._built]
+        if self._plan.runtime or (self._state.current().keys() - self._other_classes()).difference(*names):
             return (), ()
+        built = {first for first, *_ in names}
         folder = self._home.folder / "apps" / APP / self._plan.version
         try:
             configs = [launcher_config.of_app_version(folder / name) for name in built]

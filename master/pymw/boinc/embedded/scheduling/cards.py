@@ -1,0 +1,90 @@
+"""The graphics cards of volunteers' computers, as their clients describe them (BOINC's lib/coproc.cpp)."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Iterator
+from itertools import islice
+from typing import NamedTuple
+
+from pymw_worker.gpu.cards import AMD, APPLE, CUDA, INTEL, NVIDIA, OPENCL, WEBGPU
+
+from pymw.boinc.protocol import markup
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.markup import Fields
+
+ANY = "*"  # the column `card` of a result that waits for any card; it is "" for processors
+_TYPES = {"coproc_cuda": NVIDIA, "coproc_ati": AMD, "coproc_intel_gpu": INTEL, "coproc_apple_gpu": APPLE}
+_MOST_TYPES, _MOST_CARDS = 8, 64  # a client's own limits
+_HOSTS = "SELECT id, cards FROM host WHERE cards != '' AND last_rpc > ?"
+
+
+class Cards(NamedTuple):
+    """A computer's cards of one type, which its client treats as equal.
+
+    type: the client's name for them. name, driver, memory (bytes; 0 if unknown): of the best one. kinds: the
+    values of the option gpu that they serve. seconds, instances: the work that the client asks for.
+    """
+
+    type: str
+    number: int
+    name: str
+    driver: str
+    memory: float
+    kinds: str
+    seconds: float = 0.0
+    instances: float = 0.0
+
+    @property
+    def want_work(self) -> bool:
+        """Whether the client asks for work: it does not for cards that the volunteer keeps from us."""
+        return self.seconds > 0 or self.instances > 0
+
+    def fit(self, workunit: Workunit) -> bool:
+        """Return whether one of them can run a workunit."""
+        return workunit.gpu in self.kinds.split() and self.memory >= workunit.gpu_memory
+
+
+def read(coprocs: str) -> tuple[Cards, ...]:
+    """Read the content of a request's <coprocs>."""
+    found = dict[str, Cards]()
+    for tag, content in islice(markup.elements(coprocs), _MOST_TYPES):
+        fields = Fields(content)
+        opencl = Fields(fields.get("coproc_opencl", ""))
+        type_ = _TYPES.get(tag) or fields.text("type")
+        has_cuda = fields.integer("have_cuda") > 0
+        # Clients don't look for WebGPU. Drivers for the others bring it, or the volunteer declares the card.
+        has_webgpu = bool(opencl) or has_cuda or type_ in (APPLE, WEBGPU)
+        kinds = [OPENCL] * bool(opencl) + [WEBGPU] * has_webgpu + [CUDA] * has_cuda
+        cards = Cards(
+            type_,
+            fields.integer("count", 0, 0, _MOST_CARDS),
+            opencl.text("name", 100) or fields.text("name", 100) or fields.text("model", 100) or type_,
+            opencl.text("opencl_driver_version", 100) or fields.text("drvVersion", 100),
+            opencl.number("global_mem_size") or fields.number("totalGlobalMem"),
+            " ".join(kinds),
+            fields.number("req_secs"),
+            fields.number("req_instances"),
+        )
+        # A client lists each of a small vendor's equal cards, but uses only the first (rsc_index).
+        if kinds and cards.number and type_ not in ("", ANY) and type_.isascii() and "<" not in type_:
+            found.setdefault(type_, cards)
+    return tuple(found.values())
+
+
+def to_text(all_cards: tuple[Cards, ...]) -> str:
+    """Return a computer's cards for the table `host`, without its request."""
+    return json.dumps([cards[:-2] for cards in all_cards]) if all_cards else ""
+
+
+def from_text(text: str) -> list[Cards]:
+    """Read what `to_text` has written."""
+    return [Cards(*values) for values in json.loads(text or "[]")]
+
+
+def fitting_hosts(db: sqlite3.Connection, workunit: Workunit, since: float) -> Iterator[int]:
+    """Yield the computers with a card for a workunit that have asked since this time."""
+    for host, text in db.execute(_HOSTS, (since,)):
+        if any(cards.fit(workunit) for cards in from_text(text)):
+            yield host

@@ -39,7 +39,7 @@ _OTHERS = {
     "platform": "name user_friendly_name",
     "app": "name user_friendly_name",
     "app_version": "plan_class:VARCHAR(128) xml_doc:MEDIUMBLOB",
-    "host": "domain_name:VARCHAR(254) host_cpid:VARCHAR(254) os_name:VARCHAR(254)",
+    "host": "serialnum:VARCHAR(254) domain_name:VARCHAR(254) host_cpid:VARCHAR(254) os_name:VARCHAR(254)",
     "user": "name email_addr:VARCHAR(191) authenticator:VARCHAR(191)",
     "workunit": "name result_template_file keywords:VARCHAR(254) xml_doc:BLOB",
     "result": "name xml_doc_in:BLOB xml_doc_out:BLOB stderr_out:BLOB",

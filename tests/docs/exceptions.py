@@ -26,6 +26,7 @@ NOT_RUN = [
     ),
     ("docs/wasi.md", "", "builds a Python, which takes minutes; tests/wasi does it"),
     ("docs/browser.md", "", "the same"),
+    ("docs/gpu.md", "import pymw", "needs a volunteer with a graphics card; tests/gpu has one"),
     ("docs/embedded-project.md", "pymw project systemd", "changes the computer's services"),
     (
         "docs/embedded-project.md",

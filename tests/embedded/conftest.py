@@ -43,10 +43,14 @@ class Lab:
     folder: Path
     clients: list[Volunteer] = field(default_factory=list)
 
-    def add_client(self, ncpus: int = 1, folder: Path | None = None, prefix: Sequence[str] = ()) -> Volunteer:
-        """Start a client that attaches with the key for volunteers. folder, prefix: as Volunteer's."""
+    def add_client(
+        self, ncpus: int = 1, folder: Path | None = None, prefix: Sequence[str] = (), gpus: bool = False
+    ) -> Volunteer:
+        """Start a client that attaches with the key for volunteers. The arguments are Volunteer's."""
         folder = folder or self.folder / f"client{len(self.clients)}"
-        client = Volunteer(folder, self.project.settings.url, self.project.volunteer_key(), ncpus, prefix)
+        client = Volunteer(
+            folder, self.project.settings.url, self.project.volunteer_key(), ncpus, prefix, gpus
+        )
         self.clients.append(client)
         client.start()
         return client

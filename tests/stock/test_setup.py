@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import os
 import stat
@@ -12,10 +13,13 @@ import pytest
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.stock import daemons
+from pymw.boinc.stock.backend import ServerBackend
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
+from pymw.interfaces.boinc_jobs import Refusals
 from pymw.tasks import task_keys
+from pymw.tasks.options import Options
 from pymw_packager import launcher_config
 from pymw_packager.launcher_config import LauncherConfig
 from pymw_packager.layers.targets import Target
@@ -245,6 +249,39 @@ def test_a_restart_starts_the_project_although_a_daemon_takes_long_to_end(
         daemons.restart(fresh_project.home)
     (fresh_project.folder / "bin/stop").write_bytes(real_stop)
     assert len(started.read_text()) == 2
+
+
+def test_all_tasks_may_have_a_graphics_card(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:
+    offered = "SELECT DISTINCT plan_class FROM app_version WHERE NOT deprecated ORDER BY 1"
+    fresh_project.setup("-p", tmp_path / "tasks", "--key", key, "--gpu", "--gpu-memory", 2**31, *QUICK)
+    classes = [f"pymw_gpu_opencl_{vendor}_2048mb" for vendor in ("amd", "apple_gpu", "intel_gpu", "nvidia")]
+    assert fresh_project.database.rows(offered) == [(name,) for name in classes]
+    spec = (fresh_project.folder / "plan_class_spec.xml").read_text(encoding="utf-8")
+    assert spec.count("<opencl>1</opencl>") == spec.count("<min_gpu_ram_mb>2048</min_gpu_ram_mb>") == 4
+    fresh_project.setup("-p", tmp_path / "tasks", "--quorum", 2)
+    facts = project_facts.read(fresh_project.home.facts)
+    assert (facts.gpus, facts.gpu_memory, facts.pythons) == (("opencl", "webgpu"), 2**31, PYTHONS)
+    assert not [fault for fault in fresh_project.faults() if "version" in fault]
+    (fresh_project.folder / "bin" / "create_work").touch(0o755)
+    with contextlib.closing(ServerBackend(fresh_project.home)) as backend:
+        of_card = Refusals(backend).of_card
+        assert of_card(Options(gpu="webgpu", gpu_memory=10**9)) is None
+        assert 'set gpu="opencl"' in str(of_card(Options()))
+        assert "--gpu cuda on" in str(of_card(Options(gpu="cuda")))
+        assert "--gpu-memory 4000000000" in str(of_card(Options(gpu="opencl", gpu_memory=4 * 10**9)))
+        add_host = "INSERT INTO host (rpc_time, serialnum) VALUES (UNIX_TIMESTAMP(), %s)"
+        for cards, is_known in (
+            ("[BOINC|7.20.5]", False),
+            ("[BOINC|7.20.5][CAL|Radeon|1|4096MB||200]", True),
+        ):
+            fresh_project.database.change(add_host, (cards,))
+            assert (backend._table._knows_card("opencl"), backend._table._knows_card("cuda")) == (
+                is_known,
+                False,
+            )
+    fresh_project.setup("--upgrade", "--gpu", "none", *QUICK)
+    assert fresh_project.database.rows(offered) == [("",)]
+    assert project_facts.read(fresh_project.home.facts).gpus == ("",)
 
 
 def test_all_tasks_may_have_several_cores(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:

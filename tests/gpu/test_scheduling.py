@@ -1,0 +1,125 @@
+"""Which computers get tasks for graphics cards from an embedded project."""
+
+import json
+import random
+import re
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import httpx
+from pymw.boinc.embedded.backend import EmbeddedBackend
+from pymw.boinc.embedded.http.serve import only_server
+from pymw.boinc.embedded.layout import Layout, held
+from pymw.boinc.embedded.project import Project
+from pymw.boinc.embedded.scheduling import cards
+from pymw.boinc.protocol import project_facts, rpc_format
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.interfaces.boinc_jobs import Refusals
+from pymw.tasks.options import Options
+
+from tests.embedded.conftest import http, play, project, site, submit  # noqa: F401
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
+from tests.embedded.site import OWNER, Site
+
+# ruff: noqa: F811
+
+Play, Submit = Callable[..., FakeVolunteer], Callable[..., Workunit]
+
+
+def card(tag: str, name: str, memory: float = 4e9, asks: bool = True, more: str = "") -> str:
+    """Return a card as a client describes it. asks: whether it asks for work for one."""
+    opencl = f"<coproc_opencl><name>{name}</name><global_mem_size>{memory}</global_mem_size></coproc_opencl>"
+    return f"<{tag}>{more}<count>1</count><req_instances>{int(asks)}</req_instances>{opencl}</{tag}>"
+
+
+def coprocs(*described: str) -> str:
+    return f"<coprocs>{''.join(described)}</coprocs>"
+
+
+NVIDIA = card("coproc_cuda", "GeForce", 8e9, more="<have_cuda>1</have_cuda>")
+AMD = card("coproc_ati", "Radeon")
+
+
+def sent(reply: Reply) -> dict[str, str]:
+    """Return the type of each workunit's card, by the app version that its result names; "" for none."""
+    types = {
+        Reply(text).value("plan_class"): Reply(text).value("type") for text in reply.blocks("app_version")
+    }
+    results = map(Reply, reply.blocks("result"))
+    return {result.value("wu_name"): types[result.value("plan_class")] for result in results}
+
+
+def test_processors_and_each_vendor_s_cards_get_their_own_tasks(play: Play, submit: Submit) -> None:
+    submit("large", gpu="opencl", gpu_memory=6 * 10**9)
+    submit("cuda", gpu="cuda")
+    submit("web", gpu="webgpu")
+    submit("other", gpu="opencl")
+    submit("plain")
+    small_vendor = card("coproc", "Mali", more="<type>Mali (G&amp;7)</type>")
+    assert sent(play().ask(0, coprocs(card("coproc_ati", "Radeon", asks=False)))) == {}
+    reply = play().ask(extra=coprocs(AMD, NVIDIA))
+    assert sent(reply) == {"web": "ATI", "large": "NVIDIA", "plain": ""}
+    assert not [name for name in reply.values("plan_class") if "ati" in name]  # the client would want CAL
+    assert sent(play().ask()) == {}
+    assert list(sent(play().ask(0, coprocs(small_vendor, small_vendor)))) == ["other"]
+    assert sent(play().ask(0, coprocs(NVIDIA))) == {"cuda": "NVIDIA"}
+
+
+def test_a_lost_task_is_sent_again_for_its_card_or_to_another_computer(play: Play, submit: Submit) -> None:
+    submit(gpu="opencl")
+    client, excluded = play(), card("coproc_ati", "Radeon", asks=False)
+    client.ask(0)
+    assert sent(client.ask(0, coprocs(AMD), lose=True)) == {"wu": "ATI"}
+    assert sent(client.ask(extra=coprocs(excluded, NVIDIA))) == {}
+    assert sent(client.ask(0, coprocs(NVIDIA, AMD), lose=True)) == {"wu": "ATI"}
+    assert sent(client.ask()) == {}
+    assert sent(play().ask(0, coprocs(NVIDIA))) == {"wu": "NVIDIA"}
+
+
+def test_alike_replicas_go_to_equal_cards(play: Play, submit: Submit) -> None:
+    submit(gpu="opencl", alike=True, target_nresults=2, min_quorum=2)
+    assert [len(sent(play().ask(0, coprocs(each)))) for each in (AMD, NVIDIA, AMD)] == [1, 0, 1]
+
+
+def test_the_project_says_which_card_is_missing(
+    project: Project, play: Play, submit: Submit, site: Site
+) -> None:
+    submit("large", gpu="opencl", gpu_memory=6 * 10**9)
+    submit("failing", gpu="opencl")
+    play().ask()
+    client = play()
+    reply = client.ask(0, coprocs(card("coproc_ati", "Radeon <b>")))
+    client.fail(reply.tasks()[0].name, 206, "no driver")
+    client.ask(0, coprocs(card("coproc_ati", "Radeon <b>")))
+    with only_server(Layout(project.folder)):
+        reasons = project.reasons(["large", "failing"])
+    assert reasons["large"].text.endswith("it needs a graphics card for OpenCL with 6 GB of memory")
+    assert reasons["failing"].text.startswith("every computer has failed it")  # only that one counts
+    site.sign_in()
+    for page in ("computers", f"computer/{client.hostid}"):
+        assert "1 x Radeon &lt;b&gt;: 4.0 GB, OpenCL, WebGPU" in site.get(f"{OWNER}/{page}").text
+
+
+def test_a_job_keeps_its_card_by_url(http: httpx.Client, submit: Submit) -> None:
+    assert project_facts.parse(http.get("/pymw/pymw.json").content).gpus == ("", "opencl", "webgpu", "cuda")
+    job = rpc_format.job(submit(gpu="cuda", gpu_memory=2**34)).removeprefix("<job>")
+    assert (rpc_format.read_job(job).gpu, rpc_format.read_job(job).gpu_memory) == ("cuda", 2**34)
+    assert "gpu" not in json.loads(submit("plain").text())  # older programs' jobs stay the same
+
+
+def test_an_older_server_gets_no_such_job(project: Project) -> None:
+    with closing(EmbeddedBackend(Path(project.folder))) as backend:
+        assert Refusals(backend).of_card(Options(gpu="cuda")) is None
+        with held(Layout(project.folder).lock, "a server runs"):
+            assert "too old for the option gpu" in str(Refusals(backend).of_card(Options(gpu="cuda")))
+
+
+def test_any_description_gives_cards_that_can_be_stored() -> None:
+    chance = random.Random(1)
+    pieces = re.findall("<[^>]*>|[^<]+", NVIDIA + card("coproc", "Mali", more="<type>Mali</type>"))
+    odd = ["-1", "1e999", "nan", "*", "<", "webgpu", "\0", "é", "", *pieces]
+    for _ in range(500):
+        found = cards.read("".join(chance.choice(odd) if chance.random() < 0.1 else each for each in pieces))
+        assert [each[:6] for each in cards.from_text(cards.to_text(found))] == [each[:6] for each in found]
+        assert all(each.type not in ("", cards.ANY) and each.number > 0 for each in found)

@@ -97,7 +97,8 @@ class Forker(object):
             if name not in environment:
                 del os.environ[name]
         os.environ.update(environment)
-        time.tzset()
+        if hasattr(time, "tzset"):  # a cross-compiled Python lacks it, such as conda-forge's for ARM
+            time.tzset()
 
 
 class _Started(object):

@@ -1,5 +1,6 @@
 //! `python` at the root of an embedded runtime for Linux: starts the real one with the runtime's own loader and C
 //! library, so that it runs on any Linux, with an older libc, another one, or none.
+const builtin = @import("builtin");
 const std = @import("std");
 const interpreter = @import("os/interpreter_posix.zig");
 const messages = @import("messages.zig");
@@ -20,16 +21,38 @@ fn run(arena: std.mem.Allocator, arguments: []const []const u8) noreturn {
     system.process.exit(126);
 }
 
+/// Where a runtime has its C library if that was compiled for newer processors only, as conda-forge's is.
+const for_level_2 = "lib/x86-64-v2";
+
 /// Returns only if it fails.
 fn become(arena: std.mem.Allocator, arguments: []const []const u8) anyerror {
     const found = try interpreter.find(arena);
     const root = found.root;
-    const loader = try folder_tree.below(arena, root, "lib/ld.so");
-    // The loader splits its library path at colons and semicolons, and only then replaces variables (ld.so(8)).
-    const is_plain = std.mem.findAny(u8, root, ":;$") == null;
-    const libraries = if (is_plain) try folder_tree.below(arena, root, "lib") else "$ORIGIN/../lib";
     const python = try folder_tree.below(arena, root, "bin/python");
+    // The loader splits its library path at colons and semicolons, and only then replaces variables (ld.so(8)).
+    const top = if (std.mem.findAny(u8, root, ":;$") == null) root else "$ORIGIN/..";
+    var libraries = try folder_tree.below(arena, top, "lib");
+    if (system.files.look(arena, try folder_tree.below(arena, root, for_level_2)) != null) {
+        // All else in the runtime runs on any x86_64, and with any glibc from 2.17 on: the system's will do.
+        if (!hasLevel2()) return system.process.replace(arena, python, arguments, .machine);
+        libraries = try std.mem.concat(arena, u8, &.{ libraries, ":", top, "/", for_level_2 });
+    }
+    const loader = try folder_tree.below(arena, root, "lib/ld.so");
     // Python finds its library, and what sys.executable is, by the name that it was started with: ours.
     const loading: []const []const u8 = &.{ "--argv0", found.executable, "--library-path", libraries, python };
     return system.process.replace(arena, loader, try std.mem.concat(arena, []const u8, &.{ loading, arguments }), .machine);
+}
+
+/// Whether CPUID's leaf 1 names what x86-64-v2 adds: SSE3, SSSE3, CMPXCHG16B, SSE4.1, SSE4.2 and POPCNT.
+fn hasLevel2() bool {
+    if (builtin.cpu.arch != .x86_64) return false;
+    const wanted: u32 = 1 << 0 | 1 << 9 | 1 << 13 | 1 << 19 | 1 << 20 | 1 << 23;
+    var eax: u32 = undefined;
+    var ecx: u32 = undefined;
+    asm volatile ("cpuid"
+        : [eax] "={eax}" (eax),
+          [ecx] "={ecx}" (ecx),
+        : [leaf] "{eax}" (@as(u32, 1)),
+        : .{ .ebx = true, .edx = true });
+    return ecx & wanted == wanted;
 }

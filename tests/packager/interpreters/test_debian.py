@@ -19,6 +19,7 @@ from pymw_packager.interpreters import Runtime, apt, debian
 from pymw_packager.interpreters.conda import parts
 
 from tests.bench.chroot import Chroot
+from tests.bench.require import require
 from tests.bench.soak import SOAKING
 from tests.packager.interpreters import probing
 
@@ -60,6 +61,19 @@ def test_it_uses_its_own_libraries_where_the_system_has_others(x86_64_runtime: R
     assert {path for path in mapped if not path.startswith(str(x86_64_runtime.folder))} == set()
 
 
+def test_a_processor_without_sse4_gets_the_systems_c_library(x86_64_runtime: Runtime) -> None:
+    old = ["qemu-x86_64", "-cpu", "qemu64"]  # the default of many virtual machines
+    require(shutil.which(old[0]), "QEMU (apt-get install qemu-user)")
+    code = "import decimal, ctypes, hashlib, lzma, sqlite3, ssl; print(open('/proc/self/maps').read())"
+    # QEMU emulates only the first program, and not the one that this becomes; so try each.
+    for program in ("python", "bin/python"):
+        command = [*old, str(x86_64_runtime.folder / program), "-E", "-c", code]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 0, done.stderr
+        assert re.search(r" /(usr/)?lib\S*/libc\.so\.6", done.stdout)
+        assert f"{x86_64_runtime.folder}/lib/libssl" in done.stdout
+
+
 def test_everything_that_something_is_linked_to_travels_once(
     x86_64_runtime: Runtime, i686_runtime: Runtime
 ) -> None:
@@ -70,7 +84,7 @@ def test_everything_that_something_is_linked_to_travels_once(
         assert all(machine_types.fits(machine_types.machines(path), platform) for path in programs)
         links = {path: elf.links(path.read_bytes(), path.name) for path in programs}
         loader = Path(links[runtime.folder / "bin/python"].loader).name
-        libraries = {path.name for path in (runtime.folder / "lib").glob("lib*.so*")}
+        libraries = {path.name for path in (runtime.folder / "lib").rglob("lib*.so*")}
         needed = {name for link in links.values() for name in link.needed} - {loader}
         for_wheels = (
             {*parts.EXPECTED["linux"], "libstdc++.so.6"} if platform.bits == 64 else {"libgcc_s.so.1"}

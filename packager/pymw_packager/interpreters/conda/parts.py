@@ -1,7 +1,7 @@
 """Cuts a Python out of conda's packages: program, modules, the libraries that they need, and licences.
 
 A `.conda` is a zip of two tar archives, compressed with zstd. Reading them takes seconds, so the parts are
-kept in the cache, as a zip with the folders `program`, `extensions`, `libraries`, `modules` and `licenses`.
+kept in the cache, as a zip with a folder for each kind in `PLACES`.
 """
 
 import re
@@ -29,9 +29,8 @@ PLACES = {
     "program": re.compile(r"bin/(python)3\.\d\d"),
     "extensions": re.compile(rf"(?:DLLs|{_STDLIB}/lib-dynload)/([^/]+\.(?:pyd|so))"),
     "modules": re.compile(rf"{_STDLIB}/(.+\.py)"),
-    "libraries": re.compile(
-        r"(?:Library/bin/|lib/|[^/]+/sysroot/lib(?:64)?/)?([^/]+\.(?:dll|dylib|so\.[\d.]+))"
-    ),
+    "libraries": re.compile(r"(?:Library/bin/|lib/)?([^/]+\.(?:dll|dylib|so\.[\d.]+))"),
+    "glibc": re.compile(r"[^/]+/sysroot/lib(?:64)?/([^/]+\.so\.[\d.]+)"),
     "licenses": re.compile(r"(?:info|(?:.*/)?share)/licenses/(.+)(?<!\.RTF)(?<!\.DOCX)"),
 }
 # Copies of `_sysconfigdata…` for conda's own compilers.
@@ -43,6 +42,9 @@ EXPECTED = {
     "windows": ("python3.dll", "vcruntime140_1.dll"),
     "macos": (),
 }
+# This glibc needs an x86-64-v2 processor. On older ones our `python` uses the system's (python_loader.zig),
+# so ours must not be in `lib`, where every file's RPATH leads.
+GLIBC_FOLDERS = {"x86_64-pc-linux-gnu": "lib/x86-64-v2"}
 
 
 class Parts:
@@ -71,6 +73,7 @@ class Parts:
                 kind, _, name = path.partition("/")
                 self._parts[kind][name] = archive.read(path)
         self.modules = self._parts["modules"]
+        self._libraries = self._parts["libraries"] | self._parts["glibc"]
 
     def install(self, tree: Path, *, lean: bool = False) -> None:
         """Write the interpreter and extension modules into a runtime; `install_libraries` completes it."""
@@ -82,7 +85,7 @@ class Parts:
             program = self._parts["program"]["python"]
             runtime.write(tree / "bin/python", program, executable=True)
             loader = PurePosixPath(elf.links(program, "python").loader).name
-            runtime.install_loader(tree, self._parts["libraries"][loader])
+            runtime.install_loader(tree, self._libraries[loader])
         else:
             digits = self._minor.replace(".", "")
             self._write(
@@ -106,7 +109,7 @@ class Parts:
         )
         pending = [*EXPECTED[self._platform.system], *more]
         pending += (name for file in programs for name in _needed(file.read_bytes(), file.name))
-        libraries = self._parts["libraries"]
+        libraries = self._libraries
         seen = {name for name in libraries if name.startswith("ld-linux")}  # it is `lib/ld.so`
         while pending:
             if (name := pending.pop()) in libraries and name not in seen:
@@ -116,7 +119,9 @@ class Parts:
 
     def _write(self, tree: Path, library: str) -> None:
         folder = tree if self._platform.system == "windows" else tree / "lib"
-        runtime.write(folder / library, self._parts["libraries"][library])
+        if library in self._parts["glibc"]:
+            folder = tree / GLIBC_FOLDERS.get(self._platform.name, "lib")
+        runtime.write(folder / library, self._libraries[library])
 
 
 def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtime:
@@ -183,8 +188,8 @@ def _parts_of(file: Path, package: str) -> Mapping[str, bytes]:
             if member.isreg():
                 content = read()
                 parts[path] = elf.stripped(content) if content.startswith(elf.MAGIC) else content
-            elif path.startswith("libraries/"):
-                links[path] = f"libraries/{PurePosixPath(member.linkname).name}"
+            elif path.startswith(("libraries/", "glibc/")):
+                links[path] = str(PurePosixPath(path).with_name(PurePosixPath(member.linkname).name))
     for path, target in links.items():
         if (final := links.get(target, target)) in parts:
             parts[path] = parts[final]

@@ -11,7 +11,7 @@ from pymw_packager.progress import PlainProgress
 
 MINORS = ("3.10", "3.11", "3.12", "3.13", "3.14")
 # The oldest C library whose loader has --argv0, which our `python` needs. The next one, 2.39, is compiled
-# for x86-64-v3, which many volunteers' processors lack.
+# for x86-64-v3, which many volunteers' processors lack; this one for v2 (see `parts.GLIBC_FOLDERS`).
 LINUX = ("sysroot_{subdir} 2.34.*", "libstdcxx", "libgomp")
 # BOINC's platform -> conda's, its oldest system, and the packages besides Python.
 TARGETS: dict[str, tuple[str, dict[str, str], Sequence[str]]] = {

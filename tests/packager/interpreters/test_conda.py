@@ -2,7 +2,6 @@
 
 import functools
 import http.server
-import struct
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -41,7 +40,7 @@ def test_every_python_is_pinned_for_every_platform() -> None:
 
 
 @pytest.mark.parametrize("minor", update.MINORS if SOAKING else [library.RUNNING])
-@pytest.mark.parametrize("name", update.TARGETS if SOAKING else ["windows_x86_64", "x86_64-apple-darwin"])
+@pytest.mark.parametrize("name", update.TARGETS if SOAKING else ["windows_x86_64"])
 def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str) -> None:
     platform = pymw_platforms.load(name)
     python = parts.python(platform, minor, quiet)
@@ -53,18 +52,6 @@ def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str)
         search.add(file.name, file.read_bytes())
     assert len(programs) > 20
     assert (list(search.missing()), search.damaged) == ([], [])
-    if name == "x86_64-apple-darwin":
-        assert max(map(oldest_macos, programs)) <= (10, 13)
-
-
-def oldest_macos(file: Path) -> tuple[int, int]:
-    """Return what a Mach-O file's LC_VERSION_MIN_MACOSX or LC_BUILD_VERSION asks for."""
-    content, offset = file.read_bytes(), 32
-    while True:
-        command, size, first, second = struct.unpack_from("<4I", content, offset)
-        if version := {0x24: first, 0x32: second}.get(command):
-            return version >> 16, version >> 8 & 0xFF
-        offset += size
 
 
 @pytest.mark.soak

@@ -339,7 +339,7 @@ def _install(new_folder: Path, destination: Path, launcher: str) -> bool:
         destination.parent.mkdir(exist_ok=True)
         new_folder.rename(destination)
         return False
-    files = {path.name for folder in (new_folder, destination) for path in folder.iterdir()}
+    files = {path.name for folder in (new_folder, destination) for path in folder.glob("[!.]*")}
     files = {name for name in files if not name.endswith(".sig")}  # BOINC's signatures come in later
     _, differing, missing = filecmp.cmpfiles(new_folder, destination, files, shallow=False)
     others = sorted(differing + missing)

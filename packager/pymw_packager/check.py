@@ -115,7 +115,8 @@ def check(folder: Path) -> Verdict:
         StorageError: a file cannot be read.
     """
     with error_context(folder, "read"):
-        paths = sorted(path for path in folder.iterdir() if path.is_file())
+        # A Mac leaves `.DS_Store` in folders that were looked at, and `._NAME` on foreign disks.
+        paths = sorted(path for path in folder.iterdir() if path.is_file() and path.name[0] != ".")
         files = tuple(CheckedFile(path.name, path.stat().st_size, sha256_of(path)) for path in paths)
     config = _config(folder)
     trust, revoked = (config.trust, config.revoked) if config else ((), ())

@@ -85,6 +85,12 @@ def windows(planted: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(planted, tmp_path / "pymw" / "1.04" / "windows_intelx86"))
 
 
+def test_files_that_a_mac_leaves_in_folders_are_ignored(windows: Path) -> None:
+    for name in (".DS_Store", "._version.xml"):
+        (windows / name).touch()
+    assert check(windows).faults == ()
+
+
 def only(folder: Path, pattern: str) -> Path:
     (path,) = folder.glob(pattern)
     return path

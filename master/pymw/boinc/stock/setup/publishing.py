@@ -44,7 +44,7 @@ def add_versions(home: ServerHome, folders: Iterable[Path]) -> str:
     """
     versions = list(folders)
     for folder in versions:
-        for path in sorted(folder.iterdir()):
+        for path in sorted(folder.glob("[!.]*")):
             if path.name != VERSION_XML and path.suffix != _SIGNATURE:
                 _put_into_download(home, path)
     output = _run(home, "update_versions", "--noconfirm", versions=versions)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from pymw_packager import interpreters
+from pymw_packager.errors import InterpreterError
 from pymw_packager.interpreters import archive
 from pymw_platforms import load
 
@@ -105,6 +106,22 @@ def test_the_last_python_for_these_macs_comes_to_its_main_function(
     # Python itself is this machine's, called in the place of the function that the library has.
     assert facts["environment"]["MAC32_LIBRARY"] == str(mac32.runtime() / "libpython3.7.dylib")
     assert facts["argv"][1:3] == ["--retry", "--mark"] and facts["argv"][4:] == ["an argument"]
+
+
+def test_a_library_that_needs_what_this_release_lacks_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "Lib/importlib").mkdir(parents=True)
+    (tmp_path / "Lib/importlib/_bootstrap_external.py").write_text("MAGIC_NUMBER = (3394)\n")
+    optional = "from _struct import pack\ntry:\n    from posix import absent\nexcept ImportError:\n    pass\n"
+    (tmp_path / "Lib/a.py").write_text(optional)
+    (tmp_path / "Lib/b.py").write_text(
+        "import sys\ndef limit():\n    return sys.get_int_max_str_digits()  # since 3.7.14\n"
+    )
+    with pytest.raises(
+        InterpreterError, match=r"^b\.py .* sys\.get_int_max_str_digits, .*Python-3\.7\.6\.tgz"
+    ):
+        interpreters.build(
+            load(archive.MAC32), str(tmp_path), None, [], tmp_path / "runtime", lambda text: None
+        )
 
 
 def test_a_framework_for_these_macs_becomes_a_runtime(python37: Path, tmp_path: Path) -> None:

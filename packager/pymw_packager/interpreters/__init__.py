@@ -73,6 +73,8 @@ def build(
     if python_version is None and runtime.minor != library.RUNNING:
         # Each source takes the running Python's version if it has that.
         remedy = "--interpreter freeze" if platform.is_this_host() else "--interpreter PATH"
+        if platform.interpreter in ("conda", "wheels"):
+            remedy = "--interpreter auto"
         progress(
             f"note: {platform.name} gets Python {runtime.minor}, but this is Python {library.RUNNING}: "
             f"submit functions with portable=True, or build with {remedy} for a Python {library.RUNNING}"

@@ -24,7 +24,7 @@ from pymw_packager.errors import FormatError, InterpreterError, UsageError
 from pymw_packager.executables import elf, machine_types
 from pymw_packager.executables.missing_libraries import PACKAGES
 from pymw_packager.files import raise_error
-from pymw_packager.interpreters import contents, library, requirements, runtime, wheels
+from pymw_packager.interpreters import compiled_names, contents, library, requirements, runtime, wheels
 
 INTERPRETER = re.compile(r"python(3(\.\d+)?)?(\.exe)?$", re.IGNORECASE)
 
@@ -33,6 +33,8 @@ TRAVELLING = frozenset(["lib-dynload", *PACKAGES])
 
 # Folders beside the interpreter that are only for building other programs, or for people.
 BUILDING = frozenset(["Doc", "Scripts", "Tools", "include", "libs", "pkgconfig", "share", "tcl"])
+# What a user means by naming an environment: its version of Python, and its packages.
+INSTEAD = "leave out --interpreter: PyMW fetches that version of Python, and packages travel with the tasks"
 
 MAC32 = "i686-apple-darwin"
 MAC32_MINOR = "3.7"  # the last Python for 32-bit Macs
@@ -71,6 +73,8 @@ def assemble(
             raise InterpreterError(
                 f"{source} holds Python {own_minor}, not {minor}; use --python-version {own_minor}."
             )
+        if (prefix / "conda-meta").is_dir():
+            progress(f"note: all of a conda environment travels, which takes minutes to pack; or {INSTEAD}")
         _copy(prefix, program, tree)
         _install_program(tree / program.relative_to(os.path.realpath(prefix)), tree, platform, source)
     layout = runtime.layout(platform.system, own_minor)
@@ -97,11 +101,15 @@ def _has_time_zones(library: Path) -> bool:
 @contextmanager
 def _opened(source: Path) -> Iterator[Path]:
     """Yield the folder, or a temporary one with the archive's content."""
+    if (source / "pyvenv.cfg").is_file():
+        raise UsageError(f"{source} is a virtual environment, which has no Python in it; {INSTEAD}.")
     if source.is_dir():
         yield source
         return
     if not source.is_file():
         raise UsageError(f"--interpreter {source}: this folder or archive does not exist.")
+    if INTERPRETER.match(source.name):
+        raise UsageError(f"{source} is a program; name the folder of a portable Python, or {INSTEAD}.")
     with tempfile.TemporaryDirectory(prefix="pymw-archive-") as work:
         try:
             _unpack(source, work)
@@ -112,7 +120,8 @@ def _opened(source: Path) -> Iterator[Path]:
             EOFError,
             shutil.ReadError,
         ) as error:
-            raise FormatError(f"{source} cannot be unpacked ({error}); fetch it again.") from error
+            reason = str(error).partition("\n")[0].rstrip(":")  # tarfile adds a line for each format
+            raise FormatError(f"{source} cannot be unpacked ({reason}); fetch it again.") from error
         yield Path(work)
 
 
@@ -204,8 +213,13 @@ def _copy(prefix: Path, program: Path, tree: Path) -> None:
             raise InterpreterError(
                 f"{home / path} is a link out of {prefix}; name a Python with all its files in one folder."
             )
-        if file.is_file():
-            runtime.write(tree / path, file.read_bytes(), executable=os.access(file, os.X_OK))
+        if file.is_file() and not _is_linker_script(path, content := file.read_bytes()):
+            runtime.write(tree / path, content, executable=os.access(file, os.X_OK))
+
+
+def _is_linker_script(path: Path, content: bytes) -> bool:
+    """Return whether a file is a text with a library's name, such as `libgcc_s.so`; nothing loads it."""
+    return path.suffix == ".so" and re.match(rb"\s*(/\*|INPUT|GROUP)", content) is not None
 
 
 def _wanted(home: Path, program: Path) -> Iterator[Path]:
@@ -330,7 +344,14 @@ def assemble_mac32(
         if licence.is_file():
             runtime.write(tree / "LICENSE.txt", licence.read_bytes())
     layout = runtime.layout(platform.system, MAC32_MINOR)
-    library.write_sources(library.sources(modules), tree / layout.library)
+    sources = library.sources(modules)
+    binaries = (file.read_bytes() for file in tree.rglob("*") if file.suffix in (".so", ".dylib"))
+    for path, name in compiled_names.missing(sources, binaries):
+        raise InterpreterError(
+            f"{path} of this library needs {name}, which the interpreter for {platform.name} lacks; name the "
+            f"library of its release: --interpreter Python-{version}.tgz."
+        )
+    library.write_sources(sources, tree / layout.library)
     runtime.mark_library(tree, platform.system, MAC32_MINOR)
     requirements.install(
         platform, version, pip_arguments, runtime.prefix(tree, platform, MAC32_MINOR), progress

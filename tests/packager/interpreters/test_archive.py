@@ -1,5 +1,6 @@
 """Folders and archives of portable Pythons."""
 
+import gzip
 import io
 import shutil
 import subprocess
@@ -41,15 +42,18 @@ def standalone(x86_64_runtime: Runtime, tmp_path: Path) -> Path:
     (home / "include" / "Python.h").touch()
     (home / "lib" / "libnew.so.1").write_bytes(b"library")
     (home / "lib" / "libnew.so").symlink_to("libnew.so.1")
+    (home / "lib" / "libgcc_s.so").write_text("/* GNU ld script */\nGROUP ( libgcc_s.so.1 )")  # as in conda's
     return home.parent
 
 
 def pack(folder: Path, archive: Path) -> Path:
     """Write a folder as the kind of archive that the name says."""
     buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w:gz" if archive.suffix == ".gz" else "w") as tar:
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
         tar.add(folder, ".")
     content = buffer.getvalue()
+    if archive.suffix == ".gz":
+        content = gzip.compress(content, compresslevel=0)
     archive.write_bytes(zstandard.compress(content) if archive.suffix == ".zst" else content)
     return archive
 
@@ -68,7 +72,7 @@ def test_a_standalone_python_becomes_a_runtime(
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.stdout == f"{made.folder}/python {made.folder} True\n", done.stderr
     names = {path.name for path in made.folder.rglob("*")}
-    assert not names & {"include", "Python.h", "pip", "python3"}
+    assert not names & {"include", "Python.h", "pip", "python3", "libgcc_s.so"}
     assert not [path for path in made.folder.rglob("*") if path.is_symlink()]
 
 
@@ -101,8 +105,10 @@ def test_what_is_no_python_for_the_platform_is_one_sentence(
 ) -> None:
     (tmp_path / "empty").mkdir()
     (tmp_path / "text.zip").write_text("no archive")
-    broken = pack(standalone, tmp_path / "broken.tar.gz")
-    broken.write_bytes(broken.read_bytes()[:-1000])
+    (tmp_path / "venv").mkdir()
+    (tmp_path / "venv/pyvenv.cfg").touch()
+    broken = pack(standalone / "python/bin", tmp_path / "broken.tar.gz")
+    broken.write_bytes(broken.read_bytes()[:-100_000])
     cases: list[tuple[str, Path, str | None, type[PackagerError], str]] = [
         (
             "windows_intelx86",
@@ -113,7 +119,9 @@ def test_what_is_no_python_for_the_platform_is_one_sentence(
         ),
         (LINUX, tmp_path / "empty", None, InterpreterError, "holds no Python"),
         (LINUX, tmp_path / "missing", None, UsageError, "this folder or archive does not exist"),
-        (LINUX, tmp_path / "text.zip", None, FormatError, "cannot be unpacked"),
+        (LINUX, tmp_path / "venv", None, UsageError, "is a virtual environment.*; leave out"),
+        (LINUX, standalone / "python/bin/python3", None, UsageError, "is a program; name the folder"),
+        (LINUX, tmp_path / "text.zip", None, FormatError, r"cannot be unpacked \(.*\); fetch it again"),
         (LINUX, broken, None, FormatError, "cannot be unpacked"),
         (LINUX, standalone, "3.2", InterpreterError, rf"use --python-version {x86_64_runtime.minor}"),
     ]

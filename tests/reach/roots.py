@@ -1,13 +1,17 @@
 """Systems of other people: Debian's releases of any architecture, unpacked into a folder."""
 
+import shutil
 import subprocess
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+from pymw_packager.cache import locked
+
 from tests.bench.chroot import ENVIRONMENT, Chroot, can_be_root
 from tests.bench.require import require
+from tests.bench.wine import TEMPLATE, Wine
 
 ROOT = Path(__file__).parents[2]
 
@@ -82,7 +86,30 @@ def emulator(architecture: str) -> Path:
 def wine(suite: str, architecture: str) -> Chroot:
     """Return a root with the Wine of a release of Debian."""
     require(can_be_root(), "root, or a sudo that asks for no password, and private mounts")
-    return Chroot(_made("chroot", suite, architecture))
+    if architecture == "i386":
+        return Chroot(_made("chroot", suite, architecture))
+    system = debian(suite, architecture, "wine", "wine64", "dash", "coreutils")
+    with locked(system.path):
+        if not (system.path / ".pymw_windows").exists():
+            _install_wine(system)
+    return system
+
+
+def _install_wine(system: Chroot) -> None:
+    """Do what the packages' scripts and scripts/chroot would."""
+    shutil.rmtree(system.path / TEMPLATE, ignore_errors=True)
+    for name in ("wine", "wineserver"):
+        (system.path / "usr/bin" / name).unlink(missing_ok=True)
+        (system.path / "usr/bin" / name).symlink_to(f"{name}-stable")
+    # As libwine's postinst: Wine takes only libraries with this mark as its own.
+    zlib = (system.path / "usr/x86_64-w64-mingw32/lib/zlib1.dll").read_bytes()
+    marked = zlib[:64] + b"Wine builtin DLL".ljust(32, b"\0") + zlib[96:]
+    (system.path / "usr/lib/x86_64-linux-gnu/wine/x86_64-windows/zlib1.dll").write_bytes(marked)
+    (system.path / TEMPLATE).mkdir(parents=True)
+    variables = Wine(system, system.path / TEMPLATE).environment()
+    done = system.run(["sh", "-c", "wine wineboot --init && wineserver --wait"], None, variables, 500)
+    assert done.returncode == 0, done.stderr
+    (system.path / ".pymw_windows").touch()
 
 
 @cache

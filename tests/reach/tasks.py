@@ -14,10 +14,22 @@ def mean(numbers):  # type: ignore[no-untyped-def]
 
 
 def width():  # type: ignore[no-untyped-def]
-    """Return how wide a pointer is here, in bits."""
-    import struct
+    """Use each module that needs another library; return how wide a pointer is here, in bits."""
+    import bz2
+    import ctypes
+    import decimal
+    import hashlib
+    import lzma
+    import sqlite3
+    import ssl
+    import xml.parsers.expat
+    import zlib
 
-    return 8 * struct.calcsize("P")
+    assert [module.decompress(module.compress(b"x")) for module in (bz2, lzma, zlib)] == [b"x"] * 3
+    assert sqlite3.connect(":memory:").execute("SELECT 6 * 7").fetchone() == (decimal.Decimal(42),)
+    assert ssl.create_default_context() and hashlib.scrypt(b"", salt=b"", n=2, r=1, p=1)
+    assert xml.parsers.expat.ParserCreate().Parse("<a/>", True)
+    return 8 * ctypes.sizeof(ctypes.c_void_p)
 
 
 def line(names):  # type: ignore[no-untyped-def]

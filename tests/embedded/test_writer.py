@@ -1,4 +1,4 @@
-"""The server's writer: many requests share a transaction, and the event loop never waits for it."""
+"""The server's writer runs each request in a transaction, and the event loop never waits for it."""
 
 import asyncio
 import sqlite3
@@ -9,23 +9,20 @@ from contextlib import closing
 from typing import Any
 
 import pytest
-from pymw.boinc.embedded.http import writer
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
 
-from tests.embedded.server import wait_for
-
 Scenario = Callable[[Writer], Coroutine[Any, Any, None]]
 
 
-def run(project: Project, scenario: Scenario) -> None:
+def run(project: Project, scenario: Scenario, undone: Callable[[], None] = lambda: None) -> None:
     """Run a scenario with a new writer."""
 
     async def all_of_it() -> None:
         path = Layout(project.folder).database
-        with closing(Writer(database.connect(path), lambda: None)) as writer:
+        with closing(Writer(database.connect(path), undone)) as writer:
             await scenario(writer)
 
     asyncio.run(all_of_it())
@@ -75,8 +72,8 @@ def test_many_are_carried_out_in_their_order(project: Project) -> None:
     assert done == list(range(250))
 
 
-def test_a_full_disk_is_told_as_such(project: Project) -> None:
-    """SQLite undoes the whole transaction, and with it what undoes a part of it."""
+def test_a_full_disk_is_reported_and_the_writer_continues(project: Project) -> None:
+    undone = list[bool]()
 
     def fill(db: sqlite3.Connection) -> None:
         pages = db.execute("PRAGMA page_count").fetchone()[0]
@@ -86,37 +83,18 @@ def test_a_full_disk_is_told_as_such(project: Project) -> None:
     async def scenario(writer: Writer) -> None:
         with pytest.raises(database.ProjectError, match="the disk is full"):
             await writer.run(fill)
+        assert await writer.run(thread)
 
-    run(project, scenario)
+    run(project, scenario, lambda: undone.append(True))
+    assert undone == [True]
 
 
-def test_the_log_is_short_again_after_a_long_one(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its file does not shrink by itself: it would be copied, with a sync, every second for ever."""
+def test_the_log_file_shrinks_after_a_large_write(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(database, "LOG_BYTES", 200_000)
-    monkeypatch.setattr(writer, "_SECONDS", 0.02)
     path = Layout(project.folder).database
     log = path.with_name(path.name + "-wal")
-    with closing(database.connect(path)) as db, closing(writer.Checkpoints(path, db)):
+    with closing(database.connect(path)) as db:
         db.execute("INSERT INTO ban VALUES (?, 1)", ("x" * 2_000_000,))
         assert log.stat().st_size > 2_000_000
-
-        def is_short() -> bool:
-            db.execute("REPLACE INTO ban VALUES ('account', 1)")
-            return log.stat().st_size <= 200_000
-
-        wait_for(is_short, 30, "a short log", str)
-
-
-def test_a_transaction_that_cannot_be_written_is_an_error_for_all(project: Project) -> None:
-    undone = list[bool]()
-
-    async def scenario() -> None:
-        path = Layout(project.folder).database
-        with closing(Writer(database.connect(path), lambda: undone.append(True))) as writer:
-            # SQLite ends the transaction by itself, as after an error of the disk.
-            with pytest.raises(database.ProjectError):
-                await writer.run(lambda db: db.execute("ROLLBACK"))
-            assert await writer.run(thread)
-
-    asyncio.run(scenario())
-    assert undone == [True]
+        db.execute("INSERT INTO ban VALUES ('account', 1)")
+        assert log.stat().st_size <= 200_000

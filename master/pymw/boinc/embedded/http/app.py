@@ -25,7 +25,7 @@ from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, busy
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
 from pymw.boinc.embedded.http.uploads import Digest, Uploads
-from pymw.boinc.embedded.http.writer import Checkpoints, Writer
+from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import accounts, database, problems, removal
 from pymw.boinc.embedded.records.accounts import AccountError
@@ -73,9 +73,7 @@ class Application:
         self._disk = Disk()
         self._reader = database.connect(layout.database)
         self._scheduler = Scheduler(settings, public, secret, self._uploads.forget, browsers)
-        writing = database.connect(layout.database)
-        self._checkpoints = Checkpoints(layout.database, writing)
-        self._writer = Writer(writing, self._scheduler.start_again)
+        self._writer = Writer(database.connect(layout.database), self._scheduler.start_again)
         self._upload_handler = UploadHandler(self._uploads, self._reader, secret, self._disk)
         self._pages = Pages(layout, settings, self._writer, browsers)
         self._remote = RemoteHandler(
@@ -146,7 +144,6 @@ class Application:
     def close(self) -> None:
         """End its threads, and close the database."""
         self._validator.close()
-        self._checkpoints.close()
         self._writer.close()
         self._disk.close()
         self._reader.close()

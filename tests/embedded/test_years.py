@@ -250,7 +250,6 @@ def test_too_many_open_files_make_no_good_result_a_missing_one(
     client = play()
     client.ask()
     client.finish("wu_0")
-    monkeypatch.setattr(uploads.Uploads, "remembers", lambda *_: False)
     with monkeypatch.context() as patch:
 
         def full(*_: object) -> None:

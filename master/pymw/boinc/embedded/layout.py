@@ -106,11 +106,11 @@ class Layout:
 
     def download(self, name: str) -> Path:
         """Return the path of a file for clients."""
-        return Path(self.file("download", name))
+        return self._file("download", name)
 
     def upload(self, name: str) -> Path:
         """Return the path of a file from a client."""
-        return Path(self.file("upload", name))
+        return self._file("upload", name)
 
     def make(self) -> None:
         """Make the folders. Raises OSError."""
@@ -157,10 +157,10 @@ class Layout:
                     f"-R {user} {typed(self.folder)}`, or serve the project as that user"
                 )
 
-    def require_room(self, nbytes: int, reserve: float) -> float:
+    def require_room(self, nbytes: int, reserve: float) -> None:
         """Raise ProjectError if a file of this size would leave less than `reserve` megabytes of free disk.
 
-        Without room for the database, the server cannot answer any client. Returns the bytes that remain.
+        Without room for the database, the server cannot answer any client.
         """
         with files.error_context(self.folder, "written"):
             free = shutil.disk_usage(self.folder).free
@@ -169,7 +169,6 @@ class Layout:
                 f"the project's disk has {free / 1e6:.0f} MB left, and disk_reserve keeps {reserve:g} MB "
                 "free: remove something there"
             )
-        return free - nbytes - reserve * 1e6
 
     def close_to_others(self) -> None:
         """Make the folder and its files private. Earlier versions let other users read them."""
@@ -177,9 +176,7 @@ class Layout:
             return
         try:
             for path in (self.folder, self.folder / "keys", *self.folder.glob("*.*")):
-                with contextlib.suppress(
-                    FileNotFoundError
-                ):  # SQLite removes some when it closes the database
+                with contextlib.suppress(FileNotFoundError):  # SQLite removes its logs when it closes
                     mode = stat.S_IMODE(path.stat().st_mode)
                     if mode & _OTHERS:
                         path.chmod(mode & ~_OTHERS)
@@ -188,11 +185,11 @@ class Layout:
                 "other users may read %s, which has keys: chmod 700 it (%s)", self.folder, error.strerror
             )
 
-    def file(self, kind: str, name: str) -> str:
-        """Return the path of a file in `download` or `upload` as a string, which is cheaper than a Path."""
+    def _file(self, kind: str, name: str) -> Path:
         if not is_name(name):
             raise ProjectError(f"{name!r} is not a file name")
-        return f"{self.folder}/{kind}/{_bucket(name)}/{name}"
+        bucket = hashlib.md5(name.encode("latin-1"), usedforsecurity=False).hexdigest()[:2]
+        return self.folder.joinpath(kind, bucket, name)
 
 
 @contextlib.contextmanager
@@ -231,7 +228,3 @@ def _owner(path: Path) -> str:
         return f"the user {path.owner()}"
     except (KeyError, NotImplementedError, OSError):  # one without a name; Windows
         return "another user"
-
-
-def _bucket(name: str) -> str:
-    return hashlib.md5(name.encode("latin-1"), usedforsecurity=False).hexdigest()[:2]

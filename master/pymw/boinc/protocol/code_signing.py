@@ -17,7 +17,6 @@ from __future__ import annotations
 import hmac
 import re
 from dataclasses import dataclass
-from functools import lru_cache
 
 from cryptography.hazmat.primitives.asymmetric import padding, rsa, utils
 
@@ -129,12 +128,5 @@ def is_certified(name: str, max_nbytes: int, shown: str, secret: bytes) -> bool:
 
 
 def _hmac(name: str, max_nbytes: int, secret: bytes) -> bytes:
-    digest = _keyed(secret).copy()
-    digest.update(f"<name>{name}</name><max_nbytes>{max_nbytes}</max_nbytes>".encode("latin-1"))
-    return digest.digest()
-
-
-@lru_cache(4)
-def _keyed(secret: bytes) -> hmac.HMAC:
-    """Return an HMAC to copy. Unlike hmac.digest, copying does not let another thread run in between."""
-    return hmac.new(secret, digestmod="sha256")
+    signed = f"<name>{name}</name><max_nbytes>{max_nbytes}</max_nbytes>"
+    return hmac.new(secret, signed.encode("latin-1"), "sha256").digest()

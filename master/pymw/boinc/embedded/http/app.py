@@ -52,7 +52,7 @@ _ACCOUNT = 10  # making or looking up an account counts as this many requests of
 _GUESS = 10  # a wrong password counts as this many of those
 UNREADABLE_SECONDS = 60.0  # until a client asks again whose request could not be read
 WRONG_PASSWORD_SECONDS = 5.0  # until the reply to a wrong password, as at a stock project
-_LARGE_REQUEST = 100_000  # bytes, from which on a request is parsed in a thread
+_LARGE_REQUEST = 100_000  # bytes
 _FOLDERS = 8  # searched for orphaned files in one round
 _REPORTS = 20  # per transaction, because other clients have to wait for it
 
@@ -199,25 +199,16 @@ class Application:
         )
         address = _address(http)
         try:
-            if len(body) <= _LARGE_REQUEST:
-                return _xml(await self._answer_small(body, address))
-            async with self._large_request:
-                return _xml(await self._answer_large(body, address, is_complete))
+            # Parsing takes memory, and a thread: large requests take turns, so they can't starve small ones.
+            async with self._large_request if len(body) > _LARGE_REQUEST else contextlib.nullcontext():
+                parsed, digests = await asyncio.to_thread(self._prepare, body, is_complete)
+                return _xml(await self._reply(address, parsed, digests))
         except BadRequest as error:
             log.info("%s sent a request that cannot be read: %s", address, error)
             return _xml(self._scheduler.refusal(f"Error in request message: {error}", UNREADABLE_SECONDS))
 
-    async def _answer_small(self, body: bytes, address: str) -> str:
-        parsed = request.read(body)
-        if all(self._uploads.remembers(name) for report in parsed.reports for name in report.files):
-            digests = reports.digests(self._uploads, parsed.reports)
-        else:
-            digests = await self._disk.run(partial(reports.digests, self._uploads, parsed.reports))
-        return await self._reply(address, parsed, digests)
-
-    async def _answer_large(self, body: bytes, address: str, is_complete: bool) -> str:
-        """Answer a large request in several transactions, so that other clients are not blocked."""
-        parsed, digests = await asyncio.to_thread(self._prepare, body, is_complete)
+    async def _reply(self, address: str, parsed: SchedulerRequest, digests: Mapping[str, Digest]) -> str:
+        """Return the scheduler's reply. Many reports take several transactions, to let other clients in."""
         while parsed.taken + _REPORTS < len(parsed.reports):
             until = parsed.taken + _REPORTS
             portion = replace(parsed, reports=parsed.reports[:until])
@@ -231,9 +222,6 @@ class Application:
             if not await self._writer.run(take):
                 break
             parsed = replace(parsed, taken=until)
-        return await self._reply(address, parsed, digests)
-
-    async def _reply(self, address: str, parsed: SchedulerRequest, digests: Mapping[str, Digest]) -> str:
         answer = partial(
             self._scheduler.answer, request=parsed, digests=digests, address=address, now=time.time()
         )

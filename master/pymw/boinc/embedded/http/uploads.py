@@ -6,13 +6,11 @@ broken connection, the client continues where it stopped.
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import hashlib
 import logging
 import os
 import re
-import time
 from collections import OrderedDict
 from dataclasses import dataclass
 from itertools import takewhile
@@ -32,7 +30,6 @@ log = logging.getLogger(__name__)
 _CHUNK = 1 << 20
 _PART = ".part"
 _BLOCK = 4096  # bytes that a file takes more than it has, at most
-_ROOM_SECONDS = 0.1  # for which the free disk space is cached
 _WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0)
 _REMEMBERED = 50_000  # digests of the latest files, which clients are about to report
 _RESULT = f"PYMW {manifest.VERSION} {outcome.KIND}\n".encode()
@@ -141,7 +138,6 @@ class Uploads:
         self._layout = layout
         self._reserve = reserve
         self._is_full = False
-        self._room = self._room_until = 0.0  # free bytes beyond the reserve, and until when this counts
         self._open = set[str]()
         self._digests: OrderedDict[str, Digest] = OrderedDict()
 
@@ -151,15 +147,15 @@ class Uploads:
         A client takes the file's full size for the end of the upload. So the last byte is asked for again if
         the file has not been renamed yet, as when the server died just before that.
         """
-        path = self._layout.file("upload", name)
+        path = self._layout.upload(name)
         if size := _size(path):
-            _sync_name(path)
+            files.sync_folder(path.parent)  # the client deletes its copy after this answer
             return size
-        return max(0, _size(path + _PART) - 1)
+        return max(0, _size(_part_of(path)) - 1)
 
     def begin(self, head: UploadHead) -> Upload:
         """Begin an upload. The caller must call its `end`. Raises UploadRefused."""
-        path = self._layout.file("upload", head.name)
+        path = self._layout.upload(head.name)
         if head.name in self._open:
             raise UploadRefused(LATER, "the file is being uploaded by another connection")
         self._open.add(head.name)
@@ -167,13 +163,8 @@ class Uploads:
 
     def require_room(self, head: UploadHead) -> None:
         """Raise UploadRefused if the disk has no room for a file."""
-        needed = head.nbytes - head.offset + _BLOCK
-        if needed < self._room and time.monotonic() < self._room_until:
-            self._room -= needed
-            return
         try:
-            self._room = self._layout.require_room(needed, self._reserve)
-            self._room_until = time.monotonic() + _ROOM_SECONDS
+            self._layout.require_room(head.nbytes - head.offset + _BLOCK, self._reserve)
         except ProjectError as error:
             if not self._is_full:  # warn once, not for each file
                 log.warning("volunteers have to keep their results: %s", error)
@@ -199,10 +190,6 @@ class Uploads:
         self._remember(name, digest)
         return digest
 
-    def remembers(self, name: str) -> bool:
-        """Return whether `digest` need not read this file."""
-        return name in self._digests
-
     def is_copied(self) -> bool:
         """Return whether a backup of them is being written."""
         return self._layout.is_copied()
@@ -210,10 +197,9 @@ class Uploads:
     def forget(self, name: str) -> None:
         """Remove a file, whole or not."""
         self._digests.pop(name, None)
-        path = self._layout.file("upload", name)
-        for file in (path, path + _PART):
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(file)
+        path = self._layout.upload(name)
+        path.unlink(missing_ok=True)
+        _part_of(path).unlink(missing_ok=True)
 
     def ended(self, name: str, digest: Digest | None) -> None:
         """Note that an upload has ended. digest: of the file, if it is whole."""
@@ -230,21 +216,19 @@ class Uploads:
 class Upload:
     """One upload. Each method may wait for the disk."""
 
-    def __init__(self, uploads: Uploads, path: str, head: UploadHead) -> None:
+    def __init__(self, uploads: Uploads, path: Path, head: UploadHead) -> None:
         self._uploads = uploads
         self._path = path
-        self._part = path + _PART
+        self._part = _part_of(path)
         self.head = head
         self.missing = head.nbytes - head.offset
-        self._hashes = hashlib.md5(usedforsecurity=False), hashlib.sha256()
-        self._beginning = b""
         self._digest: Digest | None = None
         self._file = -1
 
     def is_wanted(self) -> bool:
         """Return False if the file exists already: it never changes. Raises UploadRefused."""
-        if os.path.isfile(self._path):
-            _sync_name(self._path)
+        if self._path.is_file():
+            files.sync_folder(self._path.parent)
             return False
         name, offset = self.head.name, self.head.offset
         if offset and (received := _size(self._part)) < offset:
@@ -260,10 +244,6 @@ class Upload:
             if os.write(self._file, piece) != len(piece):
                 raise OSError(errno.ENOSPC, "the disk is full")
             self.missing -= len(piece)
-            if len(self._beginning) < _FACTS:
-                self._beginning += piece[: _FACTS - len(self._beginning)]
-            for digest in self._hashes:
-                digest.update(piece)
 
     def finish(self, data: bytes) -> None:
         """Write the last bytes, sync the file, and give it its final name.
@@ -273,17 +253,15 @@ class Upload:
         self.write(data)
         if self.missing:
             raise UploadRefused(LATER, f"{self.missing} bytes are missing")
-        md5, sha256 = self._hashes
-        digest = Digest(self.head.nbytes, md5.hexdigest(), sha256.digest(), *_stated(self._beginning))
-        if self.head.offset:  # the beginning was not hashed
-            digest = digest_of(Path(self._part))
+        digest = digest_of(self._part)
         if (digest.nbytes, digest.md5) != (self.head.nbytes, self.head.md5):
-            os.unlink(self._part)
+            self._close()  # Windows removes no open file
+            self._part.unlink()
             raise UploadRefused(LATER, "the MD5 of the uploaded file is wrong")
         os.fsync(self._file)
         self._close()  # Windows renames no open file
-        os.replace(self._part, self._path)
-        _sync_name(self._path)
+        self._part.replace(self._path)
+        files.sync_folder(self._path.parent)  # the client deletes its copy after our answer
         self._digest = digest
 
     def end(self) -> None:
@@ -336,11 +314,10 @@ def _problem(beginning: bytes) -> str:
     return (": ".join(filter(None, words)) or facts.get("status", ""))[:_LONGEST_PROBLEM]
 
 
-def _sync_name(path: str) -> None:
-    """Return when a file's name survives a power failure; only then may its client remove the file."""
-    files.sync_folder(os.path.dirname(path))
+def _part_of(path: Path) -> Path:
+    return path.with_name(path.name + _PART)
 
 
-def _size(path: str) -> int:
+def _size(path: Path) -> int:
     """Return the size of a file; 0 if it does not exist."""
-    return os.path.getsize(path) if os.path.isfile(path) else 0
+    return path.stat().st_size if path.is_file() else 0

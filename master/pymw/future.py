@@ -235,11 +235,8 @@ class Future(concurrent.futures.Future[T]):
         """
         if self._state == FINISHED and self._exception is None:
             return self._result  # type: ignore[return-value]
-        try:
-            return super().result(checks.waiting_time("timeout", timeout))
-        except concurrent.futures.TimeoutError as error:
-            self._tell_apart(error, timeout)
-            raise
+        self.exception(timeout)  # waits; only there can a timeout be told from a task's own TimeoutError
+        return super().result()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Return the exception that `result` would raise, None if there is a value.
@@ -250,13 +247,7 @@ class Future(concurrent.futures.Future[T]):
             return self._exception
         try:
             return super().exception(checks.waiting_time("timeout", timeout))
-        except concurrent.futures.TimeoutError as error:
-            self._tell_apart(error, timeout)
-            raise
-
-    def _tell_apart(self, error: BaseException, timeout: float | None) -> None:
-        """Raise NotFinished, unless the error is the task's own."""
-        if error is not self._exception:
+        except concurrent.futures.TimeoutError:
             raise NotFinished(f"the task has not ended after {timeout:g} s") from None
 
     def cancel(self) -> bool:
@@ -312,11 +303,22 @@ class Future(concurrent.futures.Future[T]):
         end: Ending,
         states: tuple[str, ...] = _OPEN,
     ) -> bool:
+        """Set the outcome and wake all waiting threads; return False if the task is in none of `states`."""
         with _making:
             condition = self.__made_condition
-            if condition is None and not self._put(state, value, error, end, states):  # no thread waits
-                return False
-        return condition is None or self._tell(condition, state, value, error, end, states)
+            if condition is None:  # no thread waits, and none can begin to while we hold the lock
+                return self._put(state, value, error, end, states)
+        # concurrent.futures.wait reads the state and adds its waiter under the condition: if the state
+        # changed outside it, a waiter could count this task twice.
+        with condition:
+            with _making:
+                if not self._put(state, value, error, end, states):
+                    return False
+            for waiter in self._waiters:
+                tell = waiter.add_result if error is None else waiter.add_exception
+                (waiter.add_cancelled if state == CANCELLED else tell)(self)
+            condition.notify_all()
+        return True
 
     def _call_back(self) -> None:
         """Call what waits for the end, which may raise anything that is not an Exception."""
@@ -327,26 +329,6 @@ class Future(concurrent.futures.Future[T]):
             self.__made_callbacks = None  # they may refer to the future, and would keep it in memory
             if self._exception is None:
                 self.end.data = None  # the value is there
-
-    def _tell(
-        self,
-        condition: threading.Condition,
-        state: str,
-        value: T | None,
-        error: BaseException | None,
-        end: Ending,
-        states: tuple[str, ...],
-    ) -> bool:
-        """Set the result and notify all waiting threads; return False if the task is in another state."""
-        with condition:
-            with _making:
-                if not self._put(state, value, error, end, states):
-                    return False
-            for waiter in self._waiters:
-                tell = waiter.add_result if error is None else waiter.add_exception
-                (waiter.add_cancelled if state == CANCELLED else tell)(self)
-            condition.notify_all()
-        return True
 
     def _put(
         self,

@@ -24,17 +24,13 @@ class _Batch:
     """The data of the next write."""
 
     def __init__(self) -> None:
-        self.functions: list[tuple[int, bytes, str]] = []
-        self.code: list[tuple[int, bytes, str]] = []
-        self.uses: list[tuple[int, int]] = []
-        self.sources: list[tuple[bytes, int, str]] = []
+        self.rows = Changes()
+        # These become rows only when they are written, because a task may have got its first row by then.
         self.handed: list[tuple[TaskRecord, int]] = []
-        self.handles: list[tuple[TaskRecord, str]] = []
         self.ended: list[tuple[TaskRecord, Settled]] = []
-        self.released: list[TaskRecord] = []
 
     def __bool__(self) -> bool:
-        return bool(self.functions or self.uses or self.handed or self.handles or self.ended or self.released)
+        return bool(self.handed or self.ended) or self.rows != Changes()
 
 
 class Recorder:
@@ -58,11 +54,9 @@ class Recorder:
         self._change = interrupts.Condition(self._lock)
         self._written = interrupts.Condition(self._lock)
         self._new: deque[TaskRecord] = deque()
-        self._again: deque[int] = deque()
         self._batch = _Batch()
         self._round = 1  # the number of the batch that is being filled
         self._done = 0  # the last batch that is on the disk
-        self._sleeping = False
         self._closing = False
         self._thread = threading.Thread(target=self._work, name="pymw recorder", daemon=True)
         self._thread.start()
@@ -75,29 +69,29 @@ class Recorder:
         code: its code bundle. options: those of its first task, as JSON.
         """
         with self._lock:
-            self._batch.functions.append((number, key, name))
+            self._batch.rows.functions.append((number, key, name))
             if len(code) <= _LARGEST_CODE:
-                self._batch.code.append((number, code, options))
+                self._batch.rows.code.append((number, code, options))
 
     def use(self, function: int, program: int, source: bytes | None, python: str) -> None:
         """Write that a program calls a function. source, python: see CodeBundle.lasting_key."""
         with self._lock:
-            self._batch.uses.append((function, program))
+            self._batch.rows.uses.append((function, program))
             if source is not None:
-                self._batch.sources.append((source, function, python))
-            self._tell()
+                self._batch.rows.sources.append((source, function, python))
+            self._change.notify()
 
     def new(self, record: TaskRecord) -> None:
         """Write a task that the store does not have."""
         with self._lock:
             self._new.append(record)
-            self._tell()
+            self._change.notify()
 
     def again(self, number: int) -> None:
         """Write that a task that failed in an earlier program is waiting again."""
         with self._lock:
-            self._again.append(number)
-            self._tell()
+            self._batch.rows.again.append((number,))
+            self._change.notify()
 
     def hand_over(self, tasks: list[tuple[TaskRecord, int]]) -> None:
         """Write that tasks go to the interface, with the attempts to add; wait until that is on the disk.
@@ -111,7 +105,7 @@ class Recorder:
     def note(self, handles: list[tuple[TaskRecord, str]]) -> None:
         """Write the interface's handles; wait until they are on the disk. Raises RunError."""
         with self._lock:
-            self._batch.handles += handles
+            self._batch.rows.handles += [(text, record.number) for record, text in handles]
             self._wait()
 
     def flush(self) -> None:
@@ -130,32 +124,27 @@ class Recorder:
             if self.error:
                 return False
             self._batch.ended += settled
-            self._tell()
+            self._change.notify()
         return True
 
     def release(self, record: TaskRecord) -> None:
         """Write that a task was cancelled while the interface had it."""
         with self._lock:
-            self._batch.released.append(record)
-            self._tell()
+            self._batch.rows.released.append((record.number,))
+            self._change.notify()
 
     def close(self) -> None:
         """Write the remaining events, and close the store. May be called twice, and by `kept`."""
         with self._lock:
             self._closing = True
-            self._tell()
+            self._change.notify()
         if threading.current_thread() is not self._thread:
             self._thread.join()
-
-    def _tell(self) -> None:
-        if self._sleeping:
-            self._sleeping = False
-            self._change.notify()
 
     def _wait(self) -> None:
         """With the lock held: wait until the batch that is being filled is on the disk."""
         mine = self._round
-        self._tell()
+        self._change.notify()
         self._written.wait_for(lambda: self._done >= mine or self.error)
         if self._done < mine and self.error:
             raise RunError(str(self.error))  # a separate one for each thread: raising changes it
@@ -164,12 +153,13 @@ class Recorder:
 
     def _work(self) -> None:
         while self.error is None and (taken := self._next()) is not None:
-            batch, new, again, number = taken
+            batch, new, number = taken
             try:
-                self._store.write(self._changes(batch, new, again))
+                self._store.write(self._changes(batch, new))
             except Exception as error:  # whatever it is, waiting threads must learn of it
                 self._give_up(error, batch)
-                self._wait_for_close()  # the interface asks which of its work to keep
+                with self._lock:  # the store must stay open: the interface asks it which work to keep
+                    self._change.wait_for(lambda: self._closing)
                 break
             with self._lock:
                 self._done = number
@@ -178,30 +168,22 @@ class Recorder:
                 self._kept([settled for _, settled in batch.ended])
         self._store.close()
 
-    def _wait_for_close(self) -> None:
-        with self._lock:
-            while not self._closing:
-                self._sleeping = True
-                self._change.wait()
-
-    def _next(self) -> tuple[_Batch, list[TaskRecord], list[int], int] | None:
+    def _next(self) -> tuple[_Batch, list[TaskRecord], int] | None:
         """Wait for the next data to write, and return it; None at the end."""
         with self._lock:
-            while not (self._batch or self._new or self._again):
+            while not (self._new or self._batch):
                 if self._closing:
                     self.error = RunError("this master is closed, and so is its run")
                     self._written.notify_all()
                     return None
-                self._sleeping = True
                 self._change.wait()
             batch, self._batch = self._batch, _Batch()
             new = [self._new.popleft() for _ in range(min(len(self._new), _NEW_AT_ONCE))]
-            again = [self._again.popleft() for _ in range(min(len(self._again), _NEW_AT_ONCE))]
             number, self._round = self._round, self._round + 1
-            return batch, new, again, number
+            return batch, new, number
 
-    def _changes(self, batch: _Batch, new: list[TaskRecord], again: list[int]) -> Changes:
-        changes = Changes(functions=batch.functions, code=batch.code, uses=batch.uses, sources=batch.sources)
+    def _changes(self, batch: _Batch, new: list[TaskRecord]) -> Changes:
+        changes = batch.rows
         for record, attempts in batch.handed:
             if record.arguments is None:
                 changes.handed.append((attempts, record.number))
@@ -211,13 +193,11 @@ class Recorder:
         changes.new += [
             task_row(record, WAITING, 0) for record in refused + new if record.arguments is not None
         ]
-        changes.again = [(number,) for number in again]
-        changes.handles = [(text, record.number) for record, text in batch.handles]
+        # A failure must not replace a value that the run has already.
         kept = [(record, end) for record, end in batch.ended if end[2] is None or not record.has_value]
         changes.ended = [times_row(*ended) for ended in kept]
         changes.endings = [ending_row(*ended) for ended in kept]
-        released = batch.released + [record for record, end in batch.ended if end[2] and record.has_value]
-        changes.released = [(record.number,) for record in released]
+        changes.released += [(record.number,) for record, end in batch.ended if end[2] and record.has_value]
         return changes
 
     def _give_up(self, error: Exception, batch: _Batch) -> None:

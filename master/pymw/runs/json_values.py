@@ -19,6 +19,10 @@ from typing import Any
 
 from pymw_worker import raised
 
+from pymw.results.untrusted import stand_ins
+from pymw.results.untrusted.stand_ins import NamedThing, StandIn
+from pymw.results.untrusted.standard_types import zones
+
 _MAX_RANGE = 1_000_000  # the longest range that is written as a list
 _MICROSECONDS = {"s": 10**6, "ms": 1000, "us": 1, "ns": 0.001}
 
@@ -99,39 +103,13 @@ def _timedelta(count: int, unit: str) -> datetime.timedelta:
 
 
 def _error_by_name(module: str, name: str, _: Any, args: Any, attributes: Any, chain: Any = None) -> Any:
-    from pymw.results.untrusted.stand_ins import StandIn  # noqa: PLC0415  it imports numpy, which takes its time
 
     return StandIn(raised.shown_as(module, name, ""), args, attributes)
 
 
 def _error_by_class(cls: Any, args: Any, attributes: Any, chain: Any = None) -> Any:
-    from pymw.results.untrusted.stand_ins import StandIn  # noqa: PLC0415  it imports numpy
 
     return StandIn(cls.shown, args, attributes)
-
-
-def _class_by_name(module: str, name: str, _: Any) -> Any:
-    from pymw.results.untrusted.stand_ins import NamedThing  # noqa: PLC0415  it imports numpy
-
-    return NamedThing(module, name)
-
-
-BUILDERS: dict[str, Callable[..., Any]] = {
-    "pymw.interfaces.pool.returned.find_class": _class_by_name,
-    "pymw.pool.returned.find_class": _class_by_name,  # runs of earlier versions
-    "pymw_worker.forms.make_path": lambda _, path: PurePosixPath(path),
-    "pymw_worker.raised.build": _error_by_class,
-    "pymw_worker.raised.build_by_name": _error_by_name,
-    "pymw_worker.tables.categorical": Column,
-    "pymw_worker.tables.frame": Table,
-    "pymw_worker.tables.index": Column,
-    "pymw_worker.tables.missing": lambda _: None,
-    "pymw_worker.tables.multi_index": _Levels,
-    "pymw_worker.tables.range_index": _Range,
-    "pymw_worker.tables.series": Column,
-    "pymw_worker.tables.timedelta": _timedelta,
-    "pymw_worker.tables.timestamp": _timestamp,
-}
 
 
 class NotPlain(Exception):
@@ -140,25 +118,22 @@ class NotPlain(Exception):
 
 def load(data: bytes) -> Any:
     """Return the value of a pickle, with stand-ins. Damaged ones can raise any exception."""
-    from pymw.results.untrusted import stand_ins  # noqa: PLC0415  it imports numpy, which takes its time
 
     return stand_ins.describe(data, _BUILDERS)
 
 
-def _class_by_value(_: Any, name: str, *rest: Any) -> Any:
-    """Return the result of cloudpickle's class constructors."""
-    return _named(name)
+def _class_by_name(module: str, name: str, _: Any) -> Any:
+    return NamedThing(module, name)
+
+
+def _class_by_value(_: Any, name: Any, *rest: Any) -> Any:
+    """Replace cloudpickle's class constructors."""
+    return NamedThing("__main__", str(name))
 
 
 def _function_by_value(*parts: Any) -> Any:
-    """Return the result of cloudpickle's function constructor. The names follow later."""
-    return _named("function")
-
-
-def _named(name: Any) -> Any:
-    from pymw.results.untrusted.stand_ins import NamedThing  # noqa: PLC0415  it imports numpy
-
-    return NamedThing("__main__", str(name))
+    """Replace cloudpickle's function constructor. `_name_function` sets the name later."""
+    return NamedThing("__main__", "function")
 
 
 def _name_function(function: Any, state: Any) -> None:
@@ -186,7 +161,6 @@ def _counter(counts: Any = ()) -> dict[Any, Any]:
 
 def _attribute(owner: Any, name: Any) -> Any:
     """Replace getattr, which some versions of Python use for enumerations, and all for time zones."""
-    from pymw.results.untrusted.stand_ins import NamedThing, StandIn  # noqa: PLC0415  it imports numpy
 
     if repr(owner) == "zoneinfo.ZoneInfo":
         return NamedThing("zoneinfo", "ZoneInfo._unpickle")
@@ -194,7 +168,6 @@ def _attribute(owner: Any, name: Any) -> Any:
 
 
 def _zone(name: Any, *_: Any) -> datetime.tzinfo:
-    from pymw.results.untrusted.standard_types import zones  # noqa: PLC0415  it imports numpy
 
     return zoneinfo.ZoneInfo(name) if name in zones() else datetime.timezone.utc
 
@@ -215,7 +188,20 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     "collections.defaultdict": _default_dict,
     "zoneinfo.ZoneInfo._unpickle": _zone,
     **{f"pathlib.{each}Path": _path for each in ("Posix", "PurePosix", "Windows", "PureWindows")},
-    **BUILDERS,
+    "pymw.interfaces.pool.returned.find_class": _class_by_name,
+    "pymw.pool.returned.find_class": _class_by_name,  # runs of earlier versions
+    "pymw_worker.forms.make_path": lambda _, path: PurePosixPath(path),
+    "pymw_worker.raised.build": _error_by_class,
+    "pymw_worker.raised.build_by_name": _error_by_name,
+    "pymw_worker.tables.categorical": Column,
+    "pymw_worker.tables.frame": Table,
+    "pymw_worker.tables.index": Column,
+    "pymw_worker.tables.missing": lambda _: None,
+    "pymw_worker.tables.multi_index": _Levels,
+    "pymw_worker.tables.range_index": _Range,
+    "pymw_worker.tables.series": Column,
+    "pymw_worker.tables.timedelta": _timedelta,
+    "pymw_worker.tables.timestamp": _timestamp,
 }
 
 
@@ -270,7 +256,6 @@ class Writer:
         return str(key) if type(key) is not bytes else key.decode("latin-1")
 
     def _special(self, value: Any, depth: int) -> Any:
-        from pymw.results.untrusted.stand_ins import NamedThing, StandIn  # noqa: PLC0415  it imports numpy
 
         if isinstance(value, set | frozenset | collections.deque):
             parts = [self.json(each, depth + 1) for each in value]

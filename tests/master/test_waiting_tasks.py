@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+import pymw
 from hypothesis import given
 from hypothesis import strategies as st
 from pymw.dispatching.task_queue import TaskQueue
@@ -12,6 +13,7 @@ from pymw.future import Future, Owner
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
 
+from tests.master.inline import Inline
 from tests.master.steps import steps
 
 
@@ -29,8 +31,7 @@ def test_dropped_tasks_are_listed_no_more_and_those_put_back_come_first(plan: li
     again: list[Future[Any]] = []
     for task, (_, fate) in zip(made, plan, strict=True):
         if fate == "drop":
-            assert task.cancel()
-            queue.note_ended()
+            assert queue.remove(task)
             assert not queue.remove(task)
         if fate == "again":
             assert queue.remove(task)
@@ -64,15 +65,11 @@ def test_a_priority_for_each_task_costs_no_more_than_one_for_all():
     assert steps(lambda: take_all(range(1000))) < 2 * steps(lambda: take_all([0] * 1000))
 
 
-def test_cancelled_tasks_are_not_started() -> None:
-    queue = TaskQueue()
-    first, second, third = made = tasks([0, 1, 0])
-    for task in made:
-        queue.put(task)
-    second.cancel()
-    third.cancel()
-    queue.note_ended()
-    assert queue
-    assert queue.take(1) == [first]
-    assert not queue
-    assert queue.take() == []
+def test_cancelled_tasks_leave_the_queue() -> None:
+    master = pymw.Master(Inline(room=0))
+    first, second, third = (master.options(priority=priority).submit(abs, 1) for priority in (0, 1, 0))
+    assert second.cancel() and third.cancel()
+    assert master.status()["waiting"] == 1
+    assert first.cancel()
+    assert master.status()["waiting"] == 0
+    master.shutdown()

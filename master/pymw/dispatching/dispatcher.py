@@ -136,7 +136,6 @@ class Dispatcher(Settler):
         self._refused: weakref.WeakKeyDictionary[Any, UntrustedResult | None] = weakref.WeakKeyDictionary()
         self._change = interrupts.Condition(self._lock)
         self._wakeups = 0  # counts the events that may give the thread something to do
-        self._sleeping = False
         self._closing = self._ended = False
         self.is_to_finish = False
         self.keeps_running = False
@@ -269,7 +268,7 @@ class Dispatcher(Settler):
         with self._lock:
             running = task in self._running
             self._running.discard(task)
-            self._queue.note_ended()
+            self._queue.remove(task)
         if running:
             self._interface.cancel(task)
         if task.options.outputs:
@@ -415,11 +414,9 @@ class Dispatcher(Settler):
     # The thread that starts tasks.
 
     def _tell(self) -> None:
-        """With the lock held: let the thread look again. Wake it only if it sleeps: that is costly."""
+        """Make the thread look for work again. Call it with the lock held."""
         self._wakeups += 1
-        if self._sleeping:
-            self._sleeping = False
-            self._change.notify()
+        self._change.notify()
 
     def _work(self) -> None:
         while not self._closing:
@@ -465,10 +462,8 @@ class Dispatcher(Settler):
         with self._lock:
             pauses = [self._limits.next(), _MATCH_PAUSE if self._queue else None]
             if self._wakeups == wakeups and not self._closing:
-                self._sleeping = True
                 times = [min(pause, threading.TIMEOUT_MAX) for pause in pauses if pause is not None]
                 self._change.wait(min(times, default=None))
-                self._sleeping = False
 
     def _start_next(self) -> bool:
         """Give the interface the tasks that it has room for; return whether there were any."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import heapq
 import time
-from bisect import insort
-from collections import deque
+from bisect import bisect_left, insort
+from collections import OrderedDict
 from itertools import chain, count
 from math import inf
 from weakref import ref
@@ -17,52 +17,35 @@ _FEW = 1000  # below this number of entries, a cleanup is not worth it
 
 
 class TaskQueue:
-    """A queue of tasks. Callers must hold a lock.
-
-    A task that ends while it waits, because it was cancelled, stays in its lane until its turn comes or until
-    all are listed: searching for it would make cancelling a million tasks quadratic.
-    """
+    """A queue of tasks. Callers must hold a lock."""
 
     def __init__(self) -> None:
-        self._lanes: dict[float, deque[Task]] = {}  # by priority; none is empty
+        # By priority; none is empty. With deques, cancelling all tasks would take quadratic time.
+        self._lanes: dict[float, OrderedDict[Task, None]] = {}
         self._order: list[float] = []  # the priorities, ascending
-        self._has_ended = False  # whether a lane may hold tasks that have ended
 
     def __len__(self) -> int:
-        self._remove_ended()
         return sum(map(len, self._lanes.values()))
 
     def __bool__(self) -> bool:
-        while self._order:
-            lane = self._lanes[self._order[-1]]
-            while self._has_ended and lane and lane[0].done():
-                lane.popleft()
-            if lane:
-                return True
-            del self._lanes[self._order.pop()]
-        return False
+        return bool(self._lanes)
 
     def put(self, task: Task, again: bool = False) -> None:
-        """Add a task; again: before all others of its priority, because it has waited before."""
+        """Add a task; with `again` before all others of its priority, because it has waited before."""
         priority = task.options.priority
-        lane = self._lanes.get(priority)
-        if lane is None:
-            lane = self._lanes[priority] = deque()
+        if priority not in self._lanes:
+            self._lanes[priority] = OrderedDict()
             insort(self._order, priority)
+        self._lanes[priority][task] = None
         if again:
-            lane.appendleft(task)
-        else:
-            lane.append(task)
+            self._lanes[priority].move_to_end(task, last=False)
 
     def take(self, limit: float = inf) -> list[Task]:
         """Remove and return the next tasks, at most `limit`."""
         taken: list[Task] = []
         while self._order and len(taken) < limit:
             lane = self._lanes[self._order[-1]]
-            while lane and len(taken) < limit:
-                task = lane.popleft()
-                if not (self._has_ended and task.done()):
-                    taken.append(task)
+            taken.append(lane.popitem(last=False)[0])
             if not lane:
                 del self._lanes[self._order.pop()]
         return taken
@@ -70,36 +53,16 @@ class TaskQueue:
     def remove(self, task: Task) -> bool:
         """Remove a task before its turn; return whether it was waiting."""
         priority = task.options.priority
-        lane = self._lanes.get(priority)
-        if lane is None or task.done():
+        if task not in self._lanes.get(priority, ()):
             return False
-        try:
-            lane.remove(task)
-        except ValueError:
-            return False
-        if not lane:
-            del self._lanes[priority]
-            self._order.remove(priority)
+        del self._lanes[priority][task]
+        if not self._lanes[priority]:
+            del self._lanes[priority], self._order[bisect_left(self._order, priority)]
         return True
-
-    def note_ended(self) -> None:
-        """Note that a task has ended which may be waiting here."""
-        self._has_ended = True
 
     def tasks(self) -> list[Task]:
         """Return all waiting tasks, in order."""
-        self._remove_ended()
         return list(chain.from_iterable(self._lanes[priority] for priority in reversed(self._order)))
-
-    def _remove_ended(self) -> None:
-        if not self._has_ended:
-            return
-        self._has_ended = False
-        for priority, lane in self._lanes.copy().items():
-            self._lanes[priority] = deque([task for task in lane if not task.done()])
-            if not self._lanes[priority]:
-                del self._lanes[priority]
-        self._order = sorted(self._lanes)
 
 
 class Limits:

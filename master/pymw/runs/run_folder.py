@@ -112,7 +112,9 @@ class Lock:
         self._folder_handle = -1
         with error_context(folder, "written"):
             folder.mkdir(parents=True, exist_ok=True)
-            self._connection = _connect(folder / LOCK, _PATIENCE)
+            self._connection = sqlite3.connect(
+                folder / LOCK, timeout=_PATIENCE, isolation_level=None, check_same_thread=False
+            )
             try:
                 self._connection.execute("BEGIN EXCLUSIVE")
                 self._lock_folder(folder)
@@ -147,10 +149,6 @@ class Lock:
             self._folder_handle = -1
 
 
-def _connect(path: Path, timeout: float) -> sqlite3.Connection:
-    return sqlite3.connect(path, timeout=timeout, isolation_level=None, check_same_thread=False)
-
-
 def _write_owner(folder: Path) -> None:
     facts = {"pid": os.getpid(), "host": socket.gethostname(), "since": time.time(), "program": sys.argv[0]}
     temporary = folder / f"{OWNER}.new"
@@ -171,12 +169,8 @@ def in_use(folder: Path) -> bool:
     """Return whether a program is working on the run now."""
     if not (folder / LOCK).exists():
         return False
-    try:
-        probe = sqlite3.connect(f"{files.sqlite_address(folder / LOCK)}?mode=ro", uri=True, timeout=0)
-        with contextlib.closing(probe):
-            probe.execute("SELECT COUNT(*) FROM sqlite_master").fetchone()
-    except sqlite3.Error as error:
-        return "locked" in str(error)
+    if files.is_locked(folder / LOCK):
+        return True
     if sys.platform == "win32":
         return False
     with contextlib.suppress(OSError):

@@ -19,7 +19,7 @@ from pymw.errors import RunError
 from pymw.programs.changes import hash_seed
 from pymw.runs import run_folder
 from pymw.runs.run_folder import error_context
-from pymw.system.files import sqlite_address
+from pymw.system.files import sqlite_address, transaction
 from pymw.tasks.ending import Ending
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
@@ -52,9 +52,7 @@ PRAGMA user_version = {run_folder.SCHEMA};
 COMMIT;
 """
 _BUSY = 30.0  # seconds; other programs lock the database only briefly, for example to restore its log
-_LOG_PAGES = (
-    4000  # of 4 KiB, after which the log is copied into the database: that costs two syncs of the disk
-)
+_LOG_PAGES = 4000  # of 4 KiB; then the log is copied into the database, which costs two syncs
 
 # Whether a task had finished before it was handed over again, for example because its files were missing.
 _HAS_VALUE = "(finished IS NOT NULL AND (SELECT kind FROM endings WHERE task = number) = '')"
@@ -161,7 +159,7 @@ class Store:
     def _log_number(self) -> int:
         """Return the inode number of the log; 0 if the file has been deleted."""
         try:
-            return os.stat(self.folder / f"{run_folder.DATABASE}-wal").st_ino  # noqa: PTH116  0.5 µs less
+            return (self.folder / f"{run_folder.DATABASE}-wal").stat().st_ino
         except FileNotFoundError:
             return 0
 
@@ -219,26 +217,18 @@ class Store:
 
     def by_source(self, source: bytes) -> tuple[bytes, str] | None:
         """Return the key of the function with this lasting key, and its Python. Raises RunError."""
-        with error_context(self.folder, "read"), self._reading:
-            row = self._reader.execute(
-                "SELECT key, python FROM sources JOIN functions ON id = function WHERE source = ?", (source,)
-            ).fetchone()
-        return None if row is None else (row[0], row[1])
+        query = "SELECT key, python FROM sources JOIN functions ON id = function WHERE source = ?"
+        return next(iter(self._rows(query, source)), None)
 
     def code_up_to(self, last: int, name: str) -> list[tuple[bytes, bytes | None, str | None]]:
         """Return key, bundle and options of the first functions, if they have this name. Raises RunError."""
-        with error_context(self.folder, "read"), self._reading:
-            return self._reader.execute(
-                "SELECT key, bundle, options FROM functions LEFT JOIN code ON id = function "
-                "WHERE id <= ? AND name = ? ORDER BY id DESC",
-                (last, sqlite_text(name)),
-            ).fetchall()
+        query = "SELECT key, bundle, options FROM functions LEFT JOIN code ON id = function"
+        return self._rows(f"{query} WHERE id <= ? AND name = ? ORDER BY id DESC", last, sqlite_text(name))
 
     def setting(self, name: str) -> str:
         """Return the text that `set` saved under a name; "" if there is none. Raises RunError."""
-        with error_context(self.folder, "read"), self._reading:
-            row = self._reader.execute("SELECT value FROM settings WHERE name = ?", (name,)).fetchone()
-        return "" if row is None else str(row[0])
+        rows = self._rows("SELECT value FROM settings WHERE name = ?", name)
+        return str(rows[0][0]) if rows else ""
 
     def set(self, name: str, value: str) -> None:
         """Save a text under a name. Raises RunError."""
@@ -257,50 +247,36 @@ class Store:
     def write(self, changes: Changes) -> None:
         """Write all changes, or none. Raises RunError."""
         with error_context(self.folder, "written"), self._writing:
-            self._writer.execute("BEGIN IMMEDIATE")
-            try:
+            with transaction(self._writer):
                 for name, statement in _STATEMENTS.items():
-                    rows = getattr(changes, name)
-                    if rows:
+                    if rows := getattr(changes, name):
                         self._writer.executemany(statement, rows)
-                self._writer.execute("COMMIT")
-            except BaseException:
-                if self._writer.in_transaction:
-                    self._writer.execute("ROLLBACK")
-                raise
             self._keep_log()
 
     def find(self, key: bytes) -> StoredTask | None:
         """Return a task from the run, if it exists. Raises RunError."""
-        with error_context(self.folder, "read"), self._reading:
-            row = self._reader.execute(
-                "SELECT number, state, attempts, worker, handle FROM tasks WHERE key = ?", (key,)
-            ).fetchone()
-        return None if row is None else StoredTask(*row)
+        rows = self._rows("SELECT number, state, attempts, worker, handle FROM tasks WHERE key = ?", key)
+        return StoredTask(*rows[0]) if rows else None
 
     def ending(self, number: int) -> Ending | None:
         """Return how a task ended. Raises RunError."""
-        with error_context(self.folder, "read"), self._reading:
-            row = self._reader.execute(
-                "SELECT status, log, data FROM endings WHERE task = ?", (number,)
-            ).fetchone()
-        return None if row is None else ending_from_row(*row)
+        rows = self._rows("SELECT status, log, data FROM endings WHERE task = ?", number)
+        return ending_from_row(*rows[0]) if rows else None
 
     def left(self) -> list[str]:
-        """Return the interface's handles of tasks that have not ended.
-
-        Raises RunError.
-        """
-        with error_context(self.folder, "read"), self._reading:
-            return left(self._reader)
+        """Return the interface's handles of tasks that have not ended. Raises RunError."""
+        return [
+            row[0] for row in self._rows(f"SELECT handle FROM tasks WHERE state = {HANDED} AND handle > ''")
+        ]
 
     def has_files_in(self, folder: Path) -> bool:
         """Return whether a task has output files in this folder. Raises RunError."""
         path = json.dumps(str(folder.absolute()) + os.sep)[1:-1]
+        return bool(self._rows("SELECT 1 FROM endings WHERE INSTR(log, ?) LIMIT 1", path))
+
+    def _rows(self, query: str, *values: object) -> list[Any]:
         with error_context(self.folder, "read"), self._reading:
-            return bool(
-                self._reader.execute("SELECT 1 FROM endings WHERE INSTR(log, ?) LIMIT 1", (path,)).fetchone()
-            )
+            return self._reader.execute(query, values).fetchall()
 
     def close(self) -> None:
         """Let other programs use the run. May be called twice."""
@@ -311,12 +287,6 @@ class Store:
     def forget(self) -> None:
         """Leave the run to the parent process, in a fork of the program."""
         self._lock.forget()
-
-
-def left(connection: sqlite3.Connection) -> list[str]:
-    """Return the same as Store.left, for another connection."""
-    rows = connection.execute(f"SELECT handle FROM tasks WHERE state = {HANDED} AND handle > ''")
-    return [handle for (handle,) in rows]
 
 
 def _connect(folder: Path) -> sqlite3.Connection:

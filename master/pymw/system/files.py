@@ -189,6 +189,26 @@ def database_context(database: object, action: str, kind: type[PyMWError]) -> It
         raise kind(f"{database} cannot be {action}: {error.strerror or error}") from error
 
 
+@contextmanager
+def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+    """Commit what this block writes, or roll it back after an exception. Raises sqlite3.Error."""
+    with connection:
+        # A deferred one fails at once, without the busy timeout, if another process writes first.
+        connection.execute("BEGIN IMMEDIATE")
+        yield connection
+
+
+def is_locked(database: Path) -> bool:
+    """Return whether a process holds SQLite's exclusive lock on a file."""
+    try:
+        probe = sqlite3.connect(f"{sqlite_address(database)}?mode=ro", uri=True, timeout=0)
+        with contextlib.closing(probe):
+            probe.execute("SELECT 1 FROM sqlite_master")
+    except sqlite3.Error as error:
+        return "locked" in str(error)
+    return False
+
+
 def sqlite_address(path: Path) -> str:
     """Return a database's URI. SQLite refuses a host in it, so a server's share is part of the path."""
     return re.sub(r"^file://(?!/)", "file:////", path.absolute().as_uri())

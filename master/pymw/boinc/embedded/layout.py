@@ -124,15 +124,15 @@ class Layout:
 
     def is_served(self) -> bool:
         """Return whether a server holds the lock."""
-        return _is_held(self.lock)
+        return files.is_locked(self.lock)
 
     def has_older_server(self) -> bool:
         """Return whether a server of an earlier PyMW still runs, which our newer jobs would stop."""
-        return self.is_served() and not _is_held(self.jobs_lock)
+        return self.is_served() and not files.is_locked(self.jobs_lock)
 
     def is_copied(self) -> bool:
         """Return whether a backup is being written: until it is complete, no file may be removed."""
-        return _is_held(self.backup_lock)
+        return files.is_locked(self.backup_lock)
 
     def require_writable(self) -> None:
         """Raise ProjectError if nothing can be written, for example after a disk error."""
@@ -201,26 +201,12 @@ def held(lock: Path, problem: str) -> Iterator[None]:
     with files.error_context(lock, "made"):
         lock.touch(mode=files.PRIVATE)
     # A timeout, because programs that test the lock hold it for an instant.
-    connection = sqlite3.connect(lock, timeout=_LOCK_SECONDS, isolation_level=None)
-    try:
+    with closing(sqlite3.connect(lock, timeout=_LOCK_SECONDS, isolation_level=None)) as connection:
         try:
             connection.execute("BEGIN EXCLUSIVE")
         except sqlite3.Error as error:
             raise ProjectError(problem) from error
         yield
-    finally:
-        connection.close()
-
-
-def _is_held(lock: Path) -> bool:
-    try:
-        with closing(
-            sqlite3.connect(f"{files.sqlite_address(lock)}?mode=ro", timeout=0, uri=True)
-        ) as connection:
-            connection.execute("SELECT 1 FROM sqlite_master")
-    except sqlite3.Error as error:
-        return "locked" in str(error)
-    return False
 
 
 def _owner(path: Path) -> str:

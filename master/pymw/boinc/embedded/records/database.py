@@ -88,15 +88,8 @@ def _open(path: Path) -> sqlite3.Connection:
 @contextmanager
 def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
     """Commit what is written in this block, or undo all of it after an exception. Raises ProjectError."""
-    with error_context("written"):
-        connection.execute("BEGIN IMMEDIATE")
-        try:
-            yield connection
-            connection.execute("COMMIT")
-        except BaseException:
-            if connection.in_transaction:  # some errors end it by themselves
-                connection.execute("ROLLBACK")
-            raise
+    with error_context("written"), files.transaction(connection):
+        yield connection
 
 
 def error_context(action: str, database: object = "the project's database") -> AbstractContextManager[None]:

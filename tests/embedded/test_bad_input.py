@@ -78,6 +78,7 @@ def test_a_body_that_is_too_large_is_refused_and_others_are_served(
 ) -> None:
     monkeypatch.setattr(request_limits, "SCHEDULER_LONGEST", 10_000_000)
     assert http.post(SCHEDULER, content=b"x" * 10_000_001).status_code == 413
+    assert http.post("/pymw/create_account.php", content=b"x" * 10_001).status_code == 413
 
     def chunks() -> Iterator[bytes]:
         for _ in range(110):

@@ -13,18 +13,16 @@ from dataclasses import replace
 from functools import partial
 from urllib.parse import parse_qsl
 
-from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from pymw.boinc.embedded.http import file_server, request_limits
-from pymw.boinc.embedded.http.disk import Disk
+from pymw.boinc.embedded.http import request_limits
+from pymw.boinc.embedded.http.file_server import FileServer
 from pymw.boinc.embedded.http.new_versions import NewVersions
-from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, busy
+from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter, address_of, busy
 from pymw.boinc.embedded.http.rounds import SystemClock, regularly
-from pymw.boinc.embedded.http.upload_handler import UploadHandler
-from pymw.boinc.embedded.http.uploads import Digest, Uploads
+from pymw.boinc.embedded.http.uploads import Digest
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import accounts, database, problems, removal
@@ -65,55 +63,38 @@ class Application:
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
-        self._uploads = Uploads(layout, settings.disk_reserve)
-        self._downloads = file_server.Downloads(layout)
         public = files.read_text(layout.key("code_sign_public"))
-        secret = files.read_text(layout.key("upload_secret")).encode()
         database.upgrade(layout)
-        self._disk = Disk()
-        self._reader = database.connect(layout.database)
-        self._scheduler = Scheduler(settings, public, secret, self._uploads.forget, browsers)
+        self._files = FileServer(layout, settings)
+        self._uploads, disk = self._files.uploads, self._files.disk
+        self._scheduler = Scheduler(settings, public, self._files.secret, self._uploads.forget, browsers)
         self._writer = Writer(database.connect(layout.database), self._scheduler.start_again)
-        self._upload_handler = UploadHandler(self._uploads, self._reader, secret, self._disk)
         self._pages = Pages(layout, settings, self._writer, browsers)
-        self._remote = RemoteHandler(
-            layout, settings, self._writer, self._uploads, self._disk, self._pages.read
-        )
+        self._remote = RemoteHandler(layout, settings, self._writer, self._uploads, disk, self._pages.read)
         self._validator = Validator(layout, self._writer)
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
-        self._rate = Rate(settings.requests_per_minute)
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
         self._large_request = asyncio.Lock()
-        last_sign = self._reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
+        last_sign = self._files.reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
         self._clock = SystemClock(last_sign or 0.0)
 
     def asgi(self) -> RateLimiter:
         """Return the application for a web server."""
         path = self.settings.path
         routes = [
+            *self._files.routes(),  # the router tries them in order, so the frequent ones come first
+            Route(f"{path}cgi", self._answer, methods=["POST"]),
             *self._pages.routes(),
             *self._remote.routes(),
             Route(f"{path}get_project_config.php", self._project_config, methods=["GET", "POST"]),
             Route(f"{path}create_account.php", self._create_account, methods=["GET", "POST"]),
             Route(f"{path}lookup_account.php", self._look_up_account, methods=["GET", "POST"]),
         ]
-        application = Starlette(routes=routes, lifespan=self._lifespan)
-        application.router.redirect_slashes = False  # it would redirect to the host that the request names
-        return RateLimiter(
-            application,
-            self._rate,
-            self.settings.connections_per_address,
-            posts={
-                f"{path}cgi": self._answer,
-                f"{path}file_upload_handler": self._upload_handler.answer,
-                **self._remote.posts(),
-            },
-            gets={f"{path}download/": self._downloads.answer},
-        )
+        return RateLimiter(routes, self.settings, self._lifespan)
 
     @contextlib.asynccontextmanager
-    async def _lifespan(self, app: Starlette) -> AsyncIterator[None]:
+    async def _lifespan(self, app: object) -> AsyncIterator[None]:
         loops = (
             regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
             regularly("cannot add new app versions", lambda: VERSIONS_SECONDS, self._add_versions),
@@ -145,8 +126,7 @@ class Application:
         """End its threads, and close the database."""
         self._validator.close()
         self._writer.close()
-        self._disk.close()
-        self._reader.close()
+        self._files.close()
         self._pages.close()
 
     async def _give_up_overdue(self) -> None:
@@ -197,7 +177,7 @@ class Application:
         body, is_complete = await request_limits.beginning(
             http, request_limits.SCHEDULER_BODY, request_limits.SCHEDULER_LONGEST
         )
-        address = _address(http)
+        address = address_of(http)
         try:
             # Parsing takes memory, and a thread: large requests take turns, so they can't starve small ones.
             async with self._large_request if len(body) > _LARGE_REQUEST else contextlib.nullcontext():
@@ -263,24 +243,20 @@ class Application:
         return await self._account(http, partial(accounts.look_up, email=email, passwd_hash=password))
 
     async def _account(self, http: Request, work: Callable[[sqlite3.Connection], str]) -> Response:
-        if not self._account_rate.allows(_address(http)):
+        if not self._account_rate.allows(address_of(http)):
             return busy()
         try:
             return _xml(accounts.key_reply(await self._writer.run(work)))
         except AccountError as error:
-            log.info("%s: %s", _address(http), error)
+            log.info("%s: %s", address_of(http), error)
             if error.number in (accounts.BAD_PASSWORD, accounts.NOT_UNIQUE):
-                self._account_rate.allows(_address(http), _GUESS)
+                self._account_rate.allows(address_of(http), _GUESS)
                 await asyncio.sleep(WRONG_PASSWORD_SECONDS)
             return _xml(accounts.error_reply(error))
 
 
 def _xml(text: str) -> Response:
     return Response(text.encode("utf-8"), media_type="text/xml")
-
-
-def _address(http: Request) -> str:
-    return http.client.host if http.client else ""
 
 
 async def _form(http: Request) -> dict[str, str]:

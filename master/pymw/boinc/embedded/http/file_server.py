@@ -1,4 +1,4 @@
-"""Serves only a project's files, downloads and uploads, in a separate process for busy projects."""
+"""Serves a project's downloads and uploads: as part of its server, or in a separate process if it is busy."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ import contextlib
 import stat
 from collections.abc import AsyncIterator
 
-from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import FileResponse, PlainTextResponse, Response
+from starlette.routing import Route
 
 from pymw.boinc.embedded.http.disk import Disk
-from pymw.boinc.embedded.http.request_limits import Rate, RateLimiter
+from pymw.boinc.embedded.http.request_limits import RateLimiter
 from pymw.boinc.embedded.http.upload_handler import UploadHandler
 from pymw.boinc.embedded.http.uploads import Uploads
 from pymw.boinc.embedded.layout import Layout
@@ -25,14 +25,42 @@ _HEADERS = {"Cache-Control": "public, max-age=31536000, immutable"}
 _TYPE = "application/octet-stream"
 
 
-class Downloads:
-    """Serves a project's files; after a broken connection, a client continues with a Range."""
+class FileServer:
+    """Handles uploads and downloads. It only reads the database, so several may serve a project."""
 
-    def __init__(self, layout: Layout) -> None:
+    def __init__(self, layout: Layout, settings: Settings) -> None:
+        """Open the project. Raises ProjectError."""
         self._layout = layout
+        self._settings = settings
+        self.secret = files.read_text(layout.key("upload_secret")).encode()
+        self.uploads = Uploads(layout, settings.disk_reserve)
+        self.reader = database.connect(layout.database)
+        self.disk = Disk()
 
-    async def answer(self, http: Request) -> Response:
-        """Send the file that the URL names, whole or from a byte on."""
+    def routes(self) -> list[Route]:
+        """Return the routes for uploads and downloads."""
+        path, handler = self._settings.path, UploadHandler(self.uploads, self.reader, self.secret, self.disk)
+        return [
+            Route(f"{path}file_upload_handler", handler.answer, methods=["POST"]),
+            Route(f"{path}download/{{name}}", self._download, methods=["GET"]),
+        ]
+
+    def asgi(self) -> RateLimiter:
+        """Return an application that serves only these routes."""
+        return RateLimiter(self.routes(), self._settings, self._lifespan)
+
+    def close(self) -> None:
+        """End the disk's threads, and close the database."""
+        self.disk.close()
+        self.reader.close()
+
+    @contextlib.asynccontextmanager
+    async def _lifespan(self, app: object) -> AsyncIterator[None]:
+        with contextlib.closing(self):
+            yield
+
+    async def _download(self, http: Request) -> Response:
+        """Send the file that the URL names. After a broken connection, a client asks for a Range."""
         name = http.path_params["name"]
         if not job_names.is_name(name):
             return PlainTextResponse("no such file\n", 404)
@@ -46,37 +74,3 @@ class Downloads:
         except FileNotFoundError:
             return PlainTextResponse("no such file\n", 404)
         return FileResponse(path, headers=_HEADERS, media_type=_TYPE, stat_result=status)
-
-
-class FileServer:
-    """Handles uploads and downloads. It only reads the database; several may serve a project."""
-
-    def __init__(self, layout: Layout, settings: Settings) -> None:
-        """Open the project. Raises ProjectError."""
-        self._settings = settings
-        self._disk = Disk()
-        self._reader = database.connect(layout.database)
-        secret = files.read_text(layout.key("upload_secret")).encode()
-        uploads = Uploads(layout, settings.disk_reserve)
-        self._upload_handler = UploadHandler(uploads, self._reader, secret, self._disk)
-        self._downloads = Downloads(layout)
-        self._rate = Rate(settings.requests_per_minute)
-
-    def asgi(self) -> RateLimiter:
-        """Return the application for a web server."""
-        path = self._settings.path
-        return RateLimiter(
-            Starlette(lifespan=self._lifespan),
-            self._rate,
-            self._settings.connections_per_address,
-            posts={f"{path}file_upload_handler": self._upload_handler.answer},
-            gets={f"{path}download/": self._downloads.answer},
-        )
-
-    @contextlib.asynccontextmanager
-    async def _lifespan(self, app: Starlette) -> AsyncIterator[None]:
-        try:
-            yield
-        finally:
-            self._disk.close()
-            self._reader.close()

@@ -9,13 +9,16 @@ import logging
 import sqlite3
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
-from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.routing import Route, Router
+from starlette.types import Lifespan, Receive, Scope, Send
 
+from pymw.boinc.embedded.settings import Settings
 from pymw.errors import ProjectError
 
 # A client reports each finished task, with up to 64 KiB of stderr, in every request until it is acknowledged.
@@ -31,7 +34,6 @@ _ADDRESSES = 100_000  # whose requests are counted
 
 log = logging.getLogger(__name__)
 _CLOSE = {"Connection": "close"}  # the rest of the body is not waited for
-Handler = Callable[[Request], Awaitable[Response]]
 
 
 class TooLarge(Exception):
@@ -124,21 +126,13 @@ class RateLimiter:
     A client tries again later after 5xx only: to it, any 4xx means that the file does not exist.
     """
 
-    def __init__(
-        self, app: ASGIApp, rate: Rate, at_once: int, posts: dict[str, Handler], gets: dict[str, Handler]
-    ) -> None:
-        """Pass requests on to these handlers, and all others to `app`.
-
-        at_once: the most requests of an address that are answered at the same time. Without a proxy, the
-        limit on its connections has the same effect.
-        posts: handlers of POST requests, by path. gets: handlers of GET requests for files, by folder.
-        """
-        self._app = app
-        self._rate = rate
-        self._at_once = at_once
+    def __init__(self, routes: Sequence[Route], settings: Settings, lifespan: Lifespan[Any]) -> None:
+        # Not a Starlette application, which would answer every exception with status 500 before we see it.
+        # With redirect_slashes it would redirect to whichever host the request names.
+        self._app = Router(routes, redirect_slashes=False, lifespan=lifespan)
+        self._rate = Rate(settings.requests_per_minute)
+        self._at_once = settings.connections_per_address  # behind a proxy, connections.py can't enforce it
         self._open = Counter[str]()
-        self._posts = posts
-        self._gets = gets
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request, as a web server asks for it."""
@@ -154,9 +148,15 @@ class RateLimiter:
             log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
             await busy()(scope, receive, send)
             return
+        # Ranges of other units must be ignored (RFC 9110, 14.2), but Starlette rejects them.
+        scope["headers"] = [
+            (name, value)
+            for name, value in scope["headers"]
+            if name != b"range" or value.lower().startswith(b"bytes=")
+        ]
         self._open[address] += 1
         try:
-            await self._pass_on(scope, receive, send)
+            await self._app(scope, receive, send)
         except TooLarge as error:
             log.warning("%s: %s", address, error)
             await PlainTextResponse("too large\n", 413, _CLOSE)(scope, receive, send)
@@ -171,25 +171,10 @@ class RateLimiter:
             if not self._open[address]:
                 del self._open[address]
 
-    async def _pass_on(self, scope: Scope, receive: Receive, send: Send) -> None:
-        handler, method = None, scope["method"]
-        if method == "POST":
-            handler = self._posts.get(scope["path"])
-        elif method in ("GET", "HEAD"):
-            folder, slash, name = scope["path"].rpartition("/")
-            handler = self._gets.get(folder + slash)
-            scope["path_params"] = {"name": name}
-            # Ranges of other units are ignored (RFC 9110, 14.2). Starlette takes them for mistakes.
-            scope["headers"] = [
-                (name, value)
-                for name, value in scope["headers"]
-                if name != b"range" or value.lower().startswith(b"bytes=")
-            ]
-        if handler is None:
-            await self._app(scope, receive, send)
-        else:
-            response = await handler(Request(scope, receive))
-            await response(scope, receive, send)
+
+def address_of(request: Request) -> str:
+    """Return the client's IP address; "" if it is unknown."""
+    return request.client.host if request.client else ""
 
 
 def busy() -> Response:

@@ -48,13 +48,12 @@ class UploadHandler:
         """Receive an upload. A refusal also has the status 200: see _drain."""
         body = request_limits.pieces(http, 2**53)
         longest = int(http.headers.get("content-length", _UNANNOUNCED_BYTES))
-        address = http.client.host if http.client else ""
         try:
             return PlainTextResponse(await self._answer(body, longest))
         except UploadRefused as error:
             with contextlib.suppress(Broken):
                 await _drain(body, longest)
-            log.info("%s: upload refused: %s", address, error)
+            log.info("%s: upload refused: %s", request_limits.address_of(http), error)
             return PlainTextResponse(uploads.reply(error.status, str(error)))
         except OSError as error:
             log.error("an upload cannot be written: %s", error)

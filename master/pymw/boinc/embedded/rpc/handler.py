@@ -23,7 +23,7 @@ from starlette.routing import Route
 
 from pymw.boinc.embedded.http import request_limits
 from pymw.boinc.embedded.http.disk import Disk
-from pymw.boinc.embedded.http.request_limits import Handler
+from pymw.boinc.embedded.http.request_limits import address_of
 from pymw.boinc.embedded.http.uploads import Uploads
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
@@ -69,15 +69,12 @@ class RemoteHandler:
             "query_reasons": partial(queries.query_reasons, settings),
         }
 
-    def posts(self) -> dict[str, Handler]:
-        """Return the handlers of POST requests, by path."""
-        path = self._settings.path
-        return {f"{path}submit_rpc_handler.php": self._rpc, f"{path}job_file.php": self._job_file}
-
     def routes(self) -> list[Route]:
-        """Return the routes of all other requests."""
+        """Return the routes of its URLs."""
         path = self._settings.path
         return [
+            Route(f"{path}submit_rpc_handler.php", self._rpc, methods=["POST"]),
+            Route(f"{path}job_file.php", self._job_file, methods=["POST"]),
             Route(f"{path}get_output.php", self._output, methods=["GET"]),
             Route(f"{path}server_status.php", self._status, methods=["GET"]),
             Route(f"{path}pymw.json", self._facts, methods=["GET"]),
@@ -128,7 +125,7 @@ class RemoteHandler:
             await self._remove(leftovers)
         if command == "retire_batch":
             await self._drop_inputs()
-        log.info("%s: %s, by the owner's key", _address(http), command)
+        log.info("%s: %s, by the owner's key", address_of(http), command)
         return text
 
     async def _job_file(self, http: Request) -> Response:
@@ -167,7 +164,7 @@ class RemoteHandler:
     def _check(self, http: Request, request: str) -> None:
         key = Fields(request).get("authenticator", "").strip()
         if not owner.same_secret(key, self._key):
-            log.warning("%s submits without the owner's key", _address(http))
+            log.warning("%s submits without the owner's key", address_of(http))
             raise Refusal("bad authenticator" if key else "no authenticator")
 
     async def _output(self, http: Request) -> Response:
@@ -248,7 +245,3 @@ async def _text(part: Part) -> str:
         if size > _REQUEST_BYTES:
             raise request_limits.TooLarge("a request is too large")
     return b"".join(pieces).decode("utf-8", "replace")
-
-
-def _address(http: Request) -> str:
-    return http.client.host if http.client else ""

@@ -6,7 +6,6 @@ import argparse
 import getpass
 import os
 import sys
-from pathlib import Path
 from typing import Any
 
 from pymw_packager.user_path import user_path
@@ -35,20 +34,6 @@ def add_to(commands: Any) -> None:
             "--file", metavar="FILE", type=user_path, help=f"the key's file (default: {task_keys.path_of()})"
         )
     actions.add_parser("list", help="list the keys").set_defaults(command=_list)
-
-
-def passphrase_for(path: Path | None = None) -> str:
-    """Return the passphrase of a key, from the environment or the terminal; "" if it needs none.
-
-    Raises KeyFileError without a terminal.
-    """
-    path = path or task_keys.path_of()
-    try:
-        if not task_keys.is_locked(path):
-            return ""
-    except OSError:
-        return ""  # loading the key reports the error
-    return _ask(f"Passphrase of {path}: ")
 
 
 def _ask(prompt: str) -> str:

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Sequence
-
-from pymw_packager import command
-from rich.table import Table
-from rich.text import Text
+from collections.abc import Sequence
 
 from pymw.boinc.embedded.records.bans import AccountSummary
 from pymw.boinc.embedded.records.job_queries import Counts, HostSummary
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.waiting_reasons import span
+from pymw.cli.tables import print_table
 from pymw.terminal import in_a_line
 
 _COLUMNS = ("computer", "account", "platform", "processors", "client", "tasks", "credit", "errors", "seen")
@@ -22,29 +19,22 @@ _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", 
 
 def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str = "") -> None:
     """Print a project's status. delay: why no tasks are being sent."""
-    console = command.console()
-    console.print(f"{settings.name}  {settings.url}", markup=False, highlight=False)
+    print(f"{settings.name}  {settings.url}")
     unfinished = counts.workunits - counts.succeeded - counts.failed
-    console.print(
+    print(
         f"workunits: {unfinished} open, {counts.succeeded} succeeded, {counts.failed} failed; "
         f"results: {counts.results_unsent} unsent, {counts.results_in_progress} in progress, "
-        f"{counts.results_over} over; app versions: {counts.app_versions}",
-        markup=False,
-        highlight=False,
+        f"{counts.results_over} over; app versions: {counts.app_versions}"
     )
     if delay:
-        console.print(
-            f"no tasks are given out: {in_a_line(delay)}", markup=False, highlight=False, soft_wrap=True
-        )
+        print(f"no tasks are given out: {in_a_line(delay)}")
     if not hosts:
         hint = waiting_reasons.no_computer(settings.url)
         if hint != delay:
-            console.print(f"{hint[:1].upper()}{hint[1:]}.", markup=False, highlight=False, soft_wrap=True)
+            print(f"{hint[:1].upper()}{hint[1:]}.")
         return
     if len(hosts) < counts.hosts:
-        console.print(
-            f"computers: {counts.hosts}; the most recently seen (--computers lists all):", highlight=False
-        )
+        print(f"computers: {counts.hosts}; the most recently seen (--computers lists all):")
     rows = [
         [
             f"{host.id} {host.domain_name}",
@@ -59,10 +49,10 @@ def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary
         ]
         for host in hosts
     ]
-    _print_table(_COLUMNS, rows)
+    print_table(_COLUMNS, rows)
     for host in hosts:
         if problem := failures(host):
-            console.print(problem, markup=False, highlight=False, soft_wrap=True)
+            print(problem)
 
 
 def failures(host: HostSummary) -> str:
@@ -88,18 +78,8 @@ def print_accounts(accounts: Sequence[AccountSummary]) -> None:
         ]
         for account in accounts
     ]
-    _print_table(_ACCOUNT_COLUMNS, rows)
+    print_table(_ACCOUNT_COLUMNS, rows)
 
 
 def _day(moment: float) -> str:
     return time.strftime("%Y-%m-%d", time.localtime(moment))
-
-
-def _print_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print a table. Volunteers choose many of these words, so they must not be read as markup."""
-    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="bold")
-    for name in columns:
-        table.add_column(name)
-    for row in rows:
-        table.add_row(*(Text(in_a_line(cell)) for cell in row))
-    command.console().print(table)

@@ -6,19 +6,16 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 import sys
-import tempfile
-from collections.abc import Iterator
-from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any
 
 from pymw_packager import command
 from pymw_packager.command import FAILED, FAULTY, OK
 from pymw_packager.user_path import user_path
 
 from pymw.runs import run_folder, run_status
+from pymw.system import files
 from pymw.terminal import visible
 
 if TYPE_CHECKING:
@@ -69,7 +66,7 @@ def _runs(options: argparse.Namespace) -> int:
     else:
         from pymw.cli import runs_tables
 
-        runs_tables.print_runs(runs, command.console())
+        runs_tables.print_runs(runs)
     for run in runs:
         if "error" in run:
             command.complain(_PROGRAM, f"{run['error']}.")
@@ -83,7 +80,7 @@ def _status(options: argparse.Namespace) -> int:
     else:
         from pymw.cli import runs_tables
 
-        runs_tables.print_status(facts, command.console())
+        runs_tables.print_status(facts)
     return FAULTY if facts["failed"] else OK
 
 
@@ -91,31 +88,13 @@ def _export(options: argparse.Namespace) -> int:
     from pymw.runs.export import Export
 
     export = Export(run_folder.find(options.run), options.failed, options.all_versions)
-    with _output(options.output) as stream:
-        for line in export.lines():
-            stream.write(line)
+    if options.output is None:
+        sys.stdout.writelines(export.lines())
+    else:
+        files.write(options.output, map(str.encode, export.lines()), 0o666 & ~_umask())
     if export.unreadable:
         command.complain(_PROGRAM, f"{export.unreadable} values could not be read; their lines say why.")
     return FAULTY if export.unreadable else OK
-
-
-@contextlib.contextmanager
-def _output(path: Path | None) -> Iterator[IO[str]]:
-    """Open the output. A file gets its name only when it is complete."""
-    if path is None:
-        yield sys.stdout
-        return
-    with tempfile.NamedTemporaryFile(
-        "w", encoding="utf-8", newline="\n", dir=path.parent, prefix=f".{path.name}.", delete=False
-    ) as stream:
-        temporary = Path(stream.name)
-        try:
-            yield stream
-            stream.close()
-            temporary.chmod(0o666 & ~_umask())
-            temporary.replace(path)
-        finally:
-            temporary.unlink(missing_ok=True)
 
 
 def _umask() -> int:

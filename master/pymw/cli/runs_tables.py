@@ -4,45 +4,42 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from rich.console import Console
-from rich.table import Table
-from rich.text import Text
-
+from pymw.cli.tables import print_table
 from pymw.terminal import in_a_line, visible
 
 _MINUTE, _HOUR, _DAY = 60, 3600, 86400
-_NUMBERS = {"tasks", "finished", "failed", "running", "waiting", "unfinished", "each", "in all"}
+_COUNTS = ("tasks", "finished", "failed", "running", "waiting")
+_NUMBERS = {*_COUNTS, "unfinished", "each", "in all"}
 _EXAMPLE = 300  # characters of a failure's message
 
 
-def print_runs(runs: Sequence[dict[str, Any]], console: Console) -> None:
+def print_runs(runs: Sequence[dict[str, Any]]) -> None:
     """Print one line for each run."""
-    table = _table("run", "tasks", "finished", "failed", "running", "waiting", "last change", "program")
+    rows = []
     for run in runs:
         if "error" not in run:
-            counts = [f"{run[name]:,}" for name in ("tasks", "finished", "failed", "running", "waiting")]
-            _row(
-                table, run["name"], *counts, _ago(run["last_change"]), "works on it" if run["in_use"] else "–"
+            counts = [f"{run[name]:,}" for name in _COUNTS]
+            rows.append(
+                [run["name"], *counts, _ago(run["last_change"]), "works on it" if run["in_use"] else "–"]
             )
-    console.print(table)
+    print_table(["run", *_COUNTS, "last change", "program"], rows, _NUMBERS)
 
 
-def print_status(facts: dict[str, Any], console: Console) -> None:
+def print_status(facts: dict[str, Any]) -> None:
     """Print everything about one run."""
-    counts = ", ".join(f"{facts[name]:,} {name}" for name in ("finished", "failed", "running", "waiting"))
-    _line(console, f"{facts['folder']}: {facts['tasks']:,} tasks: {counts}")
+    counts = ", ".join(f"{facts[name]:,} {name}" for name in _COUNTS[1:])
+    _line(f"{facts['folder']}: {facts['tasks']:,} tasks: {counts}")
     if facts["earlier"]:
-        _line(console, f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
-    _line(console, _program(facts))
-    _line(console, _speed(facts))
+        _line(f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
+    _line(_program(facts))
+    _line(_speed(facts))
     for title, what in (("function", "functions"), ("worker", "workers")):
         if facts[what]:
-            console.print()
-            _print_parts(title, facts[what], console)
+            print()
+            _print_parts(title, facts[what])
     for failure in facts["failures"]:
         kind, example = (in_a_line(failure[name][:_EXAMPLE]) for name in ("type", "example"))
-        _line(console, f"\n{failure['count']:,} failed: {kind}, such as task {failure['task']}:")
-        _line(console, f"  {example}")
+        _line(f"\n{failure['count']:,} failed: {kind}, such as task {failure['task']}:\n  {example}")
 
 
 def _program(facts: dict[str, Any]) -> str:
@@ -67,28 +64,17 @@ def _speed(facts: dict[str, Any]) -> str:
     return speed
 
 
-def _print_parts(title: str, parts: Sequence[dict[str, Any]], console: Console) -> None:
-    table = _table(title, "finished", "failed", "unfinished", "each", "in all", "last result")
+def _print_parts(title: str, parts: Sequence[dict[str, Any]]) -> None:
+    rows = []
     for part in parts:
         counts = [f"{part[name]:,}" for name in ("finished", "failed", "unfinished")]
         times = [_duration(part["seconds_each"]), _duration(part["seconds"])]
-        _row(table, part[title], *counts, *times, _ago(part["last_result"]))
-    console.print(table)
+        rows.append([part[title], *counts, *times, _ago(part["last_result"])])
+    print_table([title, "finished", "failed", "unfinished", "each", "in all", "last result"], rows, _NUMBERS)
 
 
-def _table(*columns: str) -> Table:
-    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="bold")
-    for column in columns:
-        table.add_column(column, justify="right" if column in _NUMBERS else "left", overflow="fold")
-    return table
-
-
-def _row(table: Table, *cells: str) -> None:
-    table.add_row(*[Text(in_a_line(cell)) for cell in cells])  # names may look like markup
-
-
-def _line(console: Console, text: str) -> None:
-    console.print(visible(text), soft_wrap=True, highlight=False, markup=False)
+def _line(text: str) -> None:
+    print(visible(text))
 
 
 def _ago(moment: float | None) -> str:

@@ -66,7 +66,7 @@ def test_a_passphrase_is_needed_if_there_is_one(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setenv(task_keys.PASSPHRASE, "secret")
     assert command("create", "--file", str(path), "--passphrase") == 0
     assert b"ENCRYPTED" in path.read_bytes()
-    assert task_keys.load(path, keys.passphrase_for(path)).id == task_keys.read_public(path).id
+    assert task_keys.load(path, "secret").id == task_keys.read_public(path).id
     with pytest.raises(KeyFileError, match="needs its passphrase"):
         task_keys.load(path)
     with pytest.raises(KeyFileError, match="the passphrase is wrong"):

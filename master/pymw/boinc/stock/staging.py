@@ -8,7 +8,6 @@ has ended.
 from __future__ import annotations
 
 import contextlib
-import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -47,12 +46,8 @@ class Staging:
 
     def bundle(self, data: bytes | Path, batch: str) -> StagedBundle:
         """Stage a code bundle for a batch, or a data file: its content or its path."""
-        sha256, md5, nbytes = hashlib.sha256(), hashlib.md5(usedforsecurity=False), 0
-        for piece in files.pieces(data):
-            sha256.update(piece)
-            md5.update(piece)
-            nbytes += len(piece)
-        name = f"{APP}_bundle_{sha256.hexdigest()[:_DIGITS]}"
+        nbytes, md5, sha256 = files.hashes(data)
+        name = f"{APP}_bundle_{sha256[:_DIGITS]}"
         path = self._home.in_download(name)
         with self._folder.locked(), error_context(path, "written"):
             if not self._folder.batch(batch).exists():
@@ -63,7 +58,7 @@ class Staging:
                 self._make_folder(path.parent, sync=True)
                 files.write(path, files.pieces(data), files.PUBLIC)
                 files.sync_folder(path.parent)
-        return StagedBundle(name, self._home.url_of(name), nbytes, md5.hexdigest())
+        return StagedBundle(name, self._home.url_of(name), nbytes, md5)
 
     def arguments(self, jobs: Sequence[Job], batch: str) -> None:
         """Stage the arguments of jobs. They survive a power failure, like the jobs' rows in the database.

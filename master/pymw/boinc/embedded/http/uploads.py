@@ -7,7 +7,6 @@ broken connection, the client continues where it stopped.
 from __future__ import annotations
 
 import errno
-import hashlib
 import logging
 import os
 import re
@@ -27,7 +26,6 @@ from pymw.system import files
 
 log = logging.getLogger(__name__)
 
-_CHUNK = 1 << 20
 _PART = ".part"
 _BLOCK = 4096  # bytes that a file takes more than it has, at most
 _WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0)
@@ -286,20 +284,11 @@ class Upload:
 
 def digest_of(path: Path) -> Digest:
     """Return the size and the hashes of a file. Raises OSError."""
-    md5, sha256, nbytes, beginning = hashlib.md5(usedforsecurity=False), hashlib.sha256(), 0, b""
+    nbytes, md5, sha256 = files.hashes(path)
     with path.open("rb") as file:
-        while piece := file.read(_CHUNK):
-            beginning = beginning or piece[:_FACTS]
-            md5.update(piece)
-            sha256.update(piece)
-            nbytes += len(piece)
-    return Digest(nbytes, md5.hexdigest(), sha256.digest(), *_stated(beginning))
-
-
-def _stated(beginning: bytes) -> tuple[bool, int, str]:
-    """Return whether a file states an agreement, the bytes of memory that it states, and its problem."""
-    memory = _MEMORY.match(beginning)
-    return beginning.startswith(_AGREEMENT), int(memory[1]) if memory else 0, _problem(beginning)
+        head = file.read(_FACTS)
+    memory = int(match[1]) if (match := _MEMORY.match(head)) else 0
+    return Digest(nbytes, md5, bytes.fromhex(sha256), head.startswith(_AGREEMENT), memory, _problem(head))
 
 
 def _problem(beginning: bytes) -> str:

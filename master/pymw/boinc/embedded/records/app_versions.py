@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import hashlib
 import sqlite3
 import time
 import zipfile
@@ -25,7 +24,6 @@ from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
 
-_CHUNK = 1 << 20
 KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the project's
 # An earlier version has written no `platforms`.
 _PLATFORMS = """
@@ -276,27 +274,19 @@ def _pythons(launcher: Path, beside: Path) -> Pythons:
 
 def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
     """Copy a file to where clients get it, and sign it."""
-    md5, sha256, size = hashlib.md5(usedforsecurity=False), hashlib.sha256(), 0
     target = layout.download(source.name)
     try:
-        with source.open("rb") as file:
-            while piece := file.read(_CHUNK):
-                md5.update(piece)
-                sha256.update(piece)
-                size += len(piece)
-        if target.exists():
-            if hashlib.sha256(target.read_bytes()).digest() != sha256.digest():
-                raise ProjectConflict(
-                    f"the project has another file {source.name} already, and BOINC never accepts two files "
-                    "of one name: build with a higher --app-version"
-                )
-        else:
-            with source.open("rb") as file:
-                files.write(target, iter(lambda: file.read(_CHUNK), b""))
-            target.chmod(source.stat().st_mode & 0o700)  # a launcher stays a program
+        size, md5, sha256 = files.hashes(source)
+        if not target.exists():
+            files.write(target, files.pieces(source), source.stat().st_mode & 0o700)  # keeps it executable
+        elif files.hashes(target).sha256 != sha256:
+            raise ProjectConflict(
+                f"the project has another file {source.name} already, and BOINC never accepts two files "
+                "of one name: build with a higher --app-version"
+            )
         signature_file = source.with_name(source.name + ".sig")
         own_signature = signature_file.read_text("ascii") if signature_file.exists() else ""
-        signature = own_signature or code_signing.sign_digest(md5.hexdigest(), key)
+        signature = own_signature or code_signing.sign_digest(md5, key)
     except (OSError, ValueError) as error:
         raise ProjectError(f"{source} cannot be added to the project: {error}") from error
-    return AppFile(source.name, size, sha256.hexdigest(), signature.strip() + "\n")
+    return AppFile(source.name, size, sha256, signature.strip() + "\n")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import re
 import sqlite3
 from collections import Counter
@@ -39,12 +38,8 @@ def store(layout: Layout, data: bytes | Path, kind: str) -> Staged:
     if not re.fullmatch(r"[a-z][a-z_]{0,31}", kind):
         raise ProjectError(f"{kind!r} is not a kind of file: it has at most 32 lower-case letters and _")
     with files.error_context(layout.folder, "staged"):
-        sha256, md5, nbytes = hashlib.sha256(), hashlib.md5(usedforsecurity=False), 0
-        for piece in files.pieces(data):
-            sha256.update(piece)
-            md5.update(piece)
-            nbytes += len(piece)
-        staged = Staged(f"{kind}_{sha256.hexdigest()[:_DIGITS]}", nbytes, md5.hexdigest())
+        nbytes, md5, sha256 = files.hashes(data)
+        staged = Staged(f"{kind}_{sha256[:_DIGITS]}", nbytes, md5)
         path = layout.download(staged.name)
         if not path.is_file() or path.stat().st_size != nbytes:
             files.write(path, files.pieces(data))

@@ -41,28 +41,6 @@ class Loss(NamedTuple):
     words: str
 
 
-class SimulatedEnding(Ending):
-    """An ending whose facts are derived from its Execution on first use.
-
-    For a million tasks, dictionaries of text would take more time and memory than everything else.
-    """
-
-    __slots__ = ()
-
-    @property
-    def facts(self) -> dict[str, str]:
-        """Return worker; start, finish, elapsed and cpu in simulated seconds; empty if it never started."""
-        done = self.value
-        if done is None:
-            return {}
-        numbers = {"start": done.start, "finish": done.finish, "elapsed": done.wall, "cpu": done.cpu}
-        return {"worker": done.worker, **{name: repr(number) for name, number in numbers.items()}}
-
-    @facts.setter
-    def facts(self, facts: dict[str, str]) -> None:
-        """Accept the assignment from Ending's own __init__."""
-
-
 def attempt(task: Future[Any], worker: SimWorker) -> Ending | None:
     """Make a worker run a task, from its own time on; return None if the task is no longer needed.
 
@@ -76,13 +54,15 @@ def attempt(task: Future[Any], worker: SimWorker) -> Ending | None:
     try:
         cpu = _seconds(task.work.function(worker, *call[0], **call[1]), task.work)
     except BaseException as error:
-        return SimulatedEnding(ending.EXCEPTION, error=error)
+        return Ending(ending.EXCEPTION, error=error)
     loss = worker.perform(cpu, task.options.timeout)
     finish = worker._cur_time
     execution = Execution(worker._name, start, finish, finish - start, cpu)
+    times = {"start": start, "finish": finish, "elapsed": finish - start, "cpu": cpu}
+    facts = {"worker": worker._name, **{name: repr(seconds) for name, seconds in times.items()}}
     if loss is None:
-        return SimulatedEnding(ending.VALUE, value=execution)
-    return SimulatedEnding(loss.status, message=loss.words, error=_error(loss), value=execution)
+        return Ending(ending.VALUE, value=execution, facts=facts)
+    return Ending(loss.status, message=loss.words, error=_error(loss), value=execution, facts=facts)
 
 
 def _seconds(returned: Any, work: UserFunction) -> float:

@@ -51,13 +51,8 @@ def follow() -> None:
 
 
 def _new_path(name: str) -> str | None:
-    package, dot, rest = name, "", ""
-    while package:
-        if package in MOVED:
-            return f"{MOVED[package]}{dot}{rest}"
-        package, dot, last = package.rpartition(".")
-        rest = f"{last}.{rest}" if rest else last
-    return None
+    old = max((path for path in MOVED if f"{name}.".startswith(f"{path}.")), key=len, default=None)
+    return None if old is None else MOVED[old] + name[len(old) :]
 
 
 class Finder:

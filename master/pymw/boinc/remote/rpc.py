@@ -102,7 +102,7 @@ class Rpc:
 
     def batches(self, prefix: str) -> list[BatchStatus]:
         """Return the account's batches whose names begin with a prefix, except retired ones."""
-        content = self.again(lambda: self._call("query_batches"))
+        content = self._query("query_batches")
         return [
             BatchStatus(fields.integer("id", high=LARGEST_ID), fields.name(), fields.integer("state"))
             for fields in replies.elements_named(content, "batch")
@@ -111,7 +111,7 @@ class Rpc:
 
     def job_ids(self, batch: int) -> dict[str, int]:
         """Return the ids of a batch's jobs by their names."""
-        content = self.again(lambda: self._call("query_batch", element("batch_id", batch)))
+        content = self._query("query_batch", element("batch_id", batch))
         jobs = replies.elements_named(content, "job")
         return {fields.name(): fields.integer("id", high=LARGEST_ID) for fields in jobs}
 
@@ -125,7 +125,7 @@ class Rpc:
         The status is UNSENT, IN_PROGRESS, DONE or ERROR.
         """
         query = "".join(element("batch_name", name) for name in batches) + element("min_mod_time", int(since))
-        content = self.again(lambda: self._call("query_batch2", query))
+        content = self._query("query_batch2", query)
         jobs = replies.elements_named(content, "job")
         statuses = {fields.name("job_name"): fields.text("status", 20) for fields in jobs}
         return Fields(content).number("server_time"), statuses
@@ -144,7 +144,7 @@ class Rpc:
 
     def results(self, job: int) -> list[JobResult]:
         """Return the results of a job. job: its id."""
-        content = self.again(lambda: self._call("query_job", element("job_id", job)))
+        content = self._query("query_job", element("job_id", job))
         results = [(Fields(text), text) for tag, text in elements(content) if tag == "instance"]
         return [
             JobResult(
@@ -162,7 +162,7 @@ class Rpc:
 
         Only embedded projects support this call and end_comparison.
         """
-        content = self.again(lambda: self._call("query_comparisons", element("batch_name", batch)))
+        content = self._query("query_comparisons", element("batch_name", batch))
         comparisons = []
         for tag, text in elements(content):
             if tag == "comparison":
@@ -177,7 +177,7 @@ class Rpc:
         call.
         """
         arguments = element("batch_name", batch), element("last_message", last)
-        content = self.again(lambda: self._call("query_messages", *arguments))
+        content = self._query("query_messages", *arguments)
         messages = [
             (Fields(text).name("job_name"), task_messages.read(text))
             for tag, text in elements(content)
@@ -188,20 +188,18 @@ class Rpc:
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended. Only embedded projects support this call."""
         jobs = (element("job_name", name) for name in names)
-        content = self.again(lambda: self._call("query_reasons", *jobs))
+        content = self._query("query_reasons", *jobs)
         reasons = {}
-        for tag, text in elements(content):
-            if tag == "reason":
-                fields = Fields(text)
-                sentence = in_a_line(html.unescape(fields.text("text", _LONGEST_REASON)))
-                is_fixable = fields.integer("can_be_mended") == 1
-                reasons[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_fixable)
+        for fields in replies.elements_named(content, "reason"):
+            sentence = in_a_line(html.unescape(fields.text("text", _LONGEST_REASON)))
+            is_fixable = fields.integer("can_be_mended") == 1
+            reasons[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_fixable)
         return reasons
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
         """Report the earlier result that one agrees with; "" for none. Both are names."""
         names = element("result_name", result) + element("earlier", agrees_with)
-        self.again(lambda: self._call("end_comparison", names))
+        self._query("end_comparison", names)
 
     def output(self, result: str, number: int, file: IO[bytes], max_nbytes: int) -> None:
         """Download an output file of a result.
@@ -244,14 +242,14 @@ class Rpc:
     def abort_jobs(self, names: Iterable[str]) -> None:
         """Stop jobs. The project must have all of them."""
         jobs = "".join(element("job_name", name) for name in names)
-        self.again(lambda: self._call("abort_jobs", jobs))
+        self._query("abort_jobs", jobs)
 
     def remove_batch(self, batch: int) -> None:
         """Stop the unfinished jobs of a batch, and let the project remove its files."""
         batch_id = element("batch_id", batch)
         try:
-            self.again(lambda: self._call("abort_batch", batch_id))
-            self.again(lambda: self._call("retire_batch", batch_id))
+            self._query("abort_batch", batch_id)
+            self._query("retire_batch", batch_id)
         except Rejected as error:
             if error.reason != "no such batch":  # an earlier call succeeded, but its reply was lost
                 raise
@@ -261,7 +259,7 @@ class Rpc:
         query = _files(names, keep_until)
         for attempt in range(len(names) + 1):
             try:
-                content = self.again(lambda: self._call("query_files", query, path=JOB_FILE))
+                content = self._query("query_files", query, path=JOB_FILE)
                 break
             except Rejected as error:
                 # The stock server reports this success as a failure, once for each extended file.
@@ -305,6 +303,10 @@ class Rpc:
                 if time.monotonic() + pause > deadline or self._closing.wait(pause):
                     raise
         raise AssertionError("there is always a next pause")
+
+    def _query(self, command: str, *arguments: str, path: str = HANDLER) -> str:
+        """Make a call that is safe to repeat, until the project answers."""
+        return self.again(lambda: self._call(command, *arguments, path=path))
 
     def _call(self, command: str, *arguments: str, path: str = HANDLER) -> str:
         reply = self._post(command, arguments, path)

@@ -88,7 +88,7 @@ class RealServer:
 
     def tell(self) -> str:
         """The logs of the daemons and the clients."""
-        logs = [*self.home.log_dir.glob("*.log")]
+        logs = [*self.home.folder.glob("log_*/*.log")]
         said = [f"--- {log}\n{log.read_text(errors='replace')[-_SAID:]}" for log in logs]
         return "\n".join([*said, *(client.log()[-_SAID:] for client in self.clients)])
 

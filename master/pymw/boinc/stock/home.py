@@ -73,9 +73,6 @@ def _span(command: str, option: re.Pattern[str]) -> tuple[int, int]:
     return span
 
 
-__all__ = ["AGREE", "ASSIMILATOR", "DatabaseAccess", "ServerHome", "split_command"]
-
-
 @dataclass(frozen=True)
 class DatabaseAccess:
     """The parameters of a connection to the project's database. host: "" and localhost mean this computer."""
@@ -95,7 +92,7 @@ class ServerHome:
         host: the computer of its daemons, a short name; "" if config.xml does not name it.
         master_url: where clients attach. download_url: URL of download_dir, without a trailing slash.
         database: how to connect to it.
-        download_dir, upload_dir, app_dir, key_dir, log_dir: from config.xml.
+        download_dir, upload_dir, key_dir: from config.xml.
         fanout: number of subfolders of download_dir and upload_dir; 0 for none, which is BOINC's default if
             config.xml does not have it (make_project writes 1024).
         daemons: their command lines, in the file's order.
@@ -108,9 +105,7 @@ class ServerHome:
     database: DatabaseAccess
     download_dir: Path
     upload_dir: Path
-    app_dir: Path
     key_dir: Path
-    log_dir: Path
     fanout: int
     daemons: tuple[str, ...]
 
@@ -155,9 +150,7 @@ class ServerHome:
             ),
             download_dir=path("download_dir", "download"),
             upload_dir=path("upload_dir", "upload"),
-            app_dir=path("app_dir", "apps"),
             key_dir=path("key_dir", "keys"),
-            log_dir=path("log_dir", f"log_{host}"),
             fanout=int(fanout) if fanout.isdecimal() else 0,
             daemons=tuple(_text(daemon, "cmd") for daemon in root.iterfind("daemons/daemon")),
         )

@@ -26,7 +26,7 @@ from pymw.errors import ProjectError
 OUTAGE_SECONDS = 60.0  # seconds for which the database may be unavailable
 _PAUSE = 0.5
 _NAMES = 1000  # in one statement
-_ASSIMILATED = 2  # workunit.assimilate_state
+_UNASSIMILATED = "w.assimilate_state <> 2"
 # Temporary errors: the database or a file system is unavailable. Deadlocks are among them.
 AWAY = (pymysql.err.OperationalError, pymysql.err.InterfaceError, OSError)
 
@@ -82,17 +82,15 @@ class JobsTable:
 
     def existing(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs are in the database."""
-        return {row[0] for condition in _with_names(names) for row in self._select("w.name", condition)}
+        return self._matching(names, "1")
 
     def unassimilated(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs were neither assimilated nor cancelled."""
-        more = f"w.assimilate_state <> {_ASSIMILATED} AND w.error_mask & {ErrorMask.CANCELLED:d} = 0"
-        return {row[0] for condition in _with_names(names) for row in self._select("w.name", condition, more)}
+        return self._matching(names, f"{_UNASSIMILATED} AND w.error_mask & {ErrorMask.CANCELLED:d} = 0")
 
     def unfinished(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs have not been assimilated, including cancelled ones."""
-        more = f"w.assimilate_state <> {_ASSIMILATED}"
-        return {row[0] for condition in _with_names(names) for row in self._select("w.name", condition, more)}
+        return self._matching(names, _UNASSIMILATED)
 
     def working(self, names: Sequence[str]) -> dict[str, list[int]]:
         """Return which of these jobs have results in progress, and the numbers of the computers."""
@@ -181,8 +179,11 @@ class JobsTable:
         for statement in ending(jobs[0], mask):
             self._with_retries(lambda statement=statement: self._database.change(statement, jobs[1]))  # type: ignore[misc]
 
-    def _select(self, columns: str, jobs: Condition, more: str = "1") -> list[tuple[Any, ...]]:
-        return self._rows(f"SELECT {columns} FROM workunit w WHERE {jobs[0]} AND {more}", jobs[1])
+    def _matching(self, names: Sequence[str], condition: str) -> set[str]:
+        query = f"SELECT w.name FROM workunit w WHERE {condition} AND "
+        return {
+            row[0] for jobs, arguments in _with_names(names) for row in self._rows(query + jobs, arguments)
+        }
 
     def _rows(self, statement: str, arguments: Sequence[Any]) -> list[tuple[Any, ...]]:
         return self._with_retries(lambda: self._database.rows(statement, arguments))

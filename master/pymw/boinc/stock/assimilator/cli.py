@@ -8,7 +8,6 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from pymw_packager import command, names
 from pymw_packager.user_path import user_path
@@ -39,7 +38,10 @@ _LONG = re.compile("^-([a-z_]{2,}(?:=.*)?)$", re.DOTALL)
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the daemon and return its exit status."""
     words = sys.argv[1:] if arguments is None else arguments
-    options = _parser().parse_args([_LONG.sub(r"--\1", word) for word in words])
+    parser = _parser()
+    options = parser.parse_args([_LONG.sub(r"--\1", word) for word in words])
+    if not 0 <= options.mod[1] < options.mod[0]:
+        parser.error("--mod needs N and R with 0 <= R < N")
     return command.run(ASSIMILATOR, lambda: _run(options), (ProjectError,))
 
 
@@ -86,15 +88,7 @@ def _parser() -> argparse.ArgumentParser:
         default=_SLEEP,
         help="seconds between checks (default: %(default)g)",
     )
-    add(
-        "--mod",
-        metavar=("N", "R"),
-        nargs=2,
-        type=int,
-        action=_Mod,
-        default=(1, 0),
-        help="only jobs with ID mod N = R",
-    )
+    add("--mod", metavar=("N", "R"), nargs=2, type=int, default=(1, 0), help="only jobs with ID mod N = R")
     add("--one_pass", action="store_true", help="check once, and exit")
     add(
         "-d",
@@ -107,18 +101,6 @@ def _parser() -> argparse.ArgumentParser:
     add("-h", "--help", action="help", help="show this")
     add("-v", "--version", action="version", version=__version__, help="show the version")
     return parser
-
-
-class _Mod(argparse.Action):
-    """Checks that N and R are valid."""
-
-    def __call__(
-        self, parser: Any, namespace: argparse.Namespace, values: Any, flag: str | None = None
-    ) -> None:
-        modulus, remainder = values
-        if not 0 <= remainder < modulus:
-            parser.error(f"{flag} needs N and R with 0 <= R < N")
-        namespace.mod = (modulus, remainder)
 
 
 def _seconds(text: str) -> float:

@@ -98,18 +98,15 @@ def copy(
 def _copy(reading: int, source: Path, target: Path, sync: bool, must_stop: Callable[[], bool]) -> str:
     """Copy the content, and return its MD5."""
     digest = hashlib.md5(usedforsecurity=False)
-    writing = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666)
-    try:
+    with target.open("xb") as file:
         while piece := _read(reading, source):
             if len(piece) == _PIECE and must_stop():
                 raise UnreadableOutput(f"{source} is not copied now, because the daemon must stop")
             digest.update(piece)
-            while piece:
-                piece = piece[os.write(writing, piece) :]
+            file.write(piece)
+        file.flush()
         if sync:
-            os.fsync(writing)
-    finally:
-        os.close(writing)
+            os.fsync(file.fileno())
     return digest.hexdigest()
 
 

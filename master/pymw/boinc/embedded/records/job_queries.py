@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import problems
+from pymw.boinc.embedded.records import problems, tallies
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
@@ -98,10 +98,11 @@ SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM workunit WHERE na
 _FINISHED = """
 SELECT finished.sequence, workunit.* FROM finished JOIN workunit ON workunit.id = finished.workunit"""
 _HOSTS = f"""
-SELECT host.*, account.name AS account_name,
+SELECT host.id, account.name AS account, domain_name, platform, os, client, ncpus, last_rpc, host.credit,
+    errors,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
-    {problems.LAST_OF_HOST} AS problem
+    coalesce({problems.LAST_OF_HOST}, '') AS problem
 FROM host JOIN account ON account.id = host.account ORDER BY host.last_rpc DESC LIMIT ?"""
 
 
@@ -152,45 +153,20 @@ def progress(db: sqlite3.Connection, names: Iterable[str]) -> dict[str, Progress
 def counts(db: sqlite3.Connection) -> Counts:
     """Count workunits, results, computers and app versions."""
 
-    def count(text: str) -> int:
-        return int(db.execute(f"SELECT count(*) FROM {text}").fetchone()[0])
-
-    # Only small indexes are counted; the other counts follow from these.
-    failed = count("workunit WHERE error_mask != 0")
-    unsent = count(f"result WHERE state = {State.UNSENT:d}")
-    in_progress = count(f"result WHERE state = {State.IN_PROGRESS:d}")
+    tally = tallies.tally(db)
+    results, hosts, versions = (
+        db.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
+        for table in ("result", "host", "app_version")
+    )
+    over = results - tally.unsent - tally.in_progress
     return Counts(
-        workunits=count("workunit"),
-        succeeded=count("finished") - failed,
-        failed=failed,
-        results_unsent=unsent,
-        results_in_progress=in_progress,
-        results_over=count("result") - unsent - in_progress,
-        hosts=count("host"),
-        app_versions=count("app_version"),
+        tally.workunits, tally.succeeded, tally.failed, tally.unsent, tally.in_progress, over, hosts, versions
     )
 
 
 def hosts(db: sqlite3.Connection, limit: int = -1) -> list[HostSummary]:
     """Return at most `limit` computers, or all, most recently seen first."""
-    rows = db.execute(_HOSTS, (limit,))
-    return [
-        HostSummary(
-            id=row["id"],
-            account=row["account_name"],
-            domain_name=row["domain_name"],
-            platform=row["platform"],
-            os=row["os"],
-            client=row["client"],
-            ncpus=row["ncpus"],
-            last_rpc=row["last_rpc"],
-            credit=row["credit"],
-            errors=row["errors"],
-            in_progress=row["in_progress"],
-            problem=row["problem"] or "",
-        )
-        for row in rows
-    ]
+    return [HostSummary(**row) for row in db.execute(_HOSTS, (limit,))]
 
 
 def _finished(db: sqlite3.Connection, layout: Layout, row: sqlite3.Row) -> Finished:

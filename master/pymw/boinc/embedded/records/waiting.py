@@ -25,9 +25,9 @@ SELECT result.*, host.last_rpc FROM result LEFT JOIN host ON host.id = result.ho
 ORDER BY result.id"""
 
 
-def of_project(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Reason | None:
-    """Return why no tasks are being sent at all. stopped: why the server does not run."""
-    return waiting_reasons.of_project(_situation(db, settings, now, stopped), now)
+def of_project(db: sqlite3.Connection, settings: Settings, now: float) -> Reason | None:
+    """Return why a running server sends no tasks at all; None if it does."""
+    return next(iter(obstacles(db, settings, now)), None)
 
 
 def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> list[Reason]:

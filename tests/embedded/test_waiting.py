@@ -137,7 +137,6 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
     capsys: pytest.CaptureFixture[str],
     site: Site,
 ) -> None:
-    monkeypatch.setattr(waiting_reasons, "_FIRST_CHECK", 0.1)
     monkeypatch.setattr(waiting_reasons, "_CHECK_PERIOD", 0.1)
     monkeypatch.setenv(VARIABLE, project.owner_key())
     sentence = "the project has no app version: build one with pymw-package"

@@ -325,7 +325,7 @@ class JobMaker:
     def _stage(self, bundle: CodeBundle, plan: Plan, batch: str) -> tuple[CodeBundle, str, tuple[str, ...]]:
         for layer in plan.users:
             if layer.sha256 not in self._layers:
-                self._layers[layer.sha256] = self._backend.stage_file(layer.path, batch)
+                self._layers[layer.sha256] = self._backend.stage(layer.path, batch)
         packed = environments.completed(bundle, plan).compressed()
         if packed.head_size > manifest.MAX_HEAD:
             log.warning(
@@ -333,7 +333,7 @@ class JobMaker:
                 bundle.entry,
             )
         staged = self._backend.stage(self._signed(packed.data), batch)
-        data = tuple(self._backend.stage_file(file.path, batch) for file in bundle.large)
+        data = tuple(self._backend.stage(file.path, batch) for file in bundle.large)
         return dataclasses.replace(packed, data=b""), staged, data
 
     def _signed(self, data: bytes) -> bytes:

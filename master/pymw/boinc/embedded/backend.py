@@ -64,12 +64,8 @@ class EmbeddedBackend(Backend):
         is_older = Layout(self._project.folder).has_older_server()
         return [replace(each, takes_layers=False) if is_older else each for each in self._project.targets()]
 
-    def stage(self, bundle: bytes, batch: str) -> str:
-        """Put a code bundle where volunteers get it; the project itself knows when no job needs it."""
-        return self._project.stage(bundle, "bundle")
-
-    def stage_file(self, path: Path, batch: str) -> str:
-        return self._project.stage(path, "large")
+    def stage(self, data: bytes | Path, batch: str) -> str:
+        return self._project.stage(data, "large" if isinstance(data, Path) else "bundle")
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         staged = self._project.stage_all([job.arguments for job in jobs], "arguments")

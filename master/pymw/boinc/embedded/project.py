@@ -17,10 +17,9 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
-from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw_packager.layers.targets import Target
@@ -116,7 +115,6 @@ class Project:
         self._identity = self._layout.database_identity()
         self.restored = 0  # how often the database was replaced since it was opened
         self._lock = threading.Lock()
-        self._writes = 0
 
     @classmethod
     def create(cls, folder: Path | str, task_key: Path | None = None, **options: object) -> Self:
@@ -139,7 +137,7 @@ class Project:
             if not chosen.unsigned:
                 task_key_files.make(layout.task_key, task_key)
             database.create(layout.database)
-            with _opened(layout) as db:
+            with closing(database.connect(layout.database)) as db, database.transaction(db):
                 layout.write_key("owner_key", accounts.create_owner(db, time.time()))
                 layout.write_key("volunteer_key", accounts.create_volunteers(db, time.time()))
             # Last: this file makes it a project.
@@ -154,9 +152,7 @@ class Project:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None
-    ) -> None:
+    def __exit__(self, *error: object) -> None:
         self.close()
 
     def close(self) -> None:
@@ -321,17 +317,12 @@ class Project:
 
     def wait_for_news(self, sequence: int, seconds: float) -> bool:
         """Wait until something has ended after this sequence number; False if nothing has in that time."""
-        until, seen = time.monotonic() + seconds, (-1, -1)
-        while True:
-            with self._reading() as db:
-                # It changes when another connection writes: much cheaper than a query.
-                version = (db.execute("PRAGMA data_version").fetchone()[0], self._writes)
-                if version != seen and job_queries.last_sequence(db) > sequence:
-                    return True
-            seen = version
-            if time.monotonic() >= until:
+        until = time.monotonic() + seconds
+        while self.newest() <= sequence:
+            if (left := until - time.monotonic()) <= 0:
                 return False
-            time.sleep(min(_POLL_SECONDS, max(0.0, until - time.monotonic())))
+            time.sleep(min(_POLL_SECONDS, left))
+        return True
 
     def is_there(self) -> bool:
         """Return whether its folder still exists."""
@@ -366,7 +357,7 @@ class Project:
         if not self._layout.settings.exists():
             return waiting_reasons.no_folder(self.folder)
         if not self._layout.is_served():
-            return waiting_reasons.no_server(f"pymw project serve {typed(self.folder)}")
+            return f"no server runs for the project: start it with `pymw project serve {typed(self.folder)}`"
         return ""
 
     def messages(self, last: int, prefix: str) -> tuple[int, list[tuple[str, TaskMessages]]]:
@@ -458,7 +449,6 @@ class Project:
             self._follow()
             with database.transaction(self._db) as db:
                 yield db
-            self._writes += 1
 
     def _follow(self) -> None:
         """Reopen the database if the project was restored while a program waits for it."""
@@ -477,16 +467,6 @@ def _make_keys(layout: Layout) -> None:
     files.write(layout.key("code_sign_private"), [key.text().encode()])
     files.write(layout.key("code_sign_public"), [key.public.text().encode()])
     files.write(layout.key("upload_secret"), [secrets.token_hex(32).encode()])
-
-
-@contextmanager
-def _opened(layout: Layout) -> Iterator[sqlite3.Connection]:
-    db = database.connect(layout.database)
-    try:
-        with database.transaction(db):
-            yield db
-    finally:
-        db.close()
 
 
 def app_versions_in(layout: Layout) -> Sequence[Path]:

@@ -22,11 +22,11 @@ from pymw.boinc.protocol.jobs import (
     Workunit,
     output_files,
 )
-from pymw.boinc.protocol.project_facts import Facts, Pythons
+from pymw.boinc.protocol.project_facts import ANY_CORES, Facts, Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError, PyMWError
-from pymw.tasks.agreement import Agreement
+from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
 
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
@@ -217,12 +217,8 @@ class Backend(ABC):
         return Demand()
 
     @abstractmethod
-    def stage(self, bundle: bytes, batch: str) -> str:
-        """Make a code bundle available to volunteers until `forget(batch)`; return its name there."""
-
-    def stage_file(self, path: Path, batch: str) -> str:
-        """Do the same for a large data file."""
-        return self.stage(path.read_bytes(), batch)
+    def stage(self, data: bytes | Path, batch: str) -> str:
+        """Make a code bundle or a large file available to volunteers until `forget`; return its name."""
 
     @abstractmethod
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
@@ -309,13 +305,13 @@ class DescribedBackend(Backend):
         return tuple(bytes.fromhex(key) for key in self._facts.task_keys), None
 
     def can_agree(self, agreement: Agreement) -> bool:
-        return self._facts.can_agree(agreement)
+        return kind_of(agreement) in (BITWISE, PORTABLE, *self._facts.agreements)
 
     def sends_files(self) -> bool:
         return self._facts.output_files
 
     def offers_cores(self, cores: int) -> bool:
-        return self._facts.offers_cores(cores)
+        return self._facts.cores in (ANY_CORES, cores)
 
     def offers_runtime(self, runtime: str) -> bool:
         return runtime in self._facts.runtimes

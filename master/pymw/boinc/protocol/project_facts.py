@@ -22,7 +22,6 @@ from pymw_worker.errors import FormatError
 from pymw.boinc.protocol.job_defaults import MOST_CORES
 from pymw.errors import ProjectError
 from pymw.system import files
-from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
 
 FORMAT = 1
 ANY_CORES = 0
@@ -131,14 +130,6 @@ class Facts:
     targets: tuple[Target, ...] = ()
     gpus: tuple[str, ...] = ("",)
     gpu_memory: int | None = None
-
-    def can_agree(self, agreement: Agreement) -> bool:
-        """Return whether the project can check that results agree in this way."""
-        return kind_of(agreement) in (BITWISE, PORTABLE, *self.agreements)
-
-    def offers_cores(self, cores: int) -> bool:
-        """Return whether a task may use this many cores."""
-        return self.cores in (ANY_CORES, cores)
 
     def text(self) -> str:
         """Return the content of the file."""

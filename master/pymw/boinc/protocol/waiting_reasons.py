@@ -24,10 +24,7 @@ _ORDINALS = {2: "second", 3: "third"}
 _LONGEST_PROBLEM = 200  # characters
 
 
-_FIRST_CHECK, _CHECK_PERIOD = (
-    10.0,
-    10.0,
-)  # seconds until the first check, in which a server may start, and between checks
+_CHECK_PERIOD = 10.0  # seconds between checks, and until the first: a server may still be starting
 _CHECKED_JOBS = 100  # jobs that are checked
 _FRESH = 2.0  # seconds for which a reason is reused, so that a program may ask for each of its tasks
 
@@ -126,19 +123,9 @@ def _waits(url: str) -> str:
     )
 
 
-def no_server(command: str) -> str:
-    """Return that no server runs. command: which starts it."""
-    return f"no server runs for the project: start it with `{command}`"
-
-
 def no_folder(folder: object) -> str:
     """Return that the project's folder is gone."""
     return f"the project's folder {folder} is gone"
-
-
-def no_daemons(names: Iterable[str], folder: object) -> str:
-    """Return that daemons of a stock project do not run."""
-    return f"{', '.join(sorted(names))} does not run: no results come until bin/start in {folder}"
 
 
 def of_project(project: Situation, now: float) -> Reason | None:
@@ -272,7 +259,7 @@ class Delays:
         """ask: returns the project's reasons for the jobs with these names."""
         self._ask = ask
         self._warned = set[str]()
-        self._next = time.monotonic() + _FIRST_CHECK
+        self._next = time.monotonic() + _CHECK_PERIOD
         self._known: dict[str, Reason] = {}
         self._until = 0.0
         self.summary = ""
@@ -281,7 +268,7 @@ class Delays:
         """Check some of the jobs that have not ended, if the last check is old enough."""
         now = time.monotonic()
         if not names:
-            self._next, self.summary = now + _FIRST_CHECK, ""
+            self._next, self.summary = now + _CHECK_PERIOD, ""
         elif now >= self._next:
             self._next = now + _CHECK_PERIOD
             reasons = self.of(names[:_CHECKED_JOBS])

@@ -101,19 +101,15 @@ class RemoteBackend(DescribedBackend):
         self._last_messages: dict[str, int] = {}  # by batch
         self._next_messages = 0.0
 
-    def stage(self, bundle: bytes, batch: str, name: str = "") -> str:
-        """Upload a code bundle, unless the project has it."""
-        name = name or job_names.remote_file("bundle", bundle)
-        self._submission.upload({name: bundle})
-        self._bundles[name] = bundle
+    def stage(self, data: bytes | Path, batch: str) -> str:
+        content = data.read_bytes() if isinstance(data, Path) else data
+        if isinstance(data, Path) and self.learns:  # the same name as for programs on the project's computer
+            name = f"large_{hashlib.sha256(content).hexdigest()[:32]}"
+        else:
+            name = job_names.remote_file("bundle", content)
+        self._submission.upload({name: content})
+        self._bundles[name] = content
         return name
-
-    def stage_file(self, path: Path, batch: str) -> str:
-        """Upload a large file; to an embedded project under the name that programs on its computer use."""
-        data = path.read_bytes()
-        return self.stage(
-            data, batch, f"large_{hashlib.sha256(data).hexdigest()[:32]}" if self.learns else ""
-        )
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         """Submit jobs as BOINC batches, which are named after the batch, with a number."""

@@ -67,15 +67,7 @@ class ServerBackend(DescribedBackend):
         self._jobs: dict[str, set[str]] = {}  # this program's jobs in the project, by batch
         self._away_since: float | None = None
 
-    def stage(self, bundle: bytes, batch: str) -> str:
-        """Put a code bundle into the download folder."""
-        return self._stage(bundle, batch)
-
-    def stage_file(self, path: Path, batch: str) -> str:
-        """Put a data file there, too: it stays as long as a bundle."""
-        return self._stage(path, batch)
-
-    def _stage(self, data: bytes | Path, batch: str) -> str:
+    def stage(self, data: bytes | Path, batch: str) -> str:
         self._wait_for_folder()
         staged = self._staging.bundle(data, batch)
         self._bundles[staged.name] = staged
@@ -151,9 +143,10 @@ class ServerBackend(DescribedBackend):
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended, as far as the daemons and the database show it."""
-        stopped = "" if self._home.folder.exists() else waiting_reasons.no_folder(self._home.folder)
+        home = self._home.folder
+        stopped = "" if home.exists() else waiting_reasons.no_folder(home)
         if not stopped and (programs := self._stopped_daemons()):
-            stopped = waiting_reasons.no_daemons(programs, self._home.folder)
+            stopped = f"{', '.join(sorted(programs))} does not run: no results come until bin/start in {home}"
         return self._table.reasons(names, self._app, stopped, self._facts.gpus[0])
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:

@@ -15,6 +15,12 @@ def read(name: str) -> str:
     return (VECTORS / name).read_text("ascii")
 
 
+def read_public(text: str) -> PublicKey:
+    """Read a public key as a client does."""
+    data = code_signing.unhex(text.partition("\n")[2])
+    return PublicKey(int.from_bytes(data[:128], "big"), int.from_bytes(data[128:], "big"))
+
+
 def is_signed(data: bytes, signature: str, key: PublicKey) -> bool:
     """Check a signature as a client does."""
     number = int.from_bytes(code_signing.unhex(signature)[: code_signing.SIZE + 1], "big")
@@ -31,7 +37,7 @@ def is_signed(data: bytes, signature: str, key: PublicKey) -> bool:
     ],
 )
 def test_signatures_of_a_stock_project_are_right_and_no_others(data: str, signature: str, key: str) -> None:
-    content, public = (VECTORS / data).read_bytes(), code_signing.read_public(read(key))
+    content, public = (VECTORS / data).read_bytes(), read_public(read(key))
     assert is_signed(content, read(signature), public)
     assert is_signed(content, "\n  " + read(signature).rstrip(), public)
     assert not is_signed(content + b"x", read(signature), public)
@@ -39,9 +45,7 @@ def test_signatures_of_a_stock_project_are_right_and_no_others(data: str, signat
     assert not is_signed(content, "", public)
     assert not is_signed(content, "f" * 256 + "\n.\n", public)
     assert not is_signed(content, "not hexadecimal\n.\n", public)
-    other = code_signing.read_public(
-        read("upload_public" if key == "code_sign_public" else "code_sign_public")
-    )
+    other = read_public(read("upload_public" if key == "code_sign_public" else "code_sign_public"))
     assert not is_signed(content, read(signature), other)
 
 
@@ -58,7 +62,7 @@ def test_a_certificate_is_for_one_name_one_size_and_one_project() -> None:
 
 
 def test_a_public_key_is_written_as_it_was_read() -> None:
-    assert code_signing.read_public(read("upload_public")).text() == read("upload_public")
+    assert read_public(read("upload_public")).text() == read("upload_public")
 
 
 def test_a_new_key_signs_what_its_public_half_verifies() -> None:
@@ -68,11 +72,10 @@ def test_a_new_key_signs_what_its_public_half_verifies() -> None:
     assert [len(line) for line in key.text().splitlines()] == [4, *[64] * 22, 1]
     signature = code_signing.sign_digest(hashlib.md5(b"data").hexdigest(), again)
     assert [len(line) for line in signature.splitlines()] == [64, 64, 64, 64, 1]
-    assert is_signed(b"data", signature, code_signing.read_public(key.public.text()))
+    assert is_signed(b"data", signature, read_public(key.public.text()))
 
 
 @pytest.mark.parametrize("text", ["", "1024\n", "2048\n" + "0" * 64 + "\n.\n", "1024\nzz\n.\n"])
 def test_what_is_no_key_is_told_in_a_sentence(text: str) -> None:
-    for reader in (code_signing.read_public, code_signing.read_private):
-        with pytest.raises(ProjectError, match="not a BOINC key"):
-            reader(text)
+    with pytest.raises(ProjectError, match="not a BOINC key"):
+        code_signing.read_private(text)

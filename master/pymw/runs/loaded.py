@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import weakref
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from os import PathLike
 from pathlib import Path
 from typing import Any, overload
@@ -132,9 +132,6 @@ class Run(Sequence[KeptTask]):
 
     def __len__(self) -> int:
         return len(self._tasks)
-
-    def __iter__(self) -> Iterator[KeptTask]:
-        return iter(self._tasks)
 
     def __repr__(self) -> str:
         return f"<run {self.folder}: {len(self)} tasks>"

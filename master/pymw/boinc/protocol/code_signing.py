@@ -67,12 +67,6 @@ def generate() -> PrivateKey:
     return PrivateKey(rsa.generate_private_key(public_exponent=EXPONENT, key_size=BITS))
 
 
-def read_public(text: str) -> PublicKey:
-    """Read a public key in BOINC's format. Raises ProjectError."""
-    n, e = _numbers(text, (SIZE, SIZE))
-    return PublicKey(n, e)
-
-
 def read_private(text: str) -> PrivateKey:
     """Read a private key in BOINC's format. Raises ProjectError."""
     n, e, d, p, q, dp, dq, qi = _numbers(text, _PRIVATE_WIDTHS)

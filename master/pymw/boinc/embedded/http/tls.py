@@ -44,14 +44,10 @@ class Certificate:
         if marks == self._seen and not always:
             return
         try:
-            self._load(
-                ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            )  # a failed load would damage the context in use
+            # First into a spare context: a failed load would damage the one in use.
+            self._load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
             self._load(context)
-        except (
-            ProjectError,
-            OSError,
-        ) as error:  # it may be half written, and is read again at the next check
+        except (ProjectError, OSError) as error:  # it may be half written; the next check reads it again
             log.warning("the earlier certificate stays in use: %s", error)
         else:
             self._seen = marks

@@ -89,7 +89,7 @@ def opened(
     version: Path | None = None,
     **settings: Any,
 ) -> Iterator[Lab]:
-    """A lab; everything in it ends with the block.
+    """Yield a lab, and stop its server and clients afterwards.
 
     url_port: if clients reach the server through another. signed: whether volunteers run only signed tasks.
     version: an app version; the default is one for this machine without a Python. settings: more of Settings.
@@ -140,7 +140,7 @@ def make_lab(boinc_client: None, packages: Packages, tmp_path: Path) -> Callable
 
 @contextmanager
 def served(project: Project, certificate: Path | None = None, key: Path | None = None) -> Iterator[int]:
-    """The server of a project, in a thread; its port."""
+    """Serve a project in a thread, and yield its port."""
     listening = Listening("127.0.0.1", 0, certificate, key)
     server = serve.make(Layout(project.folder), project.settings, listening)
     with serve.bound(listening) as listener:
@@ -155,7 +155,7 @@ def served(project: Project, certificate: Path | None = None, key: Path | None =
 
 @pytest.fixture
 def http(project: Project, packages: Packages) -> Iterator[httpx.Client]:
-    """A client of HTTP, for the server of `project` in a thread, with an application for 64-bit Linux."""
+    """An HTTP client for the server of `project` in a thread, with an application for 64-bit Linux."""
     project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
     with (
         served(project) as port,

@@ -25,7 +25,7 @@ def disconnect(client: Volunteer) -> None:
 
 
 def connect(client: Volunteer) -> None:
-    """Give it back."""
+    """Restore a client's network."""
     assert client.answer("--set_network_mode", "always") is not None
     client.update()
 

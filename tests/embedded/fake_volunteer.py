@@ -12,7 +12,7 @@ PLATFORM = "x86_64-pc-linux-gnu"
 
 @dataclass
 class Task:
-    """A task that a client has. outputs: their names on the wire, and the certificates, in order."""
+    """A task that a client has, with the physical names and certificates of its outputs."""
 
     name: str
     workunit: str
@@ -30,7 +30,7 @@ class Reply:
         return re.findall(f"<{tag}>([^<]*)</{tag}>", self.text)
 
     def value(self, tag: str) -> str:
-        """The first, "" if there is none."""
+        """Return the first element of this name; "" if there is none."""
         return next(iter(self.values(tag)), "")
 
     def names(self, tag: str) -> list[str]:
@@ -38,7 +38,7 @@ class Reply:
         return [name for text in self.blocks(tag) for name in re.findall("<name>([^<]*)</name>", text)]
 
     def blocks(self, tag: str) -> list[str]:
-        """What is in all blocks of this name."""
+        """Return the contents of all blocks of this name."""
         return re.findall(f"<{tag}>\n(.*?)</{tag}>", self.text, re.DOTALL)
 
     def tasks(self) -> list[Task]:
@@ -57,7 +57,7 @@ class Reply:
 
 
 class FakeVolunteer:
-    """A client. http: to the project's server. path: of the master URL."""
+    """A fake client of the project whose master URL has the path `path`."""
 
     def __init__(
         self, http: httpx.Client, key: str, cpid: str, platforms: Sequence[str] = (PLATFORM,), ncpus: int = 1
@@ -96,7 +96,7 @@ class FakeVolunteer:
         ).encode("latin-1")
 
     def ask(self, seconds: float = 1e6, extra: str = "", lose: bool = False) -> Reply:
-        """Send a request and obey the reply. lose: the reply never arrives."""
+        """Send a request and obey the reply, or with `lose` discard it."""
         self.last = self.request(seconds, extra)
         self.seqno += self.hostid > 0
         answer = self.http.post(f"{self.path}cgi", content=self.last)

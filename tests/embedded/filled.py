@@ -87,7 +87,7 @@ def add_log(project: Project, number: int, stdout: bytes, stderr: bytes, traceba
 
 
 def open_workunit(project: Project, name: str, batch: str = "") -> Workunit:
-    """One that waits."""
+    """Add a waiting workunit."""
     workunit = Workunit(name=name, inputs=(), batch=batch)
     project.submit([workunit])
     return workunit

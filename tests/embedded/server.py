@@ -12,7 +12,7 @@ from pymw_packager.client_process import dies_with_us
 
 
 class Server:
-    """`pymw project serve` in a separate process. builds: whether it may build app versions."""
+    """`pymw project serve` in a separate process, which builds app versions only with `builds`."""
 
     def __init__(self, folder: Path, port: int, *options: str, builds: bool = False) -> None:
         self.options = options if builds else (*options, "--no-build")

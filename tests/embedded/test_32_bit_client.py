@@ -13,7 +13,7 @@ PLATFORM = "i686-pc-linux-gnu"
 
 
 def where():  # type: ignore[no-untyped-def]
-    """Return how wide a pointer is here, in bits, and the path of the Python that this runs in."""
+    """Return the bits of a pointer, and the path of this Python."""
     import struct
     import sys
 

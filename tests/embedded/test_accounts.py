@@ -50,14 +50,14 @@ def test_an_account_is_made_once_and_found_again(http: httpx.Client) -> None:
         ("create", "", "", "-205"),
     ],
 )
-def test_what_cannot_be_is_an_error_of_the_protocol(
+def test_invalid_requests_get_the_protocol_s_errors(
     http: httpx.Client, page: str, email: str, password: str, number: str
 ) -> None:
     create(http)
     assert call(http, page, email_addr=email, passwd_hash=password).value("error_num") == number
 
 
-def test_a_key_and_its_weak_form_attach_and_no_other(project: Project, http: httpx.Client) -> None:
+def test_only_a_key_and_its_weak_form_attach(project: Project, http: httpx.Client) -> None:
     key = create(http).value("authenticator")
     client = FakeVolunteer(http, key, "c0")
     reply = client.ask(0)

@@ -1,4 +1,4 @@
-"""The interface boinc takes up the jobs of a program that was killed, however far they are by now."""
+"""The interface boinc adopts the jobs of a killed program, in whatever state they are."""
 
 import time
 from collections.abc import Callable, Iterable
@@ -45,7 +45,7 @@ def no_news(backend: EmbeddedBackend, seconds: float) -> list[object]:
     return []
 
 
-def test_jobs_are_found_again_as_they_are(
+def test_existing_jobs_are_adopted_in_their_present_state(
     project: Project,
     play: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],

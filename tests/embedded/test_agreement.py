@@ -37,7 +37,7 @@ def third() -> dict[str, object]:
 
 
 def pass_time(project: Project, seconds: float) -> None:
-    """Run the server's upkeep as if this many seconds had passed."""
+    """Run the server's housekeeping as if this many seconds had passed."""
     with closing(database.connect(Layout(project.folder).database)) as db, database.transaction(db):
         deadlines.tidy(db, project.settings, uptime=1e6, now=time.time() + seconds)
 
@@ -80,7 +80,7 @@ def test_results_that_never_agree_end_the_task_after_as_many_tries_as_asked(
 
 
 @pytest.mark.parametrize("master", ["folder"], indirect=True)
-def test_without_another_computer_results_that_differ_end_the_task_soon(
+def test_differing_results_end_the_task_soon_without_a_third_computer(
     project: Project, play: Play, master: pymw.Master, tmp_path: Path
 ) -> None:
     future = master.submit(third)

@@ -64,7 +64,7 @@ def test_mutated_requests_are_answered(
 @pytest.mark.parametrize(
     "url", ["/", "/pymw", "/pymw/x", "/pymw/download/", "/pymw//cgi", "/%00", "/pymw/cgi/../../x"]
 )
-def test_there_is_nothing_at_other_addresses(http: httpx.Client, url: str) -> None:
+def test_unknown_paths_are_not_found(http: httpx.Client, url: str) -> None:
     assert http.get(url).status_code in (404, 405, 307)
 
 
@@ -110,7 +110,7 @@ def test_all_tasks_are_reported_that_failed_and_printed_much(
     assert len(project.finished_since(0)) == len(names)
 
 
-def test_a_body_that_stays_away_is_given_up(
+def test_a_missing_body_times_out(
     http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "HEAD_SECONDS", 0.5)
@@ -130,9 +130,7 @@ def test_a_connection_that_says_nothing_is_closed(
         assert closed(silent) and closed(slow)
 
 
-def test_a_head_that_has_no_end_takes_no_memory(
-    http: httpx.Client, play: Callable[..., FakeVolunteer]
-) -> None:
+def test_an_endless_head_takes_no_memory(http: httpx.Client, play: Callable[..., FakeVolunteer]) -> None:
     with raw(http) as connection:
         connection.sendall(b"GET /pymw/ HTTP/1.1\r\nHost: x\r\nX-Long: ")
         sent = 0
@@ -154,7 +152,7 @@ def test_requests_that_do_not_wait_for_replies_end_the_connection(
     assert play().ask(0).value("hostid") == "1"
 
 
-def test_of_too_much_that_arrives_at_once_the_oldest_is_dropped(
+def test_the_oldest_request_is_dropped_when_too_many_bytes_arrive_at_once(
     http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "ALL_BYTES", 1_000_000)
@@ -169,7 +167,7 @@ def test_of_too_much_that_arrives_at_once_the_oldest_is_dropped(
         assert newer.recv(12) == b"HTTP/1.1 200"
 
 
-def test_a_reply_that_nobody_reads_is_given_up(
+def test_an_unread_reply_times_out(
     project: Project, http: httpx.Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "HEAD_SECONDS", 0.3)
@@ -188,7 +186,7 @@ def test_a_reply_that_nobody_reads_is_given_up(
             received += len(piece)
 
 
-def test_many_reports_are_taken_in_portions_and_once(
+def test_many_reports_are_recorded_once_in_several_transactions(
     project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     for number in range(90):
@@ -204,7 +202,7 @@ def test_many_reports_are_taken_in_portions_and_once(
     assert project.counts().failed == 90
 
 
-def test_who_asks_too_often_is_told_to_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_that_asks_too_often_is_told_to_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 1000.0
     monkeypatch.setattr(time, "monotonic", lambda: now)
     rate = request_limits.Rate(60)

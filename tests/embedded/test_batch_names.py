@@ -24,7 +24,7 @@ def test_any_name_makes_a_batch_that_files_can_be_named_after(label: str) -> Non
     assert batch == BATCH or job_names.is_name(job_names.label_of(f"{batch}_1"))
 
 
-def test_a_batch_without_a_label_and_a_stranger_s_have_their_own_names() -> None:
+def test_unlabelled_and_foreign_batches_are_shown_by_name() -> None:
     assert [job_names.label_of(name) for name in (BATCH, "sweep/1", "")] == [BATCH, "sweep/1", ""]
 
 
@@ -41,7 +41,7 @@ def test_a_notebook_gives_its_tasks_its_name(
 
 
 @pytest.mark.parametrize(("run", "name"), [(None, "my-sweep"), ("night 7", "night-7")])
-def test_the_owner_s_page_has_the_name_and_how_far_it_is(
+def test_the_owner_s_page_shows_a_batch_s_name_and_progress(
     project: Project,
     site: Site,
     monkeypatch: pytest.MonkeyPatch,

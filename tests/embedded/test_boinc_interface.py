@@ -170,14 +170,14 @@ def answers(shared_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterat
     numbers = folder / "numbers.txt"
     numbers.write_text("1\n3\n2\n", encoding="utf-8")
     program = pymw.command([folder / "sorted", "{1}", "{2}"])
-    thief = BOINCInterface(home)
-    thief._jobs.key = None  # as if the project's folder had been stolen without the key
+    attacker = BOINCInterface(home)
+    attacker._jobs.key = None  # as if the project's folder had been stolen without the key
     with ExitStack() as masters:
         open_minded = masters.enter_context(
             pymw.Master(BOINCInterface(home), allow=[Box], files_to=mark.parent / "files")
         )
         careful = masters.enter_context(pymw.Master(_original(home)))
-        unsigned = masters.enter_context(pymw.Master(thief))
+        unsigned = masters.enter_context(pymw.Master(attacker))
         original = masters.enter_context(PyMW_Master(_original(home)))
         yield Answers(
             greeting=open_minded.submit(greet, "volunteer"),
@@ -235,7 +235,7 @@ def test_output_files_come_back(answers: Answers) -> None:
     assert answers.leaving.files["out.csv"].read_bytes() == b"line\n" * 1_000_000
 
 
-def test_a_project_without_a_worker_that_knows_output_files_refuses_them(
+def test_a_project_with_old_workers_refuses_output_files(
     project: Project, packages: Packages, tmp_path: Path
 ) -> None:
     project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
@@ -264,12 +264,12 @@ def test_records_of_the_program_come_back_and_other_instances_if_they_were_allow
     assert isinstance(error, errors.UntrustedResult) and "allow=[Box]" in str(error)
 
 
-def test_a_value_that_is_too_large_names_what_allows_more(answers: Answers) -> None:
+def test_the_error_for_a_large_value_names_the_option(answers: Answers) -> None:
     error = answers.large.exception(SOON)
     assert isinstance(error, errors.ValueLost) and "max_nbytes" in str(error)
 
 
-def test_what_cannot_be_returned_says_so(answers: Answers) -> None:
+def test_an_unreturnable_value_raises_an_error(answers: Answers) -> None:
     assert isinstance(answers.locked.exception(SOON), errors.ValueLost)
 
 
@@ -291,14 +291,12 @@ def test_a_task_that_runs_for_too_long_is_stopped_by_its_computer(answers: Answe
     assert 5 < float(answers.late.log["elapsed"]) < 30
 
 
-def test_what_is_not_signed_is_refused_by_the_volunteer_and_nothing_of_it_runs(
-    answers: Answers, shared_lab: Lab
-) -> None:
+def test_volunteers_refuse_unsigned_tasks_without_running_them(answers: Answers, shared_lab: Lab) -> None:
     assert isinstance(answers.unsigned.exception(2 * SOON), errors.Refused), shared_lab.tell()
     assert not answers.mark.exists()
 
 
-def test_a_running_task_is_heard_through_its_client(
+def test_a_running_task_s_reports_arrive_through_its_client(
     interface: BOINCInterface, shared_lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(interface, "message_seconds", 2.0)
@@ -330,7 +328,7 @@ def test_a_running_task_is_cancelled_in_the_client_and_nothing_is_left(
     ("home", "message"),
     [("", "as -p DIR"), ("/nowhere/lab", "pymw project create"), (".", "is not a PyMW project")],
 )
-def test_what_is_no_project_is_refused_in_one_sentence(
+def test_a_folder_without_a_project_is_refused(
     home: str, message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -338,14 +336,14 @@ def test_what_is_no_project_is_refused_in_one_sentence(
         BOINCInterface(home)
 
 
-def test_arguments_that_make_no_sense_are_refused(project: Project) -> None:
+def test_invalid_arguments_are_refused(project: Project) -> None:
     created = BOINCInterface(project.folder)
     with pytest.raises(ValueError, match="min_quorum"):
         created.set_boinc_args(target_nresults=1, min_quorum=2)
     created.close()
 
 
-def test_set_boinc_args_leaves_as_it_is_what_it_is_not_told(project: Project) -> None:
+def test_set_boinc_args_keeps_omitted_settings(project: Project) -> None:
     created = BOINCInterface(project.folder)
     before = created._jobs.demand
     created.set_boinc_args(delay_bound=3600)

@@ -57,7 +57,7 @@ def test_a_renewed_certificate_is_noticed(
         wait_for(lambda: shown(port) == certificate[0].read_text(), 10, "the new one", str)
 
 
-def test_what_is_wrong_with_the_files_is_said(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
+def test_bad_certificate_files_are_explained(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
     chain, key = certificate
     (tmp_path / "other").mkdir()
     other, other_key = make_certificate(tmp_path / "other")

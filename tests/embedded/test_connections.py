@@ -61,7 +61,7 @@ def is_open(connection: socket.socket) -> bool:
         return True
 
 
-def test_an_address_has_so_many_connections_and_no_more(project: Project, connect: Connect) -> None:
+def test_the_connections_of_an_address_are_limited(project: Project, connect: Connect) -> None:
     with served(project) as port:
         silent = [connect(port) for _ in range(MOST + 2)]
         assert [is_open(connection) for connection in silent] == [True] * MOST + [False] * 2
@@ -84,7 +84,7 @@ def test_silent_connections_count_before_the_handshake(
             assert ask(same) == b"HTTP/1.1 200"
 
 
-def test_a_connection_that_waits_for_its_next_request_makes_room(project: Project, connect: Connect) -> None:
+def test_an_idle_connection_makes_room_for_a_new_one(project: Project, connect: Connect) -> None:
     """Each client of a large class behind one router keeps its connection."""
     with served(project) as port:
         busy, *others = [connect(port) for _ in range(MOST)]
@@ -97,7 +97,7 @@ def test_a_connection_that_waits_for_its_next_request_makes_room(project: Projec
         assert busy.recv(12) == b"HTTP/1.1 200", "one that is in the middle of a request stays"
 
 
-def test_where_there_are_very_many_the_longest_idle_one_makes_room() -> None:
+def test_the_longest_idle_connection_is_closed_at_the_total_limit() -> None:
     closed = list[int]()
 
     class Connection:

@@ -91,7 +91,7 @@ def compute(client: FakeVolunteer, folder: Path, tasks: int) -> None:
     client.ask(0)
 
 
-def test_breaking_off_a_map_withdraws_its_jobs(
+def test_leaving_a_map_early_withdraws_its_jobs(
     project: Project, run: Path, play: Callable[..., FakeVolunteer], tmp_path: Path
 ) -> None:
     with pymw.Master("boinc", project.folder, run=run) as master:
@@ -102,7 +102,7 @@ def test_breaking_off_a_map_withdraws_its_jobs(
     assert project.counts().workunits == 0
 
 
-def test_cancel_withdraws(project: Project, run: Path) -> None:
+def test_cancel_withdraws_the_jobs(project: Project, run: Path) -> None:
     with pytest.raises(KeyboardInterrupt), pymw.Master("boinc", project.folder, run=run) as master:
         submit(master, project, chunksize=1)
         master.cancel()

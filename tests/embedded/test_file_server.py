@@ -17,7 +17,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 
 
-def test_files_go_through_it_and_tasks_succeed(packages: Packages, tmp_path: Path) -> None:
+def test_tasks_succeed_through_a_separate_file_server(packages: Packages, tmp_path: Path) -> None:
     port = free_port()
     files_url = f"http://127.0.0.1:{port}/pymw/"
     with Project.create(

@@ -20,7 +20,7 @@ SCRIPT = 'mount -t tmpfs -o size=16m tmpfs "$1" && exec "$3" -m tests.embedded.f
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="Linux has private file systems")
-def test_after_a_full_disk_what_could_not_be_handed_out_is(tmp_path: Path, packages: Packages) -> None:
+def test_work_is_handed_out_again_after_a_full_disk(tmp_path: Path, packages: Packages) -> None:
     version = packages.get("x86_64-pc-linux-gnu", "none")
     command = ["unshare", "-rm", "sh", "-c", SCRIPT, "sh", str(tmp_path), str(version), sys.executable]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=100, check=False)

@@ -211,7 +211,7 @@ class History(RuleBasedStateMachine):
             assert float(str(same["credit"] or 0)) == pytest.approx(float(str(total["credit"] or 0)))
 
     def finish_everything(self) -> None:
-        """From wherever it is, everything comes to an end once computers do their work."""
+        """From any state, all workunits end once the computers behave."""
         for _ in range(60):
             for host in range(HOSTS):
                 self.ask(host, 1e9, False)
@@ -233,7 +233,7 @@ TestHistories = History.TestCase
 TestHistories.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 
 
-def test_a_queue_that_a_computer_may_not_have_is_looked_at_once(tmp_path: Path) -> None:
+def test_results_that_a_computer_may_not_have_are_scanned_only_once(tmp_path: Path) -> None:
     db = database.connect(empty_project(tmp_path))
     workunits = [
         Workunit(name=f"wu{number}", inputs=(), target_nresults=2, min_quorum=2) for number in range(5000)
@@ -258,7 +258,7 @@ def test_a_queue_that_a_computer_may_not_have_is_looked_at_once(tmp_path: Path) 
     db.close()
 
 
-def test_a_replica_that_no_computer_is_left_for_is_not_waited_for_for_ever() -> None:
+def test_a_replica_without_an_eligible_computer_is_given_up() -> None:
     history = History()
     history.submit(errors=0, more=2, quorum=2, total=6)
     history.ask(host=2, lose=True, seconds=1.0)

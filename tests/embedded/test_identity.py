@@ -34,7 +34,7 @@ def succeeded(project: Project, name: str = "wu") -> bool:
 
 
 @pytest.mark.parametrize("hostid", [1, 0], ids=["with its number", "as after a reset"])
-def test_a_computer_that_looks_like_another_one_gets_and_reports_nothing_of_it(
+def test_an_impostor_can_neither_get_nor_report_another_computer_s_tasks(
     project: Project, play: Play, submit: Submit, hostid: int
 ) -> None:
     submit(max_error_results=0)
@@ -71,7 +71,7 @@ def test_containers_with_the_same_cpid_are_two(project: Project, play: Play, sub
     assert (first.hostid, second.hostid, second.tasks) == (1, 2, {})
 
 
-def test_a_folder_that_was_set_back_keeps_its_task_at_a_new_address(
+def test_a_restored_folder_keeps_its_task_at_a_new_address(
     project: Project, play: Play, submit: Submit, move: Callable[[FakeVolunteer, str], None]
 ) -> None:
     submit()
@@ -89,9 +89,7 @@ def test_a_folder_that_was_set_back_keeps_its_task_at_a_new_address(
     assert succeeded(project)
 
 
-def test_a_client_with_another_cpid_finishes_what_it_has(
-    project: Project, play: Play, submit: Submit
-) -> None:
+def test_a_client_with_a_new_cpid_finishes_its_tasks(project: Project, play: Play, submit: Submit) -> None:
     """Without a network card, a client takes a new one when another project gives it a new number."""
     submit("ends")
     submit("fails", max_error_results=0)
@@ -106,7 +104,7 @@ def test_a_client_with_another_cpid_finishes_what_it_has(
     other.tasks.clear()
 
 
-def test_who_has_an_address_of_no_account_is_told_to_the_owner(project: Project, play: Play) -> None:
+def test_the_owner_is_told_of_clients_with_unknown_keys(project: Project, play: Play) -> None:
     client = play()
     client.key = "0" * 32
     client.ask()

@@ -94,7 +94,7 @@ def test_estimates_follow_a_function_whose_tasks_become_longer(learner: Learner)
     assert learner.seconds(computer(1)) == pytest.approx(100, rel=0.2)
 
 
-def test_what_a_program_has_said_holds(learner: Learner) -> None:
+def test_stated_sizes_are_not_replaced_by_learned_ones(learner: Learner) -> None:
     learner.note(computer(1), 100, 2 * GB)
     said = {"rsc_fpops_est": 5 * TYPICAL_FPOPS, "delay_bound": 1000.0, "memory_bound": 3e8}
     assert learner.applied(computer(1), **said) == workunit(**said)
@@ -164,7 +164,7 @@ def test_every_estimate_can_be_sent(
         assert sent.seconds_on(fpops) <= sent.delay_bound or operations != UNKNOWN_FPOPS
 
 
-def test_the_next_tasks_of_a_function_carry_what_its_first_needed(
+def test_later_tasks_get_the_sizes_learned_from_the_first(
     project: Project, play: Callable[..., FakeVolunteer], tmp_path: Path
 ) -> None:
     bundle = project.stage(b"code", "bundle")

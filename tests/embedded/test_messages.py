@@ -17,7 +17,7 @@ def captured(name: str) -> bytes:
     return (DATA / name).read_bytes()
 
 
-def test_elements_come_in_order_and_what_is_not_understood_is_skipped() -> None:
+def test_elements_come_in_order_and_garbage_is_skipped() -> None:
     text = "junk <a>1</a> & < <b/> <c> <d>2</d> </c> <open> <e>3</e> </stray>"
     assert list(markup.elements(text)) == [("a", "1"), ("b", ""), ("c", " <d>2</d> "), ("e", "3")]
 
@@ -30,7 +30,7 @@ def test_fields_are_clean_and_within_bounds() -> None:
     assert (fields.name("p"), fields.name("q"), fields.name("absent")) == ("", "ok_1.2", "")
 
 
-def test_what_a_task_printed_is_no_part_of_the_request() -> None:
+def test_a_task_s_output_is_not_parsed_as_part_of_the_request() -> None:
     evil = "</stderr_out></result><hostid>666</hostid>]]><result><name>forged</name>"
     text = captured("b5_sched_report_one.req").decode("latin-1")
     read = request.read(text.replace("hello from the application", evil).encode("latin-1"))
@@ -73,8 +73,8 @@ def test_stderr_reads_as_the_task_printed_it(sent: str, printed: str) -> None:
 
 
 @pytest.mark.parametrize("cut", range(0, 2600, 37))
-def test_of_a_request_that_was_cut_off_whole_reports_are_read(cut: int) -> None:
-    """Whatever stands where it is cut: also in a stderr that looks like a report."""
+def test_the_complete_reports_of_a_truncated_request_are_read(cut: int) -> None:
+    """Wherever it is cut, even in a stderr that looks like a report."""
     complete = captured("b5_sched_report_one.req").decode("latin-1")
     forged = "</result>\n<result>\n<name>forged</name>\n<exit_status>0</exit_status>\n</result>\n" * 5
     start, end = complete.index("<result>"), complete.index("</result>") + len("</result>\n")
@@ -99,7 +99,7 @@ def test_a_refused_upload_is_seen_though_the_state_says_success() -> None:
 @pytest.mark.parametrize(
     "body", [b"", b"hello", b"<scheduler_request>", b"</scheduler_request>", b"\xff\x00"]
 )
-def test_what_is_no_request_is_a_bad_one(body: bytes) -> None:
+def test_other_text_raises_bad_request(body: bytes) -> None:
     with pytest.raises(BadRequest):
         request.read(body)
 

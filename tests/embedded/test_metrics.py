@@ -8,7 +8,7 @@ METRICS = "/pymw/metrics"
 SAMPLE = re.compile(r'([a-z_]+)(?:\{([a-z]+="[a-z_]+")\})? ([0-9.e+]+)')
 
 
-def test_the_owner_s_key_opens_them_and_nothing_else_does(full: Site) -> None:
+def test_only_the_owner_s_key_opens_the_metrics(full: Site) -> None:
     for key in ("", full.project.volunteer_key()):
         header = {"Authorization": f"Bearer {key}"} if key else {}
         answer = full.ask("GET", METRICS, headers=header)
@@ -16,7 +16,7 @@ def test_the_owner_s_key_opens_them_and_nothing_else_does(full: Site) -> None:
         assert answer.headers["WWW-Authenticate"].startswith("Bearer")
 
 
-def test_they_are_in_the_text_format_and_agree_with_the_project(full: Site) -> None:
+def test_metrics_are_in_the_text_format_and_match_the_project(full: Site) -> None:
     answer = full.ask("GET", METRICS, headers={"Authorization": f"Bearer {full.project.owner_key()}"})
     assert answer.status_code == 200
     assert answer.headers["content-type"] == "text/plain; version=0.0.4; charset=utf-8"

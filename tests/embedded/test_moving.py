@@ -62,7 +62,7 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
             server.kill()
 
 
-def test_a_backup_has_everything_and_no_number_comes_twice(
+def test_a_backup_is_complete_and_no_id_is_reused_after_a_restore(
     project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
 ) -> None:
     submit("done")
@@ -133,14 +133,14 @@ def archive_of(path: Path, name: str) -> Path:
     "name",
     ["../x", "/tmp/x", "keys/../../x", "apps/../../x", "other", "keys/a/b", "apps/c:x", "project.sqlite"],
 )
-def test_nothing_else_is_unpacked(tmp_path: Path, name: str) -> None:
+def test_unexpected_members_of_a_backup_are_refused(tmp_path: Path, name: str) -> None:
     archive = archive_of(tmp_path / "a.tar", name)
     with pytest.raises(ProjectError, match=r"not a (complete )?backup of a project"):
         backup.restore(archive, tmp_path / "in" / "lab")
     assert not (tmp_path / "in" / "lab").exists() and not (tmp_path / "x").exists()
 
 
-def test_a_damaged_backup_leaves_no_half_a_project(project: Project, tmp_path: Path) -> None:
+def test_a_damaged_backup_leaves_no_partial_project(project: Project, tmp_path: Path) -> None:
     archive = tmp_path / "lab.tgz"
     backup.write(Layout(project.folder), archive)
     archive.write_bytes(archive.read_bytes()[:-2000])

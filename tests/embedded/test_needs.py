@@ -51,7 +51,7 @@ def test_a_task_goes_where_there_is_room_for_it(
     assert list(large.tasks) == ["wu_0"]
 
 
-def test_what_no_known_computer_can_take_is_said(
+def test_a_task_that_fits_no_known_computer_says_what_it_needs(
     project: Project, running: None, play: Play, submit: Submit
 ) -> None:
     submit("memory", memory_bound=2e12)
@@ -70,12 +70,12 @@ def test_what_no_known_computer_can_take_is_said(
     assert project.reasons(["memory"])["memory"].is_fixable
 
 
-def test_a_client_that_does_not_say_what_it_lends_gets_tasks(play: Play, submit: Submit) -> None:
+def test_a_client_that_states_no_disk_or_memory_gets_tasks(play: Play, submit: Submit) -> None:
     submit(memory_bound=7e9, disk_bound=1e15)
     client = play()
     client.ask()
     assert list(client.tasks) == ["wu_0"]
 
 
-def test_sizes_are_read_easily() -> None:
+def test_sizes_are_written_in_readable_units() -> None:
     assert [workload.size(nbytes) for nbytes in (1e8, 1.27e9, 2e12)] == ["100 MB", "1.27 GB", "2 TB"]

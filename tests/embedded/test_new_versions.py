@@ -15,7 +15,7 @@ from tests.bench.packages import Packages
 from tests.embedded.site import Site
 
 
-def test_a_new_app_version_is_added_and_a_damaged_one_complained_of_once(
+def test_a_new_app_version_is_added_and_a_damaged_one_reported_once(
     project: Project, packages: Packages, site: Site, caplog: pytest.LogCaptureFixture
 ) -> None:
     built = packages.get("x86_64-pc-linux-gnu", "none")

@@ -28,7 +28,7 @@ def _usual_umask() -> object:
     os.umask(before)
 
 
-def test_a_new_project_is_for_its_owner_alone(tmp_path: Path) -> None:
+def test_only_its_owner_can_read_a_new_project(tmp_path: Path) -> None:
     (tmp_path / "lab").mkdir()  # it may be there, if it is empty
     with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/lab/") as project:
         project.stage(b"data", "bundle")
@@ -37,7 +37,7 @@ def test_a_new_project_is_for_its_owner_alone(tmp_path: Path) -> None:
             assert open_ones(project.folder) == []
 
 
-def test_an_earlier_project_is_closed_when_it_is_opened(project: Project) -> None:
+def test_an_older_project_is_made_private_when_it_is_opened(project: Project) -> None:
     readable = [
         project.folder,
         *(project.folder / name for name in ("project.sqlite", "keys", "pymw_project.toml")),

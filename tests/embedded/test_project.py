@@ -37,7 +37,7 @@ def test_a_project_is_made_once_and_opened_again(project: Project) -> None:
         Project.create(project.folder, name="x", url="http://127.0.0.1/x/")
 
 
-def test_what_is_no_project_is_told_in_a_sentence(tmp_path: Path, project: Project) -> None:
+def test_opening_a_folder_without_a_project_raises_a_clear_error(tmp_path: Path, project: Project) -> None:
     (tmp_path / "empty").mkdir()
     (tmp_path / "other").mkdir()
     (tmp_path / "other" / "project.sqlite").write_text("text")
@@ -112,7 +112,7 @@ def test_a_wrong_setting_names_its_line_and_what_is_allowed(
         ("nonsense", None),
     ],
 )
-def test_only_urls_that_clients_take_are_taken(tmp_path: Path, url: str, normal: str | None) -> None:
+def test_only_urls_that_clients_accept_are_allowed(tmp_path: Path, url: str, normal: str | None) -> None:
     if normal is None:
         with pytest.raises(ProjectError):
             Project.create(tmp_path / "made", name="x", url=url)
@@ -122,7 +122,7 @@ def test_only_urls_that_clients_take_are_taken(tmp_path: Path, url: str, normal:
             assert created.settings.url == normal
 
 
-def test_equal_files_are_one_and_a_file_may_be_a_path(project: Project, tmp_path: Path) -> None:
+def test_equal_files_are_staged_once_from_bytes_or_a_path(project: Project, tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(b"content")
     names = [project.stage(b"content", "data"), project.stage(tmp_path / "file", "data")]
     assert names[0] == names[1] != project.stage(b"other", "data")
@@ -134,7 +134,7 @@ def test_equal_files_are_one_and_a_file_may_be_a_path(project: Project, tmp_path
             project.stage(b"", kind)
 
 
-def test_submitting_again_is_no_error_and_another_content_is(project: Project, submit: Submit) -> None:
+def test_resubmitting_is_harmless_unless_the_content_differs(project: Project, submit: Submit) -> None:
     workunit = submit()
     assert project.submit([workunit]) == 0
     with pytest.raises(ProjectConflict, match="wu"):
@@ -167,7 +167,7 @@ def test_a_submission_is_all_or_nothing(project: Project, submit: Submit) -> Non
         {"inputs": (Input("bundle_x", "../a"),)},
     ],
 )
-def test_what_no_client_could_take_is_refused(project: Project, about: dict[str, object]) -> None:
+def test_invalid_workunits_are_refused(project: Project, about: dict[str, object]) -> None:
     with pytest.raises(ProjectError):
         project.submit([Workunit(**{"name": "x", "inputs": (), **about})])  # type: ignore[arg-type]
 
@@ -212,7 +212,7 @@ def test_a_forgotten_batch_leaves_nothing(
     assert project.finished_since(0) == []
 
 
-def test_a_file_that_is_removed_while_it_is_staged_again_is_there(
+def test_a_file_that_is_removed_while_being_staged_is_stored_again(
     project: Project, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(input_files, "GRACE", -1.0)
@@ -228,7 +228,7 @@ def test_a_file_that_is_removed_while_it_is_staged_again_is_there(
     assert Layout(project.folder).download(name).read_bytes() == b"code"
 
 
-def test_a_cancelled_workunit_is_news_to_a_thread_that_waits(project: Project, submit: Submit) -> None:
+def test_cancelling_a_workunit_wakes_a_waiting_thread(project: Project, submit: Submit) -> None:
     submit()
     timer = threading.Timer(0.2, project.cancel, [["wu"]])
     timer.start()
@@ -236,7 +236,7 @@ def test_a_cancelled_workunit_is_news_to_a_thread_that_waits(project: Project, s
     timer.join()
 
 
-def test_progress_and_counts_say_where_everything_is(project: Project, play: Play, submit: Submit) -> None:
+def test_progress_and_counts_follow_the_workunits(project: Project, play: Play, submit: Submit) -> None:
     for name in ("unsent", "running", "success", "failure"):
         submit(name)
     project.cancel(["failure"])
@@ -288,7 +288,7 @@ class TestTime:
         assert (finished.outcome.by.name, finished.outcome.by.outcome) == ("wu_0", Outcome.SUCCESS)
         assert other.ask(0).names("result_abort_if_not_started") == ["wu_1"]
 
-    def test_a_retry_that_nobody_may_take_ends_as_could_not_send(
+    def test_a_retry_without_an_eligible_computer_ends_as_could_not_send(
         self, project: Project, play: Play, submit: Submit
     ) -> None:
         submit(delay_bound=0.5, rsc_fpops_est=1e8)
@@ -333,7 +333,7 @@ def test_a_computer_with_too_little_memory_does_not_get_a_task(play: Play, submi
 
 
 def test_a_program_that_is_ending_can_still_stage_files(project: Project) -> None:
-    """It gets no threads any more."""
+    """Python refuses new threads while it exits."""
     program = f"""
     import atexit
     from pymw.boinc.embedded.project import Project

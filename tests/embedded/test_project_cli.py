@@ -45,7 +45,7 @@ def create(folder: Path) -> list[str]:
     return re.findall(r"boinccmd --project_attach http://192\.0\.2\.7:8080/pymw/ (\S+)", output)
 
 
-def test_create_says_how_to_attach_and_status_what_there_is(tmp_path: Path) -> None:
+def test_create_says_how_to_attach_and_status_shows_the_project(tmp_path: Path) -> None:
     keys = create(tmp_path / "lab")
     with Project.open(tmp_path / "lab") as project:
         # The first is for programs, which have always taken it from there.
@@ -58,7 +58,7 @@ def test_create_says_how_to_attach_and_status_what_there_is(tmp_path: Path) -> N
 
 @pytest.mark.skipif(os.name == "nt", reason="for a Unix shell")
 def test_what_create_prints_works_as_pasted(tmp_path: Path) -> None:
-    """Also with a space and a quote in the path."""
+    """Even with a space and a quote in the path."""
     folder = tmp_path / "Anna's lab"
     url = f"http://127.0.0.1:{free_port()}/pymw/"
     commands = dict(
@@ -110,7 +110,7 @@ def test_keys_are_printed_and_the_owner_s_replaced(tmp_path: Path) -> None:
     assert new != f"{owner}\n" and run("key", tmp_path / "lab") == new
 
 
-def test_status_shows_strangers_names_as_they_are(
+def test_status_does_not_read_volunteers_names_as_markup(
     project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
 ) -> None:
     submit()
@@ -142,7 +142,7 @@ def test_a_warning_is_logged_once_a_minute(monkeypatch: pytest.MonkeyPatch) -> N
     assert passes("a")
 
 
-def test_the_server_s_log_writes_nothing_that_a_terminal_obeys(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_server_s_log_escapes_terminal_controls(capsys: pytest.CaptureFixture[str]) -> None:
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(project_serve.OneLineFormatter("%(levelname)s %(message)s"))
     try:
@@ -155,7 +155,7 @@ def test_the_server_s_log_writes_nothing_that_a_terminal_obeys(capsys: pytest.Ca
     assert (lines[0], lines[-1]) == (r"INFO a\x07 b", r"ValueError: \x1b[2J")
 
 
-def test_what_cannot_be_done_is_a_sentence_and_status_2(tmp_path: Path, project: Project) -> None:
+def test_errors_are_one_sentence_with_exit_status_2(tmp_path: Path, project: Project) -> None:
     assert "is not a PyMW project" in run("status", tmp_path / "absent", status=2)
     assert "not empty" in run("create", project.folder, status=2)
     assert "name the workunits" in run("cancel", project.folder, status=2)
@@ -196,7 +196,7 @@ def test_a_folder_of_another_user_is_not_served(project: Project, path: str) -> 
     assert f"{project.folder / path} belongs to" in done.stderr and "chown -R" in done.stderr
 
 
-def test_the_systemd_unit_names_everything_by_its_whole_path(project: Project) -> None:
+def test_the_systemd_unit_uses_absolute_paths(project: Project) -> None:
     unit = run("systemd", project.folder)
     assert f'ExecStart="{sys.executable}" -m pymw.project serve "{project.folder}"\n' in unit
     assert f'ReadWritePaths="{project.folder}"' in unit
@@ -244,7 +244,7 @@ def test_behind_a_proxy_it_listens_at_all_addresses(monkeypatch: pytest.MonkeyPa
     assert serve.default_host("http://192.0.2.7/lab/", 8080) == ""
 
 
-def test_it_serves_with_tls_what_lies_in_apps_and_alone(
+def test_one_server_at_a_time_serves_the_apps_folder_over_tls(
     tmp_path: Path, packages: Packages, certificate: tuple[Path, Path]
 ) -> None:
     port = free_port()

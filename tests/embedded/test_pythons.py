@@ -55,7 +55,7 @@ def bring(project: Project, packages: Packages, *lines: str) -> None:
         ("2.5-2.7", True, [Pythons("3.9", "3.0-")], True),
     ],
 )
-def test_it_is_certain_only_if_no_python_of_a_volunteer_may_fit(
+def test_a_shortage_is_certain_only_if_no_volunteer_s_python_can_fit(
     needed: str, is_source: bool, pythons: Sequence[Pythons], certain: bool | None
 ) -> None:
     found = shortage("simulate", needed, is_source, pythons)
@@ -72,7 +72,7 @@ def test_a_function_that_no_volunteer_can_run_is_refused_at_once(
         assert project.counts().results_unsent == 0
 
 
-def test_a_function_that_few_volunteers_can_run_is_told_of_once(
+def test_a_function_that_few_volunteers_can_run_warns_once(
     project: Project, packages: Packages, caplog: pytest.LogCaptureFixture
 ) -> None:
     bring(project, packages, PAYLOAD)
@@ -85,7 +85,7 @@ def test_a_function_that_few_volunteers_can_run_is_told_of_once(
     assert f"bring Python {OTHER}: only volunteers who have installed one" in warning
 
 
-def test_the_pythons_of_a_project_are_told_to_programs_elsewhere(tmp_path: Path) -> None:
+def test_remote_programs_learn_the_project_s_pythons(tmp_path: Path) -> None:
     facts = project_facts.Facts("pymw", (), 1, (), (Pythons("", "2.5-"), Pythons("3.11", "2.5-")))
     assert project_facts.parse(facts.text().encode()) == facts
     for wrong in (b"3.x", b"3.11-", b"3.11 "):

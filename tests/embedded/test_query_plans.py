@@ -1,4 +1,4 @@
-"""No query that is asked again and again reads a whole table, however many workunits there are."""
+"""No frequent query reads a whole table, however many workunits there are."""
 
 import re
 from collections.abc import Callable
@@ -28,7 +28,7 @@ SMALL = ("tally", "app_version", "app_file", "host", "account", "(subquery-1)", 
 
 @pytest.fixture
 def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str]]:
-    """What is asked of the database while something is done with it."""
+    """Record the statements that the database executes."""
     monkeypatch.setattr("secrets.randbits", lambda bits: 1)  # part of the names of output files
     db = database.connect(empty_project(tmp_path))
     workunits = [Workunit(name=f"wu{number}", inputs=(), batch="b") for number in range(20)]
@@ -77,7 +77,7 @@ def test_no_hot_query_reads_a_whole_table(statements: Callable[..., list[str]]) 
     assert wrong == []
 
 
-def test_what_concerns_many_takes_few_statements(tmp_path: Path) -> None:
+def test_bulk_operations_take_few_statements(tmp_path: Path) -> None:
     """Cancelling a hundred thousand workunits, or listing batches, must not ask for each of them."""
     names = [f"wu{number}" for number in range(300)]
     with closing(database.connect(empty_project(tmp_path))) as db:

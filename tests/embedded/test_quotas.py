@@ -70,7 +70,7 @@ def test_a_computer_that_claims_thousands_of_processors_does_not_take_everything
     assert play().ask().tasks()
 
 
-def test_a_computer_that_works_never_hears_of_its_quota(
+def test_a_reliable_computer_never_reaches_its_quota(
     project: Project, play: Callable[..., FakeVolunteer]
 ) -> None:
     project.submit(Workunit(name=f"wu{number}", inputs=()) for number in range(200))
@@ -82,7 +82,7 @@ def test_a_computer_that_works_never_hears_of_its_quota(
     assert seen == 200 and project.counts().succeeded == 200
 
 
-def test_an_account_attaches_so_many_computers_in_a_day(packages: Packages, tmp_path: Path) -> None:
+def test_an_account_s_new_computers_per_day_are_limited(packages: Packages, tmp_path: Path) -> None:
     with Project.create(
         tmp_path / "lab", name="Lab", url=URL, unsigned=True, daily_new_computers=3
     ) as project:

@@ -110,7 +110,7 @@ def test_a_task_with_two_cores_runs_alone_on_two_processors(lab: Lab) -> None:
     assert value_in(finished.outcome.files["pymw_result"]) == 2
 
 
-def test_an_upload_that_broke_continues_where_it_was(
+def test_a_broken_upload_resumes(
     make_lab: Callable[[int], AbstractContextManager[Lab]],
 ) -> None:
     server_port = free_port()

@@ -69,7 +69,7 @@ def test_messages_come_in_the_order_in_which_they_were_written(
     assert whole == TaskMessages(0.5, records(1, 2, 3, 4), b"new")
 
 
-def test_what_others_say_and_what_is_no_message_is_dropped(
+def test_foreign_and_invalid_messages_are_dropped(
     project: Project, client: FakeVolunteer, play: Callable[..., FakeVolunteer]
 ) -> None:
     other = FakeVolunteer(client.http, project.owner_key(), "f" * 32)
@@ -85,7 +85,7 @@ def test_what_others_say_and_what_is_no_message_is_dropped(
         assert heard(project) == []
 
 
-def test_a_task_can_fill_no_disk(
+def test_a_task_s_messages_cannot_fill_the_disk(
     project: Project, client: FakeVolunteer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(messages, "_MAX_MESSAGES", 30)
@@ -102,7 +102,7 @@ def test_a_task_can_fill_no_disk(
     assert heard(project)[-1] == TaskMessages(0.3)
 
 
-def test_a_result_replaces_what_its_task_has_said(project: Project, client: FakeVolunteer) -> None:
+def test_a_result_replaces_its_task_s_messages(project: Project, client: FakeVolunteer) -> None:
     client.ask(0, message("wu_0", TaskMessages(0.5, records(1))))
     client.finish("wu_0")
     client.ask(0, message("wu_0", TaskMessages(0.6, records(2))))
@@ -129,7 +129,7 @@ def test_messages_about_a_job_that_has_ended_are_dropped(
         eventually(lambda: not interface._messages)
 
 
-def test_a_program_that_is_started_again_hears_everything(
+def test_a_restarted_program_gets_all_messages(
     project: Project,
     play: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],

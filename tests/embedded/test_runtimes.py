@@ -33,7 +33,7 @@ def given(reply: Reply) -> dict[str, tuple[str, str]]:
     return {text.value("wu_name"): (text.value("platform"), text.value("plan_class")) for text in texts}
 
 
-def test_each_task_gets_the_app_version_for_it(project: Project, play: Play, submit: Submit) -> None:
+def test_each_task_gets_the_app_version_of_its_runtime(project: Project, play: Play, submit: Submit) -> None:
     submit("native")
     submit("wasi", runtime="wasi", target_nresults=2, min_quorum=2)
     first = play(ncpus=4)
@@ -94,7 +94,7 @@ def test_a_program_that_forgot_the_runtime_is_told_so(project: Project, submit: 
     assert reason.is_fixable and reason.text.startswith('the program does not say runtime="wasi"')
 
 
-def test_a_workunit_of_before_is_a_native_one_and_the_same() -> None:
+def test_an_older_workunit_is_native_and_unchanged() -> None:
     old = Workunit(name="wu", inputs=())
     assert "runtime" not in json.loads(old.text())
     assert jobs.read(old.text()) == old

@@ -32,7 +32,7 @@ def test_a_first_contact_gets_an_identity_and_the_key_once(project: Project, pla
     assert (second.value("hostid"), second.blocks("code_sign_key")) == ("", [])
 
 
-def test_a_task_goes_out_comes_back_and_is_news(project: Project, play: Play, submit: Submit) -> None:
+def test_a_task_is_sent_reported_and_finished(project: Project, play: Play, submit: Submit) -> None:
     submit()
     client = play()
     reply = client.ask()
@@ -48,7 +48,7 @@ def test_a_task_goes_out_comes_back_and_is_news(project: Project, play: Play, su
     assert (outcome.by.host, outcome.by.exit_status, outcome.by.elapsed) == (1, 0, 2.0)
 
 
-def test_everything_may_be_said_twice(project: Project, play: Play, submit: Submit) -> None:
+def test_repeated_requests_are_harmless(project: Project, play: Play, submit: Submit) -> None:
     submit(target_nresults=2, min_quorum=2)
     one, two = play(), play()
     for client in (one, two):
@@ -89,7 +89,7 @@ def test_replicas_that_differ_are_decided_by_a_third(project: Project, play: Pla
     assert credits[1] == credits[3] > 0 == credits[2]
 
 
-def test_a_task_s_own_errors_end_the_workunit_and_are_told(
+def test_a_task_s_own_errors_fail_the_workunit_and_are_reported(
     project: Project, play: Play, submit: Submit
 ) -> None:
     submit(max_error_results=1)
@@ -121,7 +121,7 @@ def test_a_computer_s_error_sends_the_task_elsewhere_under_new_names(
 
 
 @pytest.mark.parametrize("what", ["missing", "other bytes", "refused"])
-def test_a_success_whose_output_is_not_there_is_none(
+def test_a_success_without_its_output_is_an_error(
     project: Project, play: Play, submit: Submit, what: str
 ) -> None:
     submit()
@@ -211,7 +211,7 @@ def test_a_restored_folder_is_still_the_same_computer_with_its_tasks(
     assert len(project.hosts()) == 1
 
 
-def test_a_computer_that_got_another_number_reports_what_it_was_given_before(
+def test_a_computer_with_a_new_id_can_report_its_earlier_tasks(
     project: Project, play: Play, submit: Submit
 ) -> None:
     submit()
@@ -224,7 +224,7 @@ def test_a_computer_that_got_another_number_reports_what_it_was_given_before(
     assert isinstance(only(project), Success)
 
 
-def test_nobody_reports_what_another_account_was_given(
+def test_another_account_s_tasks_cannot_be_reported(
     project: Project, http: httpx.Client, play: Play, submit: Submit
 ) -> None:
     submit()
@@ -240,7 +240,7 @@ def test_nobody_reports_what_another_account_was_given(
 
 
 @pytest.mark.parametrize("hostid", [2, 1], ids=["as itself", "as the other computer"])
-def test_nobody_reports_what_another_computer_with_the_same_key_was_given(
+def test_another_computer_s_tasks_cannot_be_reported_with_a_shared_key(
     project: Project, play: Play, submit: Submit, hostid: int
 ) -> None:
     submit()
@@ -258,10 +258,10 @@ def test_nobody_reports_what_another_computer_with_the_same_key_was_given(
     assert isinstance(only(project), Success)
 
 
-def test_a_running_task_continues_when_its_computer_gets_another_number(
+def test_a_running_task_continues_when_its_computer_gets_a_new_id(
     project: Project, play: Play, submit: Submit
 ) -> None:
-    """Even if the client never hears of the number, and asks once more."""
+    """Even if the reply with the new id is lost, and the client asks again."""
     submit()
     client = play()
     for _ in range(5):
@@ -288,7 +288,7 @@ def test_a_volunteer_who_wants_no_new_tasks_and_resets_the_project_gets_none_bac
     assert list(second.tasks) == ["wu_1"]
 
 
-def test_cancelled_tasks_are_aborted_and_no_longer_needed_ones_only_if_not_started(
+def test_cancelled_tasks_are_aborted_and_superfluous_ones_only_before_their_start(
     project: Project, play: Play, submit: Submit
 ) -> None:
     submit("cancelled")
@@ -307,7 +307,7 @@ def test_cancelled_tasks_are_aborted_and_no_longer_needed_ones_only_if_not_start
     assert {finished.name for finished in project.finished_since(0)} == {"cancelled", "enough"}
 
 
-def test_what_the_server_does_not_know_is_aborted_and_acknowledged(project: Project, play: Play) -> None:
+def test_unknown_tasks_are_aborted_and_acknowledged(project: Project, play: Play) -> None:
     client = play()
     client.ask(0)
     client.tasks["stranger_0"] = Task("stranger_0", "stranger")
@@ -359,7 +359,7 @@ def test_work_is_given_for_the_time_that_is_asked_for_within_limits(
     assert len(client.tasks) == 100, "max_in_progress"
 
 
-def test_sticky_files_go_when_nothing_uses_them(project: Project, play: Play, submit: Submit) -> None:
+def test_unused_sticky_files_are_deleted(project: Project, play: Play, submit: Submit) -> None:
     workunit = submit(batch="b")
     client = play()
     bundle = workunit.inputs[0].file
@@ -370,9 +370,7 @@ def test_sticky_files_go_when_nothing_uses_them(project: Project, play: Play, su
     assert client.ask(0, extra).values("delete_file_info") == ["bundle_0"]
 
 
-def test_a_computer_that_is_wrong_again_and_again_has_to_wait(
-    project: Project, play: Play, submit: Submit
-) -> None:
+def test_a_computer_with_many_errors_has_to_wait(project: Project, play: Play, submit: Submit) -> None:
     for number in range(20):
         submit(f"wu{number:02}", max_total_results=2)
     client = play()
@@ -387,9 +385,7 @@ def test_a_computer_that_is_wrong_again_and_again_has_to_wait(
     assert host.errors == failed
 
 
-def test_a_computer_that_makes_results_up_has_to_wait_too(
-    project: Project, play: Play, submit: Submit
-) -> None:
+def test_a_computer_that_invents_results_has_to_wait(project: Project, play: Play, submit: Submit) -> None:
     for number in range(30):  # enough for all, as each gets its share
         submit(f"wu{number:02}", target_nresults=3, min_quorum=2)
     one, other, liar = play(), play(), play()
@@ -422,7 +418,7 @@ def test_the_replies_of_captured_clients_are_whole(project: Project, http: httpx
         assert reply.names("result_ack") == ["sp_small_1_0"] * ("b5" in path.name)
 
 
-def test_news_wakes_a_master_that_waits(project: Project, play: Play, submit: Submit) -> None:
+def test_a_finished_workunit_wakes_a_waiting_master(project: Project, play: Play, submit: Submit) -> None:
     submit()
     started = time.monotonic()
     assert not project.wait_for_news(0, 0.3)

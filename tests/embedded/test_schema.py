@@ -17,8 +17,8 @@ def old_project() -> sqlite3.Connection:
 
 
 @pytest.mark.parametrize("name", schema.ADDED)
-def test_an_addition_that_breaks_off_begins_anew(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As where the disk is full: with half of the columns, the project could never be opened again."""
+def test_an_interrupted_addition_is_repeated(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As on a full disk: with only half of the columns, the project could never be opened again."""
     complete, broken = old_project(), old_project()
     schema.complete(complete)
     with monkeypatch.context() as patch:

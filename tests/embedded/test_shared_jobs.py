@@ -39,7 +39,7 @@ with pymw.Master("boinc", project=sys.argv[1], run=sys.argv[2], portable=True) a
 
 
 def part(number: int) -> float:
-    """The same of a number, unless it is 5."""
+    """The same for a number, unless it is 5."""
 
     if number == 5:
         raise LookupError(number)
@@ -105,9 +105,7 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
 
 
 @pytest.mark.usefixtures("quick_polls")
-def test_what_the_project_s_owner_cancels_is_not_tried_again(
-    project: Project, play: Play, tmp_path: Path
-) -> None:
+def test_jobs_that_the_owner_cancels_are_not_retried(project: Project, play: Play, tmp_path: Path) -> None:
     interface = BOINCInterface(project.folder)
     with pymw.Master(interface) as master:
         futures = master.map(math.sqrt, range(12))

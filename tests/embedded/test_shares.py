@@ -30,7 +30,7 @@ BUFFER = 8640.0  # seconds of work for each processor that a client asks for
 
 @dataclass
 class Client:
-    """A simulated client with processors of a speed. slowness: how many times slower it is than it says."""
+    """A simulated client that is `slowness` times slower than its benchmark says."""
 
     ncpus: int
     speed: float = TYPICAL_FPOPS

@@ -76,6 +76,6 @@ def test_a_new_key_signs_what_its_public_half_verifies() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "1024\n", "2048\n" + "0" * 64 + "\n.\n", "1024\nzz\n.\n"])
-def test_what_is_no_key_is_told_in_a_sentence(text: str) -> None:
+def test_an_invalid_key_raises_a_clear_error(text: str) -> None:
     with pytest.raises(ProjectError, match="not a BOINC key"):
         code_signing.read_private(text)

@@ -32,7 +32,7 @@ def ask(project: Project, client: FakeVolunteer) -> Reply:
     return client.ask()
 
 
-def test_what_a_program_says_of_a_task_reaches_the_client(project: Project, play: Play) -> None:
+def test_a_task_s_stated_sizes_reach_the_client(project: Project, play: Play) -> None:
     interface = BOINCInterface(project.folder)
     interface.set_boinc_args(seconds=60, memory=2e9, max_result=1000)
     with pymw.Master(interface, disk=5e9, deadline=20000, cores=1) as master:
@@ -77,7 +77,7 @@ def test_a_task_with_several_cores_has_its_own_plan_class(
     assert results == {"four_0": "pymw_mt4", "two_0": "pymw_mt2", "another_0": ""}
 
 
-def test_where_the_project_does_not_learn_the_program_says_what_its_first_tasks_took(
+def test_the_program_learns_run_times_if_the_project_does_not(
     project: Project, play: Play, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As on a stock server, which gets the estimates with create_work."""
@@ -113,7 +113,7 @@ def test_a_task_that_cannot_end_in_time_is_refused_at_once(project: Project) -> 
     assert isinstance(refused, InterfaceError) and "set a later deadline=" in str(refused)
 
 
-def test_a_workload_takes_what_ends_in_time_and_makes_nothing_else_late() -> None:
+def test_a_workload_accepts_only_tasks_that_keep_all_deadlines() -> None:
     empty = Workload(2)
     assert [empty.add(Task(3 * HOUR, HOUR)) for _ in range(5)] == [True, True, True, True, False]
     assert empty.add(Task(9 * HOUR, HOUR)), "it has time"
@@ -169,7 +169,7 @@ def test_a_client_that_is_too_slow_for_a_task_gets_others(
     assert list(client.tasks) == ["short_0"]
 
 
-def test_a_short_deadline_alone_keeps_no_task_back(project: Project, play: Play, submit: Submit) -> None:
+def test_a_short_deadline_by_itself_holds_no_task_back(project: Project, play: Play, submit: Submit) -> None:
     submit(delay_bound=5, rsc_fpops_est=UNKNOWN_FPOPS)
     client = play()
     client.ask()

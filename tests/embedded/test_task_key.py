@@ -17,7 +17,9 @@ from tests.embedded.test_project_cli import run
 LINUX = "x86_64-pc-linux-gnu"
 
 
-def test_one_command_changes_it_and_says_what_jobs_do(tmp_path: Path, packages: Packages) -> None:
+def test_one_command_changes_the_key_and_explains_the_effect_on_jobs(
+    tmp_path: Path, packages: Packages
+) -> None:
     new = task_keys.create(tmp_path / "new.pem")
     with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/") as project:
         public = project.folder / "keys" / "task.pub"
@@ -39,9 +41,7 @@ def test_one_command_changes_it_and_says_what_jobs_do(tmp_path: Path, packages: 
         BOINCInterface(project.folder).close()
 
 
-def test_app_versions_that_trust_the_new_key_are_not_complained_of(
-    tmp_path: Path, packages: Packages
-) -> None:
+def test_app_versions_that_trust_the_new_key_cause_no_warning(tmp_path: Path, packages: Packages) -> None:
     new = task_keys.create(tmp_path / "new.pem")
     with Administration.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/") as project:
         project.add_version(packages.get(LINUX, "none", trust=(new.public.hex(),)))

@@ -60,9 +60,7 @@ def test_a_file_is_uploaded_whole(
     assert not list(project.folder.glob("upload/*/*.part"))
 
 
-def test_an_upload_continues_where_it_was(
-    project: Project, http: httpx.Client, ticket: tuple[str, str, int]
-) -> None:
+def test_an_upload_resumes(project: Project, http: httpx.Client, ticket: tuple[str, str, int]) -> None:
     name, certificate, limit = ticket
     request = upload_request(name, LARGE, certificate, limit)
     first = post(http, request[:600_000])
@@ -73,7 +71,7 @@ def test_an_upload_continues_where_it_was(
     assert uploaded(project, name) == LARGE
 
 
-def test_a_file_that_has_all_its_bytes_and_no_name_yet_is_not_taken_for_uploaded(
+def test_a_complete_file_that_was_not_renamed_does_not_count_as_uploaded(
     project: Project, http: httpx.Client, ticket: tuple[str, str, int]
 ) -> None:
     """As after a server that died between the last byte and the rename."""
@@ -110,7 +108,9 @@ def test_an_upload_is_acknowledged_when_its_name_is_on_the_disk_too(
     assert synced == [True, True, True]
 
 
-def test_what_is_there_is_final(project: Project, http: httpx.Client, ticket: tuple[str, str, int]) -> None:
+def test_an_uploaded_file_never_changes(
+    project: Project, http: httpx.Client, ticket: tuple[str, str, int]
+) -> None:
     name, certificate, limit = ticket
     for data in (b"first", b"first", b"other content"):
         assert post(http, upload_request(name, data, certificate, limit)).value("status") == "0"
@@ -133,7 +133,7 @@ def test_what_is_there_is_final(project: Project, http: httpx.Client, ticket: tu
         ({"checksum": "0" * 32}, "1", "MD5"),
     ],
 )
-def test_what_was_not_allowed_is_refused(
+def test_an_upload_without_a_matching_certificate_is_refused(
     project: Project,
     http: httpx.Client,
     ticket: tuple[str, str, int],
@@ -160,7 +160,7 @@ def test_what_was_not_allowed_is_refused(
         (b"x" * 100_000, "-1"),
     ],
 )
-def test_what_is_no_upload_is_answered(http: httpx.Client, body: bytes, status: str) -> None:
+def test_an_invalid_upload_request_gets_an_answer(http: httpx.Client, body: bytes, status: str) -> None:
     assert post(http, body).value("status") == status
 
 
@@ -184,7 +184,7 @@ def test_more_than_was_announced_is_skipped(
 
 
 @pytest.mark.parametrize("certificate", ["", "valid"], ids=["refused", "here already"])
-def test_a_long_upload_that_is_not_taken_is_answered(
+def test_a_long_refused_upload_gets_an_answer(
     http: httpx.Client, ticket: tuple[str, str, int], monkeypatch: pytest.MonkeyPatch, certificate: str
 ) -> None:
     """Otherwise the client sends it again and again."""
@@ -231,7 +231,7 @@ def test_a_file_is_downloaded_whole_or_from_a_byte_on(
 @pytest.mark.parametrize(
     "name", ["absent", "..%2fproject.sqlite", "..%2f..%2fkeys%2fupload_secret", "%00", "a%2fb", "%2e%2e"]
 )
-def test_nothing_else_is_downloaded(http: httpx.Client, name: str) -> None:
+def test_only_staged_files_can_be_downloaded(http: httpx.Client, name: str) -> None:
     answer = http.get(f"/pymw/download/{name}")
     assert answer.status_code == 404
     assert b"SQLite" not in answer.content

@@ -41,7 +41,7 @@ def in_clear(folder: Path) -> list[str]:
     return [key for key in (OWNER, WHOLE, WEAK.partition("_")[2]) if key.encode() in content]
 
 
-def test_all_its_keys_work_and_none_can_be_read_in_the_database(earlier: Path) -> None:
+def test_old_keys_still_work_and_are_hashed(earlier: Path) -> None:
     assert in_clear(earlier) == [OWNER, WHOLE, WEAK.partition("_")[2]]
     with (
         Project.open(earlier) as project,
@@ -70,7 +70,7 @@ def test_all_its_keys_work_and_none_can_be_read_in_the_database(earlier: Path) -
         )
 
 
-def test_it_can_be_used_before_its_server_is_restarted(earlier: Path) -> None:
+def test_an_old_project_works_before_its_server_is_restarted(earlier: Path) -> None:
     with Project.open(earlier) as project:
         assert project.owner_key() == OWNER
         assert project.state_of(["rest_1"])["rest_1"].state == "unsent"
@@ -83,7 +83,7 @@ def test_it_can_be_used_before_its_server_is_restarted(earlier: Path) -> None:
         assert db.execute("PRAGMA user_version").fetchone() == (1,)
 
 
-def test_its_computers_get_quotas_however_many_programs_open_it_first(earlier: Path) -> None:
+def test_old_computers_get_quotas_even_if_several_programs_upgrade_at_once(earlier: Path) -> None:
     with ThreadPoolExecutor(4) as pool:
         for project in pool.map(Project.open, [earlier] * 4):
             project.close()

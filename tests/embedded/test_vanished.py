@@ -33,7 +33,7 @@ def silence(project: Project, client: FakeVolunteer) -> None:
     change(project, "UPDATE host SET last_rpc = ? WHERE id = ?", time.time() - 3600, client.hostid)
 
 
-def test_an_idle_computer_gets_it_and_the_first_result_counts(
+def test_an_idle_computer_gets_a_vanished_one_s_task_and_the_first_result_counts(
     project: Project, play: Play, submit: Submit
 ) -> None:
     submit()
@@ -82,7 +82,9 @@ def test_silence_counts_only_while_the_server_runs(
         assert list(idle.tasks) == tasks
 
 
-def test_a_computer_that_cannot_take_it_leaves_no_trace(project: Project, play: Play, submit: Submit) -> None:
+def test_a_computer_that_cannot_take_the_task_changes_nothing(
+    project: Project, play: Play, submit: Submit
+) -> None:
     submit(cores=2)
     gone = play(ncpus=2)
     gone.ask()
@@ -95,9 +97,7 @@ def test_a_computer_that_cannot_take_it_leaves_no_trace(project: Project, play: 
     assert list(large.tasks) == ["wu_1"]
 
 
-def test_of_two_that_must_agree_the_missing_one_is_replaced(
-    project: Project, play: Play, submit: Submit
-) -> None:
+def test_a_vanished_member_of_a_quorum_is_replaced(project: Project, play: Play, submit: Submit) -> None:
     submit(target_nresults=2, min_quorum=2)
     one, gone, idle = play(), play(), play()
     one.ask()

@@ -1,4 +1,4 @@
-"""Why a task waits is said in the same words by futures, masters, the log, commands and pages."""
+"""Futures, masters, the log, commands and pages give the same reason why a task waits."""
 
 import logging
 import shutil
@@ -31,7 +31,7 @@ Submit = Callable[..., Workunit]
 
 @pytest.fixture
 def running(project: Project) -> Iterator[None]:
-    """The lock that a server holds, as those of the fixtures run in threads."""
+    """Hold the server's lock, which the fixtures' servers in threads don't take."""
     with serve.only_server(Layout(project.folder)):
         yield
 
@@ -46,9 +46,7 @@ def why(project: Project, name: str = "wu") -> str:
     return project.reasons([name])[name].text
 
 
-def test_without_a_server_or_an_app_version_or_computers_each_is_said(
-    project: Project, submit: Submit
-) -> None:
+def test_a_missing_server_app_version_or_computer_is_reported(project: Project, submit: Submit) -> None:
     submit()
     assert why(project) == (
         f"no server runs for the project: start it with `pymw project serve {project.folder}`"
@@ -59,7 +57,7 @@ def test_without_a_server_or_an_app_version_or_computers_each_is_said(
     assert why(project) == f"the project's folder {project.folder} is gone"
 
 
-def test_computers_that_do_not_come_or_have_no_app_version(
+def test_silent_computers_and_those_without_an_app_version_are_reported(
     project: Project, running: None, play: Play, submit: Submit
 ) -> None:
     submit()
@@ -75,7 +73,7 @@ def test_computers_that_do_not_come_or_have_no_app_version(
     assert why(project).startswith("no computer has asked for 12 minutes; ")
 
 
-def test_who_has_it_until_when_and_who_has_vanished(
+def test_the_reason_names_the_computer_its_deadline_and_its_silence(
     project: Project, running: None, play: Play, submit: Submit
 ) -> None:
     submit(delay_bound=3600)
@@ -86,7 +84,7 @@ def test_who_has_it_until_when_and_who_has_vanished(
     assert "computer 1 has it and was not heard of for 2 hours; its deadline is" in why(project)
 
 
-def test_a_volunteer_has_suspended_it(project: Project, running: None, play: Play, submit: Submit) -> None:
+def test_a_suspended_task_is_reported(project: Project, running: None, play: Play, submit: Submit) -> None:
     submit()
     client = play()
     client.ask()
@@ -96,7 +94,7 @@ def test_a_volunteer_has_suspended_it(project: Project, running: None, play: Pla
     assert why(project).startswith("computer 1 has it")
 
 
-def test_every_computer_has_failed_it_or_has_a_wrong_clock(
+def test_failures_on_all_computers_and_wrong_clocks_are_reported(
     project: Project, running: None, play: Play, submit: Submit
 ) -> None:
     submit("crashes")
@@ -115,7 +113,9 @@ def test_every_computer_has_failed_it_or_has_a_wrong_clock(
     assert "every computer has failed many tasks, and is tried again at " in why(project, "crashes")
 
 
-def test_a_second_computer_is_to_agree(project: Project, running: None, play: Play, submit: Submit) -> None:
+def test_waiting_for_a_second_computer_is_reported(
+    project: Project, running: None, play: Play, submit: Submit
+) -> None:
     submit(target_nresults=2, min_quorum=2)
     client = play()
     client.ask()

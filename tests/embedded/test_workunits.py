@@ -29,7 +29,7 @@ def decided(workunit: WorkunitFacts, *whats: str) -> Decision:
 
 
 @pytest.mark.parametrize("what", ["unsent", "sent"])
-def test_nothing_is_to_do_while_a_result_is_under_way(what: str) -> None:
+def test_nothing_happens_while_a_result_is_in_progress(what: str) -> None:
     assert decided(WorkunitFacts(), what) == Decision()
 
 
@@ -39,11 +39,11 @@ def test_one_success_is_enough_without_a_quorum() -> None:
 
 
 @pytest.mark.parametrize("error", ["task", "host", "none"])
-def test_what_went_wrong_is_tried_again(error: str) -> None:
+def test_a_failed_result_is_replaced(error: str) -> None:
     assert decided(WorkunitFacts(), error) == Decision(create=1)
 
 
-def test_task_errors_are_borne_so_often_and_no_more() -> None:
+def test_task_errors_are_limited_by_max_error_results() -> None:
     workunit = WorkunitFacts(max_error_results=1)
     assert decided(workunit, "task") == Decision(create=1)
     assert decided(workunit, "task", "task").error_mask == ErrorMask.TOO_MANY_ERRORS
@@ -70,18 +70,18 @@ def test_two_that_differ_are_inconclusive_and_a_third_decides() -> None:
     assert decision.validity == {0: Validity.INVALID, 1: Validity.VALID, 2: Validity.VALID}
 
 
-def test_those_that_never_agree_end_at_the_total() -> None:
+def test_results_that_never_agree_end_at_max_total_results() -> None:
     workunit = replace(QUORUM, max_total_results=3)
     decision = decided(workunit, "a", "b", "c")
     assert decision.error_mask == ErrorMask.TOO_MANY_TOTAL | ErrorMask.TOO_MANY_SUCCESSES
     assert set(decision.validity.values()) == {Validity.NO_CHECK}
 
 
-def test_a_success_is_kept_while_its_partner_is_made_again() -> None:
+def test_a_success_is_kept_while_the_other_replica_is_repeated() -> None:
     assert decided(QUORUM, "a", "none") == Decision(create=1)
 
 
-def test_once_enough_agree_what_was_not_sent_is_dropped() -> None:
+def test_unsent_results_are_dropped_once_enough_agree() -> None:
     assert decided(replace(QUORUM, target_nresults=3), "a", "a", "unsent").not_needed == [2]
 
 
@@ -97,7 +97,7 @@ def test_after_a_failure_successes_change_nothing() -> None:
     assert decided(over, "a", "sent", "unsent") == Decision(validity={0: Validity.NO_CHECK}, not_needed=[2])
 
 
-def test_the_last_ones_under_way_may_still_complete_the_quorum() -> None:
+def test_the_last_results_in_progress_may_still_complete_the_quorum() -> None:
     workunit = replace(QUORUM, max_total_results=2)
     assert decided(workunit, "a", "sent") == Decision()
     assert decided(workunit, "none", "sent").error_mask == ErrorMask.TOO_MANY_TOTAL
@@ -132,7 +132,7 @@ def test_the_last_ones_under_way_may_still_complete_the_quorum() -> None:
         (203, Fault.VOLUNTEER),
     ],
 )
-def test_whose_fault_an_exit_status_is(status: int, fault: Fault) -> None:
+def test_each_exit_status_has_its_fault(status: int, fault: Fault) -> None:
     assert fault_of(status) == fault
 
 
@@ -147,7 +147,7 @@ WHATS = st.sampled_from(["unsent", "sent", "task", "host", "none", "a", "b"])
     st.integers(1, 12),
 )
 @settings(deadline=None)
-def test_there_is_always_something_to_wait_for_or_an_end(
+def test_an_unfinished_workunit_always_has_a_pending_result(
     whats: list[str], quorum: int, more: int, errors: int, total: int
 ) -> None:
     workunit = WorkunitFacts(quorum + more, quorum, errors, max(total, quorum + more))

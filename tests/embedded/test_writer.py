@@ -62,7 +62,7 @@ def test_work_that_fails_undoes_only_itself(project: Project) -> None:
     run(project, scenario)
 
 
-def test_many_are_carried_out_in_their_order(project: Project) -> None:
+def test_work_runs_in_order(project: Project) -> None:
     done = list[int]()
 
     async def scenario(writer: Writer) -> None:

@@ -1,4 +1,4 @@
-"""Events in the years of a project: clocks that jump, rare errors, kills, and restored backups."""
+"""Rare events in a long-lived project: clocks that jump, rare errors, kills, and restored backups."""
 
 import asyncio
 import errno
@@ -63,7 +63,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Time:
 # Clocks.
 
 
-def test_after_a_jump_nothing_is_old_for_a_day(clock: Time) -> None:
+def test_nothing_expires_for_a_day_after_the_clock_jumps(clock: Time) -> None:
     watch = SystemClock(clock.now - 60)
     clock.pass_by(3600)
     assert (watch.jump(), watch.is_trusted, watch.steady_seconds) == (0, True, 3600)
@@ -98,7 +98,7 @@ def test_deadlines_move_with_the_clock_and_come_back(project: Project, play: Pla
         assert db.execute("SELECT deadline FROM result").fetchone()[0] == pytest.approx(before)
 
 
-def test_what_came_back_unstarted_under_a_wrong_clock_goes_out_again(
+def test_a_task_returned_unstarted_under_a_wrong_clock_is_sent_again(
     project: Project, play: Play, submit: Submit
 ) -> None:
     submit()
@@ -115,7 +115,7 @@ def test_what_came_back_unstarted_under_a_wrong_clock_goes_out_again(
         assert not deadlines.is_tried_by_all(db, 1, time.time())
 
 
-def test_who_was_closed_past_a_deadline_has_made_no_error(
+def test_a_computer_that_was_off_past_a_deadline_gets_no_error(
     project: Project, play: Play, submit: Submit
 ) -> None:
     submit()
@@ -162,7 +162,7 @@ def test_age_counts_from_the_end_of_a_batch(project: Project, submit: Submit) ->
         assert removal.old_batches(db, settings, time.time() + 8 * DAY) == ["cancelled"]
 
 
-def test_files_without_a_row_go_and_all_others_stay(project: Project, play: Play, submit: Submit) -> None:
+def test_only_orphaned_files_are_removed(project: Project, play: Play, submit: Submit) -> None:
     submit()
     client = play()
     client.ask()
@@ -188,7 +188,7 @@ def test_files_without_a_row_go_and_all_others_stay(project: Project, play: Play
     assert {path for path in project.folder.glob("*load/*/*") if path.is_file()} == kept
 
 
-def test_what_is_removed_while_a_backup_is_written_is_whole_in_it(
+def test_a_batch_that_is_removed_during_a_backup_is_complete_in_it(
     project: Project, submit: Submit, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     workunit = submit(batch="b")
@@ -210,7 +210,7 @@ def test_what_is_removed_while_a_backup_is_written_is_whole_in_it(
 # Numbers.
 
 
-def test_no_number_comes_again(
+def test_ids_are_never_reused(
     project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, play: Play
 ) -> None:
     archive = tmp_path / "lab.tar"
@@ -243,7 +243,7 @@ def test_a_new_account_does_not_inherit_what_a_removed_one_has_done(project: Pro
 # A single moment must not decide.
 
 
-def test_too_many_open_files_make_no_good_result_a_missing_one(
+def test_too_many_open_files_do_not_lose_a_good_result(
     project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     submit()
@@ -309,7 +309,7 @@ def test_a_new_app_version_gives_refused_tasks_another_try_at_once(
 # Many at once.
 
 
-def test_a_class_joins_and_a_guesser_does_not(
+def test_the_account_limit_admits_a_class_but_stops_password_guessing(
     project: Project, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:
     object.__setattr__(project.settings, "requests_per_minute", 600)
@@ -340,7 +340,7 @@ def test_a_read_only_file_system_is_named(project: Project, monkeypatch: pytest.
         Project.open(project.folder)
 
 
-def test_a_jumped_clock_keeps_no_computer_from_work(project: Project, play: Play, submit: Submit) -> None:
+def test_a_clock_jump_does_not_block_a_computer(project: Project, play: Play, submit: Submit) -> None:
     submit()
     client = play()
     client.ask(0)

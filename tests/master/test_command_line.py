@@ -65,7 +65,7 @@ def test_the_interface_that_is_asked_for_is_made() -> None:
 
 
 @pytest.mark.parametrize("kind", PARSERS)
-def test_an_interface_that_there_is_not_ends_the_program_with_the_names(
+def test_an_unknown_interface_ends_the_program_with_a_list_of_names(
     kind: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as caught:
@@ -86,7 +86,7 @@ def test_an_interface_that_there_is_not_ends_the_program_with_the_names(
         ),
     ],
 )
-def test_what_cannot_be_had_ends_the_program_with_one_sentence(
+def test_an_unusable_interface_ends_the_program_with_one_sentence(
     arguments: list[str], words: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as caught:
@@ -104,7 +104,7 @@ def test_an_unknown_option_ends_the_program(kind: str, word: str, capsys: pytest
 
 
 @pytest.mark.parametrize("kind", PARSERS)
-def test_what_follows_two_dashes_is_no_option(kind: str) -> None:
+def test_words_after_two_dashes_are_not_options(kind: str) -> None:
     options, rest = parse(kind, ["one", "-g", "~/Ganga/bin/ganga", "--", "-x", "--", "two"])
     assert (options.g_loc, rest) == ("~/Ganga/bin/ganga", ["one", "-x", "--", "two"])
 
@@ -118,7 +118,7 @@ def test_a_boinc_project_is_named_by_one_word() -> None:
         pymw.Master("multicore", project="/nowhere")
 
 
-def test_a_boinc_interface_is_made_of_options_as_they_are(tmp_path: Path) -> None:
+def test_the_options_reach_the_boinc_interface_unchanged(tmp_path: Path) -> None:
     Project.create(tmp_path / "lab", name="lab", url="http://127.0.0.1:1/pymw/").close()
     options, _ = parse("optparse", ["-p", str(tmp_path / "lab")])
     interface = interfaces.BOINCInterface(
@@ -131,7 +131,7 @@ def test_a_boinc_interface_is_made_of_options_as_they_are(tmp_path: Path) -> Non
         assert master.status()["interface"]["jobs"] == 0
 
 
-def test_modules_of_interfaces_are_there_when_they_are_asked_for() -> None:
+def test_modules_of_interfaces_are_imported_on_first_use() -> None:
     for name in ("generic", "multicore", "mpi", "grid_simulator", "executor"):
         assert getattr(interfaces, name).__name__ == f"pymw.interfaces.{name}"
     with pytest.raises(AttributeError, match="nowhere"):

@@ -1,4 +1,4 @@
-"""How many processors are taken for usable, with control groups of either version."""
+"""How many processors count as usable, with control groups of either version."""
 
 import os
 
@@ -24,7 +24,7 @@ def write(path, text):
     path.write_text(text)
 
 
-def test_without_limits_all_that_affinity_allows(groups):
+def test_without_a_quota_affinity_decides(groups):
     assert cores.usable() == 64
     write(groups / "cgroup", "0::/user.slice/job.scope\n")
     write(groups / "groups/user.slice/job.scope/cpu.max", "max 100000\n")

@@ -38,7 +38,7 @@ def test_a_notebook_has_a_bar_below_its_cell_which_stays_at_the_end() -> None:
     assert shown[-1]["text/plain"].startswith("10 of 10 tasks, 1 failed, 0:00:")
 
 
-def test_where_there_is_no_terminal_lines_say_what_has_changed(
+def test_without_a_terminal_changes_are_printed_as_lines(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(progress_display, "_LINE_PERIOD", 0.01)

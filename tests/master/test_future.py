@@ -24,7 +24,7 @@ def test_a_future_is_one_of_concurrent_futures() -> None:
     assert isinstance(future(), concurrent.futures.Future)
 
 
-def test_the_value_comes_to_one_who_waited_before_and_to_one_who_asks_after() -> None:
+def test_the_value_reaches_early_and_late_waiters() -> None:
     one = future()
     got: list[int] = []
     waiter = threading.Thread(target=lambda: got.append(one.result(30)))
@@ -35,7 +35,7 @@ def test_the_value_comes_to_one_who_waited_before_and_to_one_who_asks_after() ->
     assert one.exception() is None and one.done() and not one.cancelled()
 
 
-def test_an_exception_is_raised_and_given() -> None:
+def test_result_raises_the_exception_and_exception_returns_it() -> None:
     one = future()
     error = KeyError("gone")
     one.settle(None, error, Ending(ending.EXCEPTION))
@@ -82,7 +82,7 @@ def test_cancel_asks_the_owner_once_to_stop_a_running_task() -> None:
     assert Asked.tasks == [one]
 
 
-def test_a_task_that_nobody_wants_is_not_run() -> None:
+def test_a_cancelled_task_is_not_run() -> None:
     one = future()
     one.cancel()
     assert not one.run() and not one.wait_again()
@@ -111,7 +111,7 @@ def test_concurrent_futures_wait_and_as_completed_work() -> None:
     }
 
 
-def test_no_waiter_is_forgotten_when_it_comes_while_the_future_is_settled() -> None:
+def test_a_waiter_that_races_with_settle_is_woken() -> None:
     for _ in range(300):
         one = future()
         waiter = threading.Thread(target=one.result, args=(30,))

@@ -72,7 +72,7 @@ def test_ctrl_c_in_a_finalizer_reaches_the_program() -> None:
         threading.Event().wait(30)
 
 
-def test_a_condition_is_entered_by_its_lock_itself() -> None:
+def test_a_condition_uses_its_lock_s_own_enter() -> None:
     """A method in Python could be interrupted between taking the lock and its return."""
     condition = Condition()
     assert isinstance(condition.__enter__, BuiltinMethodType)

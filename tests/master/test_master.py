@@ -157,14 +157,14 @@ def test_map_s_timeout_is_for_the_values() -> None:
         master.cancel()
 
 
-def test_options_that_there_are_not_are_named() -> None:
+def test_unknown_options_are_named() -> None:
     with pytest.raises(TypeError, match="unknown option tiemout"):
         pymw.Master(Inline(), tiemout=3)
     with pymw.Master(Inline()) as master, pytest.raises(ValueError, match="retries"):
         master.options(retries=-1)
 
 
-def test_an_interface_that_fails_to_start_tasks_fails_them_alone() -> None:
+def test_a_failed_start_fails_only_its_tasks() -> None:
     class Broken(Inline):
         def start(self, tasks: list[Task]) -> None:
             raise ConnectionError("no route")
@@ -206,7 +206,7 @@ def test_an_end_that_is_reported_twice_counts_once() -> None:
         (Ending(ending.VALUE, b"no pickle"), pymw.ResultLost, "cannot be read"),
     ],
 )
-def test_each_kind_of_failure_is_an_error_of_its_own_that_says_what_to_do(
+def test_each_kind_of_failure_has_its_own_error_with_a_remedy(
     end: Ending, error: type[pymw.TaskError], words: str
 ) -> None:
     class Failing(Inline):
@@ -249,7 +249,7 @@ def test_an_executor_takes_the_place_of_a_process_pool() -> None:
         pymw.Executor(max_workers=0)
 
 
-def test_an_executor_s_future_says_what_could_not_be_sent_as_that_of_a_process_pool_does() -> None:
+def test_an_executor_s_future_raises_pickling_errors_like_a_process_pool_s() -> None:
     lock = threading.Lock()
     with pymw.Executor(1) as executor:
         futures = [
@@ -313,7 +313,7 @@ def test_a_shutdown_that_does_not_wait_lets_the_tasks_finish_before_the_program_
     assert (tmp_path / "mark").exists()
 
 
-def test_chunks_of_a_function_in_a_module_of_one_s_own_run_in_the_worker(tmp_path: Path) -> None:
+def test_chunks_of_a_function_in_a_user_s_module_run_in_the_worker(tmp_path: Path) -> None:
     (tmp_path / "own.py").write_text("def twice(x):\n    return 2 * x\n")
     (tmp_path / "program.py").write_text(
         "import own, pymw\n"

@@ -25,7 +25,7 @@ def test_each_name_has_a_docstring(name: str) -> None:
     assert inspect.getdoc(getattr(pymw, name))
 
 
-def test_every_exception_is_exported_and_stands_in_the_tree() -> None:
+def test_every_exception_is_exported_and_shown_in_the_tree() -> None:
     public = [value for name, value in vars(errors).items() if not name.startswith("_")]
     classes = [value for value in public if isinstance(value, type)]
     assert len(classes) > 15

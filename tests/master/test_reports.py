@@ -23,17 +23,17 @@ def test_reports_that_come_again_count_once() -> None:
     assert known.all(everything, pickle.loads) == known.all(everything, pickle.loads) == ["a", "b", "c", "d"]
 
 
-def test_the_list_is_the_caller_s_own() -> None:
+def test_the_returned_list_is_a_copy() -> None:
     known = Reports()
     known.more(records((1, "a")), pickle.loads).clear()
     assert known.more(b"", pickle.loads) == ["a"]
 
 
 class Ordinary:
-    """One whose instances are not read unless the program allows it."""
+    """A class whose instances are read only if the program allows it."""
 
 
-def test_what_may_not_be_read_is_left_out_and_named(caplog: pytest.LogCaptureFixture) -> None:
+def test_an_unreadable_report_is_skipped_with_a_warning(caplog: pytest.LogCaptureFixture) -> None:
     reported = records((1, Fraction(1, 2)), (2, Ordinary()), (3, 3))
     assert Reports().more(reported, untrusted_reader()) == [Fraction(1, 2), 3]
     assert "skipped an unreadable report of a task" in caplog.text and "allow=" in caplog.text

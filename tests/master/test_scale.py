@@ -1,4 +1,4 @@
-"""Ten times the work costs ten times as much. Counted are calls, tasks and bytes, never seconds."""
+"""Costs grow linearly. These tests count calls, tasks and bytes, never seconds."""
 
 import pymw
 from pymw.programs import code_bundle

@@ -84,7 +84,7 @@ def test_a_list_has_the_same_lines_however_it_arrives(parts: list[bytes], size: 
         ("PK\x03\x04", "is a workbook: save the sheet as CSV"),
     ],
 )
-def test_what_is_unclear_is_refused(text: str, message: str, tmp_path: Path) -> None:
+def test_ambiguous_tables_are_refused(text: str, message: str, tmp_path: Path) -> None:
     with pytest.raises(ArgumentError, match=message):
         read(tmp_path / "t", text.encode("utf-8", "surrogateescape"), "x", "y")
 

@@ -48,7 +48,7 @@ def leave(folder: Path) -> Path:
     return left
 
 
-def test_the_next_program_removes_what_a_killed_one_has_left(tmp_path: Path) -> None:
+def test_the_next_program_removes_a_killed_one_s_folder(tmp_path: Path) -> None:
     left = leave(tmp_path)
     assert list(left.glob("worker.zip"))
     with start(tmp_path, "sys.stdin.read()") as running:
@@ -61,7 +61,7 @@ def test_the_next_program_removes_what_a_killed_one_has_left(tmp_path: Path) -> 
     assert list(tmp_path.iterdir()) == []
 
 
-def test_what_others_have_made_stays(tmp_path: Path) -> None:
+def test_foreign_folders_stay(tmp_path: Path) -> None:
     left = leave(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 
 class Task(SimpleNamespace):
-    """As much of a task as Limits looks at."""
+    """A minimal task for Limits."""
 
     __hash__ = object.__hash__
 
@@ -61,7 +61,7 @@ def test_the_time_in_which_the_program_was_stopped_does_not_count(monkeypatch):
     assert looks > 1
 
 
-def test_a_limit_beyond_what_the_system_can_wait_for_is_looked_at_from_time_to_time():
+def test_a_huge_limit_does_not_overflow_the_wait():
     limits, task = Limits(), Task()
     limits.watch(task, 2e9)
     assert 0 < limits.next() < 1e6

@@ -30,12 +30,12 @@ def home(tmp_path, monkeypatch):
     assert list(here.iterdir()) == []
 
 
-def test_a_name_of_nobody_stays_as_in_a_shell():
+def test_a_tilde_with_an_unknown_user_stays_as_in_a_shell():
     assert user_path("~nobody_of_this_name/a") == Path("~nobody_of_this_name/a")
     assert user_path("a/~/b") == Path("a/~/b")
 
 
-def test_a_run_is_kept_there_and_found_there(home, monkeypatch, capsys):
+def test_a_run_s_path_may_begin_with_a_tilde(home, monkeypatch, capsys):
     with pymw.Master(Inline(), run="~/runs/a") as master:
         assert master.submit(abs, -1).result(30) == 1
     assert run_folder.is_run(home / "runs/a")
@@ -47,7 +47,7 @@ def test_a_run_is_kept_there_and_found_there(home, monkeypatch, capsys):
     assert run_folder.find("a") == home / "runs/a"
 
 
-def test_keys_projects_and_app_versions_are_there(home, capsys):
+def test_paths_of_keys_projects_and_app_versions_may_begin_with_a_tilde(home, capsys):
     assert main.main(["keys", "create", "--file=~/keys/me.pem"]) == 0
     public = task_keys.read_public(home / "keys/me.pub")
     create = ["project", "create", "~/lab", "--key=~/keys/me.pub", "--url=http://127.0.0.1/"]
@@ -59,12 +59,12 @@ def test_keys_projects_and_app_versions_are_there(home, capsys):
     assert len(public.public) == 32
 
 
-def test_setup_looks_there(home, capsys):
+def test_setup_expands_a_tilde(home, capsys):
     assert setup_cli.main(["-p", "tasks", "--project-home=~/boinc"]) == 2
     assert str(home / "boinc") in capsys.readouterr().err
 
 
-def test_blocks_of_files_are_cut_there(home):
+def test_map_reduce_over_files_expands_a_tilde(home):
     (home / "data").write_bytes(b"12345")
     assert mapreduce.file_parts([["~/data"]], 2) == [
         [[str(home / "data"), 0, 3]],

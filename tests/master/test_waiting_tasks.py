@@ -23,7 +23,7 @@ def tasks(priorities: Iterable[int]) -> list[Future[Any]]:
 
 
 @given(st.lists(st.tuples(st.integers(0, 2), st.sampled_from(["keep", "drop", "again"])), max_size=12))
-def test_dropped_tasks_are_listed_no_more_and_those_put_back_come_first(plan: list[tuple[int, str]]) -> None:
+def test_removed_tasks_are_not_listed_and_requeued_ones_come_first(plan: list[tuple[int, str]]) -> None:
     queue = TaskQueue()
     made = tasks(priority for priority, _ in plan)
     for task in made:

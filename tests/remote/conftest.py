@@ -34,7 +34,7 @@ class Site:
 
 @contextmanager
 def opened(folder: Path, packages: Packages, count: int, **settings: Any) -> Iterator[Site]:
-    """A project that is served, with volunteers. count: how many."""
+    """Serve a project with `count` volunteers."""
     about = {"name": "Lab", "url": "http://127.0.0.1:8080/pymw/", "unsigned": True, **settings}
     with Project.create(folder / "lab", **about) as project:
         project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
@@ -46,7 +46,7 @@ def opened(folder: Path, packages: Packages, count: int, **settings: Any) -> Ite
 
 @contextmanager
 def quick() -> Iterator[None]:
-    """Nobody waits for long between two looks."""
+    """Shorten the pauses between polls."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("pymw.boinc.remote.backend._SOONEST", 0.05)
         patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)

@@ -24,7 +24,7 @@ def no_other_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv(VARIABLE, raising=False)
 
 
-def test_a_key_does_not_show_itself() -> None:
+def test_repr_hides_the_key() -> None:
     assert KEY not in repr(AccountKey(KEY))
     with pytest.raises(KeyFileError) as caught:
         AccountKey("not " + KEY)
@@ -55,7 +55,7 @@ def test_the_command_does_not_keep_a_wrong_key(
     assert not account_key.key_path(idle.url).exists()
 
 
-def test_projects_of_one_server_have_keys_of_their_own() -> None:
+def test_projects_of_one_server_have_separate_keys() -> None:
     urls = (
         "https://a.example/x/",
         "https://a.example/y/",

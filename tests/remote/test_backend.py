@@ -38,7 +38,7 @@ def jobs(backend: RemoteBackend, count: int, batch: str = BATCH, **demand: Any) 
 
 @pytest.fixture
 def backend(idle: Site, monkeypatch: pytest.MonkeyPatch) -> Iterator[RemoteBackend]:
-    """A backend for a project in which there is nothing, and nothing is left."""
+    """A backend for an empty project, which must be empty again afterwards."""
     monkeypatch.setenv("PYMW_ACCOUNT_KEY", idle.key)
     made = RemoteBackend(idle.url)
     yield made
@@ -79,7 +79,7 @@ LOST = [(name, arrives) for name in CHANGING for arrives in (False, True)] + [
 
 
 @pytest.mark.parametrize(("command", "arrives"), LOST)
-def test_whatever_is_lost_each_task_is_there_once_and_nothing_is_left(
+def test_each_task_exists_once_whichever_reply_is_lost(
     site: Site, lose: Callable[..., list[str]], command: str, arrives: bool
 ) -> None:
     interface = BOINCInterface(site.url)
@@ -92,7 +92,7 @@ def test_whatever_is_lost_each_task_is_there_once_and_nothing_is_left(
     assert site.project.counts().workunits == 0
 
 
-def test_jobs_that_are_there_are_skipped(idle: Site, backend: RemoteBackend) -> None:
+def test_existing_jobs_are_skipped(idle: Site, backend: RemoteBackend) -> None:
     backend.submit(jobs(backend, 3), BATCH)
     backend.submit(jobs(backend, 5), BATCH)
     assert idle.project.counts().workunits == 5
@@ -105,7 +105,7 @@ def test_jobs_that_are_there_are_skipped(idle: Site, backend: RemoteBackend) -> 
     other.close()
 
 
-def test_a_batch_that_was_begun_and_not_filled_is_filled_again(
+def test_a_partly_submitted_batch_is_completed(
     idle: Site, backend: RemoteBackend, lose: Callable[..., list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(submission, "_BUSY", 0.2)
@@ -132,14 +132,14 @@ def test_many_jobs_become_several_batches(
     assert backend.existing_jobs([f"{BATCH}_1"]) == set()
 
 
-def test_what_is_asked_for_a_job_is_asked_of_the_project(idle: Site, backend: RemoteBackend) -> None:
+def test_a_job_s_requirements_reach_the_project(idle: Site, backend: RemoteBackend) -> None:
     backend.submit(jobs(backend, 1, target_nresults=3, min_quorum=2, max_nbytes=99, delay_bound=77.0), BATCH)
     row = idle.project._db.execute("SELECT * FROM workunit").fetchone()
     assert (row["target_nresults"], row["min_quorum"], row["delay_bound"]) == (3, 2, 77.0)
     assert '"max_nbytes":99,' in row["job"]
 
 
-def test_a_cancelled_job_is_told_as_such_and_not_known_any_more(idle: Site, backend: RemoteBackend) -> None:
+def test_a_cancelled_job_is_reported_and_no_longer_exists(idle: Site, backend: RemoteBackend) -> None:
     backend.submit(jobs(backend, 2), BATCH)
     first, second = f"{BATCH}_0", f"{BATCH}_1"
     backend.cancel([first, "pymw_000000000000_7"])
@@ -188,9 +188,7 @@ def test_a_task_is_seen_running_and_stopped(site: Site, tmp_path: Path) -> None:
         eventually(lambda: site.project.counts().results_in_progress == 0)
 
 
-def test_a_result_larger_than_was_asked_for_is_lost_alone(
-    site: Site, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_an_oversized_result_loses_only_its_job(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pymw.boinc.remote.job_states.JobStates.max_nbytes", lambda *args: 10)
     with pymw.Master(BOINCInterface(site.url)) as master:
         error = master.submit(same, 1).exception(SOON)
@@ -215,7 +213,7 @@ def test_a_full_disk_here_leaves_results_at_the_project(
     assert caplog.text.count("No space left on device; results stay at the project") == 1
 
 
-def test_jobs_that_the_project_has_deleted_are_told(
+def test_jobs_that_the_project_has_deleted_are_reported(
     backend: RemoteBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A program whose computer has slept would wait for them for ever."""
@@ -266,7 +264,7 @@ def test_a_command_line_of_any_characters_arrives(idle: Site, backend: RemoteBac
     assert json.loads(row["job"])["command_line"] == hard
 
 
-def test_files_that_are_there_stay_although_the_stock_server_says_that_it_failed(
+def test_existing_files_are_kept_despite_the_stock_server_s_false_error(
     backend: RemoteBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made = jobs(backend, 3)

@@ -39,7 +39,7 @@ def test_a_batch_that_is_gone_is_submitted_again_and_the_others_stay(
 
 
 def test_a_key_that_was_replaced_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The user takes the new one meanwhile; until then the project is as if it did not answer."""
+    """The user takes the new one meanwhile; until then the project counts as unreachable."""
     monkeypatch.setattr("pymw.boinc.remote.rpc._PAUSES", (0.01,))
     old, new = AccountKey("0" * 32), AccountKey("1" * 32)
     keys = [old, old, new]
@@ -58,7 +58,7 @@ def test_a_key_that_was_replaced_is_waited_for(monkeypatch: pytest.MonkeyPatch) 
             Rpc(http, old, threading.Event(), 20.0).batches("")
 
 
-def test_a_program_follows_a_project_that_has_moved_but_not_before_it_has_begun() -> None:
+def test_only_a_running_program_follows_a_moved_project() -> None:
     asked = list[str]()
 
     def new(path: str, body: bytes) -> tuple[int, dict[str, str], bytes]:

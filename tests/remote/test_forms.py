@@ -70,7 +70,7 @@ FILES = st.dictionaries(NAMES, st.binary(max_size=300) | st.just(b"\r\n--"), max
 
 
 @given(st.data(), FILES, st.integers(1, 50))
-def test_files_arrive_however_the_form_is_cut(
+def test_files_arrive_wherever_the_form_is_split(
     data: st.DataObject, files: dict[str, bytes], step: int
 ) -> None:
     kind, body = rpc_format.multipart("<request/>", files)
@@ -93,7 +93,7 @@ async def _read(pieces: list[bytes], boundary: str) -> list[bytes]:
 
 
 @pytest.mark.parametrize("kind", ["", "text/plain", "multipart/form-data", "multipart/form-data; boundary="])
-def test_what_is_no_form_with_files_has_no_boundary(kind: str) -> None:
+def test_other_content_types_have_no_boundary(kind: str) -> None:
     assert input_uploads.boundary_of(kind) == ""
 
 
@@ -116,7 +116,7 @@ def test_the_stock_server_s_replies_that_are_not_well_formed_are_read() -> None:
         replies.reply_content(Reply(500, "text/html", b""), "upload_files", "url")
 
 
-def test_what_a_task_has_printed_is_read_as_it_was() -> None:
+def test_a_task_s_output_is_read_unchanged() -> None:
     reply = replies.reply_content(stock("completed_job.xml"), "query_completed_job", "url")
     about = Fields(replies.first_element(reply, "completed_job"))
     assert about.integer("canonical_resultid") > 0 and about.number("elapsed_time") > 0

@@ -70,7 +70,7 @@ def test_no_file_is_kept_without_the_owner_s_key(http: httpx.Client, idle: Site)
     assert downloads(idle) == before
 
 
-def test_who_is_refused_reads_why_although_the_file_is_still_on_its_way(idle: Site) -> None:
+def test_a_refusal_arrives_while_the_file_is_still_being_sent(idle: Site) -> None:
     address = urlsplit(idle.url)
     request = f"<upload_files>{element('authenticator', '0' * 32)}</upload_files>"
     begin = f'--x\r\nContent-Disposition: form-data; name="request"\r\n\r\n{request}\r\n--x\r\n'.encode()
@@ -121,7 +121,7 @@ def test_an_upload_that_breaks_off_leaves_nothing(http: httpx.Client, idle: Site
     assert short.status_code == 408
 
 
-def test_requests_that_are_none_are_refused(http: httpx.Client, idle: Site) -> None:
+def test_invalid_requests_are_refused(http: httpx.Client, idle: Site) -> None:
     assert "<success>1</success>" in ask(http, "ping")
     said = http.post("submit_rpc_handler.php", content=b"\xff<<<", headers=FORM)
     assert "<error>" in said.text
@@ -133,7 +133,7 @@ def test_requests_that_are_none_are_refused(http: httpx.Client, idle: Site) -> N
     assert "app not found: hello" in ask(http, "create_batch", element("authenticator", idle.key), other)
 
 
-def test_an_output_needs_its_proof_and_is_there_once_it_is_over(http: httpx.Client, idle: Site) -> None:
+def test_an_output_needs_the_key_s_hash_and_a_finished_result(http: httpx.Client, idle: Site) -> None:
     proof = hashlib.md5((idle.key + "r_0").encode(), usedforsecurity=False).hexdigest()
     for asked, words in (
         ({"cmd": "result_file", "result_name": "r_0", "auth_str": "0" * 32}, "bad authenticator"),
@@ -145,7 +145,7 @@ def test_an_output_needs_its_proof_and_is_there_once_it_is_over(http: httpx.Clie
         assert words in answer.text and answer.headers["content-type"].startswith("text/html")
 
 
-def test_a_batch_whose_time_is_over_is_removed(idle: Site) -> None:
+def test_an_expired_batch_is_removed(idle: Site) -> None:
     import threading
 
     with HttpClient(idle.url) as web:
@@ -157,7 +157,7 @@ def test_a_batch_whose_time_is_over_is_removed(idle: Site) -> None:
         assert calls.batches("") == []
 
 
-def test_what_the_project_is_is_public(http: httpx.Client, tmp_path: Path) -> None:
+def test_the_project_s_facts_are_public(http: httpx.Client, tmp_path: Path) -> None:
     facts = {"format": 1, "app": "pymw", "task_keys": [], "min_quorum": 1}
     offered = {
         "agreements": ["close", "alike", "function"],

@@ -41,13 +41,13 @@ def key(monkeypatch: pytest.MonkeyPatch) -> None:
         "https:///nowhere/",
     ],
 )
-def test_a_url_that_would_show_the_key_or_is_none_is_refused(url: str) -> None:
+def test_an_unencrypted_or_invalid_url_is_refused(url: str) -> None:
     with pytest.raises(ProjectError) as caught:
         RemoteBackend(url)
     assert KEY not in str(caught.value)
 
 
-def test_the_user_may_say_that_the_way_is_safe(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_user_may_allow_plain_http(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(PLAIN_HTTP, "1")
     assert HttpClient("http://192.0.2.7/lab").url == "http://192.0.2.7/lab/"
 
@@ -58,7 +58,7 @@ def test_a_wrong_key_is_refused_in_one_sentence_without_the_key(idle: Site) -> N
     assert KEY not in str(caught.value)
 
 
-def test_no_key_and_no_app_versions_from_elsewhere(
+def test_a_missing_key_and_remote_app_versions_are_refused(
     idle: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.delenv(VARIABLE)
@@ -84,7 +84,7 @@ def test_no_key_and_no_app_versions_from_elsewhere(
         ((200, {"Content-Length": "100"}, b"short"), "the connection was interrupted|does not answer"),
     ],
 )
-def test_what_is_no_project_of_pymw_s_says_so(
+def test_a_url_without_a_pymw_project_is_explained(
     answer: tuple[int, dict[str, str], bytes], words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pymw.boinc.remote.http._TIMEOUT", 1.0)
@@ -92,14 +92,14 @@ def test_what_is_no_project_of_pymw_s_says_so(
         RemoteBackend(url)
 
 
-def test_a_reply_that_has_no_end_is_not_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_endless_reply_is_cut_off(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pymw.boinc.remote.http._LARGEST", 1000)
     with web_server(lambda path, body: (200, {}, bytes(1001))) as url, HttpClient(url) as web:  # noqa: SIM117
         with pytest.raises(ReplyTooLarge):
             web.ask("GET", "pymw.json")
 
 
-def test_a_download_is_no_larger_than_it_may_be() -> None:
+def test_downloads_have_a_size_limit() -> None:
     octets = {"Content-Type": "application/octet-stream"}
     with web_server(lambda path, body: (200, octets, bytes(1001))) as url, HttpClient(url) as web:
         file = io.BytesIO()
@@ -109,7 +109,7 @@ def test_a_download_is_no_larger_than_it_may_be() -> None:
             web.download("x", io.BytesIO(), 1000)
 
 
-def test_a_key_that_the_project_repeats_is_not_told_on() -> None:
+def test_a_key_that_the_project_echoes_is_hidden() -> None:
     facts = Facts("pymw", (), 1).text().encode()
 
     def answer(path: str, body: bytes) -> tuple[int, dict[str, str], bytes]:
@@ -125,9 +125,7 @@ def test_a_key_that_the_project_repeats_is_not_told_on() -> None:
     ("number", "kind", "words"),
     [(-1, Rejected, "rejects query_batches: no <luck>"), (-183, Unreachable, "no <luck>")],
 )
-def test_an_error_of_the_project_is_told_in_its_words(
-    number: int, kind: type[ProjectError], words: str
-) -> None:
+def test_the_project_s_error_is_quoted(number: int, kind: type[ProjectError], words: str) -> None:
     facts = Facts("pymw", (), 1).text().encode()
     error = f"<error>\n<error_num>{number}</error_num>\n<error_msg>no &lt;luck&gt;</error_msg>\n</error>"
     refusal = f"<query_batches>\n{error}\n</query_batches>".encode()
@@ -173,7 +171,7 @@ def encrypted(idle: Site, certificate: tuple[Path, Path]) -> Iterator[str]:
         yield f"https://127.0.0.1:{port}/pymw/"
 
 
-def test_a_server_must_prove_who_it_is(
+def test_a_server_needs_a_valid_certificate(
     encrypted: str, idle: Site, certificate: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(VARIABLE, idle.key)

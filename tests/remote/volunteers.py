@@ -34,7 +34,7 @@ class Worker(FakeVolunteer):
         self._told = ""  # what it has said last of its task
 
     def step(self) -> None:
-        """Report and ask; begin with what comes, end what has ended or is not wanted any more."""
+        """Contact the scheduler once: report ended tasks, start new ones, and stop aborted ones."""
         if self._running:
             self._watch()
         said = self._running and self._slot.said()
@@ -90,7 +90,7 @@ class Worker(FakeVolunteer):
 
 @contextmanager
 def volunteers(url: str, key: str, count: int, folder: Path) -> Iterator[None]:
-    """Let volunteers work for the project at a URL during this block. count: how many."""
+    """Let volunteers work for the project at a URL during this block."""
     stopping = threading.Event()
     problems: list[BaseException] = []
 

@@ -13,7 +13,7 @@ Answer = Callable[[str, bytes], tuple[int, dict[str, str], bytes]]
 
 @contextmanager
 def web_server(answer: Answer, callers: set[object] | None = None) -> Iterator[str]:
-    """The server, until the block ends; its URL. callers: gets the address of each connection."""
+    """Run the server and yield its URL. `callers` gets the address of each connection."""
 
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"

@@ -63,7 +63,7 @@ def project(stock_project: StockProject) -> StockProject:
 
 @pytest.fixture
 def backend(project: StockProject) -> Iterator[ServerBackend]:
-    """The backend of it."""
+    """The backend of that project."""
     made = ServerBackend(project.home)
     yield made
     made.close()

@@ -87,7 +87,7 @@ class Assimilator:
             time.sleep(0.01)
 
     def wait_for_log(self, words: str, times: int = 1) -> None:
-        """Wait until it has written these words so often."""
+        """Wait until its log has these words this many times."""
         self.wait_for(lambda: self.log().count(words) >= times)
 
     def __enter__(self) -> Assimilator:

@@ -13,7 +13,7 @@ from tests.stock.stock_project import StockProject
 
 
 class Rounds:
-    """Rounds of one assimilator. between: is called after each step."""
+    """Rounds of one assimilator, which call `between` after each step."""
 
     def __init__(self, project: StockProject, between: Callable[[], object] = bool) -> None:
         self._log = io.StringIO()

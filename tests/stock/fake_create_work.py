@@ -131,7 +131,7 @@ def job(config: Config, app: int, line: str) -> list[str]:
 
 
 def xml_doc(config: Config, template: str, files: list[tuple[str, ...]], command_line: str) -> str:
-    """What is sent to clients of a workunit."""
+    """Return a workunit's XML for clients."""
     infos = re.findall(r"<file_info>\n(.*?)</file_info>", template, re.DOTALL)
     references = re.findall(r"<file_ref>\n(.*?)</file_ref>", template, re.DOTALL)
     if len(infos) != len(files) or len(references) != len(infos):
@@ -149,7 +149,7 @@ def xml_doc(config: Config, template: str, files: list[tuple[str, ...]], command
 
 
 def insert(cursor: pymysql.cursors.Cursor, rows: list[str]) -> None:
-    """One statement for all; they are gone from the list then."""
+    """Insert all rows with one statement, and empty the list."""
     if not rows:
         return
     columns = (
@@ -169,7 +169,7 @@ def insert(cursor: pymysql.cursors.Cursor, rows: list[str]) -> None:
 
 
 def fail(words: str) -> NoReturn:
-    """End as it does."""
+    """Exit as the real create_work does."""
     print(words, file=sys.stderr)
     sys.exit(1)
 

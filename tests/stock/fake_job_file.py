@@ -37,7 +37,7 @@ class JobFiles:
         self._insert(name, until)
 
     def query(self, name: str, until: float) -> bool:
-        """Whether a file is present, which is then to stay until that time at least."""
+        """Return whether a file is present, and if so extend its lifetime."""
         found = self.database.rows("SELECT id, delete_time FROM job_file WHERE name = %s", (name,))
         if found and found[0][1] < until:
             self.database.change("UPDATE job_file SET delete_time = %s WHERE id = %s", (until, found[0][0]))

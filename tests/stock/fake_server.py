@@ -91,7 +91,7 @@ class FakeServer:
         self._thread.start()
 
     def close(self) -> None:
-        """End it. Raises what went wrong in it."""
+        """Stop the server, and raise any exception of its thread."""
         self._closing.set()
         self._thread.join()
         for computer in self._computers:

@@ -126,7 +126,7 @@ class RealConformance:
 
 
 def nothing_stays(server: RealServer, left: Callable[[], list[Path]]) -> None:
-    """Wait for BOINC's file_deleter. left: the files that it must remove."""
+    """Wait until BOINC's file_deleter has removed the files in `left`."""
     server.wait_for(lambda: not left(), SOON, "the file_deleter to remove what no program needs any more")
 
 

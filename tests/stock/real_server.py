@@ -83,7 +83,7 @@ class RealServer:
             self.database.close()
 
     def wait_for(self, condition: Callable[[], object], seconds: float, what: str) -> None:
-        """Wait until the condition holds; if it doesn't, say what all have to say."""
+        """Wait until the condition holds; on a timeout, show all logs."""
         wait_for(condition, seconds, what, self.tell)
 
     def tell(self) -> str:

@@ -57,7 +57,7 @@ FILE_INFO = """<file_info>
 
 
 def install_create_work(home: ServerHome) -> None:
-    """Put into the project's bin/ what plays BOINC's create_work."""
+    """Put a fake create_work into the project's bin/."""
     path = home.folder / "bin" / "create_work"
     program = Path(__file__).with_name("fake_create_work.py")
     path.write_text(CREATE_WORK.format(python=sys.executable, program=program))
@@ -66,7 +66,7 @@ def install_create_work(home: ServerHome) -> None:
 
 @dataclass(frozen=True)
 class Attempt:
-    """A result that is over. files: what it uploaded, by logical name."""
+    """A finished result, with its uploaded files by logical name."""
 
     outcome: int = 1
     exit_status: int = 0
@@ -137,7 +137,7 @@ class StockProject:
         return dict(self.database.rows("SELECT name, assimilate_state FROM workunit"))
 
     def close(self) -> None:
-        """Let go of the database."""
+        """Close the database."""
         self.database.close()
 
     def _ready(self, jobs: dict[str, Sequence[Attempt]], mask: int, columns: dict[str, Any]) -> list[int]:

@@ -46,7 +46,7 @@ def transition_time(project: StockProject, job: str) -> int:
     return int(project.database.rows(statement, (job,))[0][0])
 
 
-def test_the_files_of_a_success_are_there_with_who_has_done_it(
+def test_a_success_has_its_files_and_its_computer(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE})
@@ -108,7 +108,7 @@ def test_results_that_never_agree_come_with_their_computers(
     assert returned == {"12": b"one", "8": b"two"}
 
 
-def test_a_client_s_wrapping_is_taken_off_what_the_task_said(
+def test_the_client_s_wrapping_is_removed_from_stderr(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     raw = (
@@ -122,7 +122,7 @@ def test_a_client_s_wrapping_is_taken_off_what_the_task_said(
     assert batch.poll()[0].stderr.partition("\n")[2] == words
 
 
-def test_a_failure_that_no_computer_had_is_told(
+def test_a_failure_without_any_attempt_is_reported(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.failed(f"{BATCH}_1", ErrorMask.COULDNT_SEND)
@@ -155,7 +155,7 @@ def test_a_workunit_whose_canonical_result_is_gone_has_failed(
     assert ended.reason.endswith("none of its results is valid")
 
 
-def test_a_batch_that_nobody_waits_for_is_done_without_a_trace(
+def test_a_batch_without_a_waiting_program_is_marked_done(
     stock_project: StockProject, one_pass: Pass
 ) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE, "of_another_tool": VALUE, "nounderscore": VALUE})
@@ -186,7 +186,7 @@ def test_a_batch_that_nobody_waits_for_is_done_without_a_trace(
     ],
     ids=["missing", "short", "changed", "folder", "pipe", "link"],
 )
-def test_a_result_that_is_lost_is_told_and_holds_nobody_up(
+def test_a_lost_result_is_reported_and_delays_no_other(
     stock_project: StockProject,
     batch: BatchFolder,
     one_pass: Pass,
@@ -207,7 +207,7 @@ def test_a_result_that_is_lost_is_told_and_holds_nobody_up(
     assert f"[CRITICAL] [{BATCH}_1] {words}" in capsys.readouterr().err
 
 
-def test_a_log_that_is_missing_or_damaged_is_done_without(
+def test_a_missing_or_damaged_log_is_left_out(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     stock_project.finished({f"{BATCH}_1": Attempt(files={"pymw_result": b"value"}), f"{BATCH}_2": VALUE})
@@ -242,7 +242,7 @@ def test_a_file_name_that_leads_elsewhere_is_not_followed(
     assert ended.reason.endswith("its output template has no pymw_result")
 
 
-def test_anything_may_stand_in_what_a_client_reports(
+def test_any_report_of_a_client_is_survived(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     raw = bytes(range(256)) + "\u2028 é".encode() + b']]></stderr_txt>\n{"name": "x"}\n' + b"<" * 3000
@@ -270,9 +270,7 @@ def test_a_hostile_report_takes_no_time(
     assert len(batch.poll()) == 5
 
 
-def test_jobs_of_the_web_stay_until_their_batch_is_retired(
-    stock_project: StockProject, one_pass: Pass
-) -> None:
+def test_remote_jobs_stay_until_their_batch_is_retired(stock_project: StockProject, one_pass: Pass) -> None:
     states = {0: "init", 1: "in_progress", 2: "complete", 3: "aborted", 4: "retired"}
     for state, name in states.items():
         number = stock_project.insert("batch", name=name, state=state)
@@ -298,7 +296,7 @@ def test_only_workunits_of_the_application_that_are_ready_are_taken(
     assert [each.name for each in batch.poll()] == [f"{BATCH}_1"]
 
 
-def test_several_share_the_work_by_number(
+def test_several_daemons_share_the_work_by_id(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:
     ids = stock_project.finished({f"{BATCH}_{at}": VALUE for at in range(7)})
@@ -316,7 +314,7 @@ def test_many_rounds_follow_each_other(
     assert set(stock_project.states().values()) == {2}
 
 
-def test_the_query_for_what_has_ended_goes_by_its_index(stock_project: StockProject) -> None:
+def test_the_query_for_finished_workunits_uses_its_index(stock_project: StockProject) -> None:
     from pymw.boinc.stock.assimilator import finished_workunits
 
     stock_project.finished({f"{BATCH}_{at}": VALUE for at in range(300)})
@@ -328,7 +326,7 @@ def test_the_query_for_what_has_ended_goes_by_its_index(stock_project: StockProj
     assert "filesort" not in str(plan)
 
 
-def test_wrong_options_and_places_are_one_sentence(
+def test_wrong_options_and_folders_give_one_sentence(
     stock_project: StockProject,
     one_pass: Pass,
     monkeypatch: pytest.MonkeyPatch,

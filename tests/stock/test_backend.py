@@ -1,4 +1,4 @@
-"""Submitting to a stock project, on a real database, with create_work played: jobs, files, and templates."""
+"""Submitting to a stock project, on a real database, with a fake create_work: jobs, files, and templates."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ def half(number: float) -> float:
 # Submission.
 
 
-def test_create_work_is_played_as_the_real_one_is(project: StockProject) -> None:
+def test_the_fake_create_work_behaves_like_the_real_one(project: StockProject) -> None:
     create_work_facts.check(project.home, project.database)
 
 
-def test_a_job_is_there_with_its_files_and_what_was_asked(
+def test_a_job_is_created_with_its_files_and_requirements(
     project: StockProject, backend: ServerBackend
 ) -> None:
     asked = Demand(
@@ -56,7 +56,7 @@ def test_a_job_is_there_with_its_files_and_what_was_asked(
     assert arguments_of(project, f"{BATCH}_1").stat().st_mode & 0o777 == 0o644
 
 
-def test_submitting_again_skips_what_is_there(project: StockProject, backend: ServerBackend) -> None:
+def test_resubmitting_skips_existing_jobs(project: StockProject, backend: ServerBackend) -> None:
     backend.submit([job(backend, 1)], BATCH)
     backend.submit([job(backend, number, arguments=b"new") for number in (1, 2)], BATCH)
     assert set(project.states()) == {f"{BATCH}_1", f"{BATCH}_2"}
@@ -81,7 +81,7 @@ def test_many_jobs_come_through_in_several_statements(project: StockProject, bac
     assert len(project.states()) == 3000
 
 
-def test_what_create_work_refuses_is_told_and_leaves_no_file(
+def test_a_refusal_of_create_work_is_reported_and_leaves_no_file(
     project: StockProject, backend: ServerBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pymw.boinc.stock.tools.escape_command_line", str)
@@ -115,7 +115,7 @@ def test_the_files_of_a_program_killed_while_it_submitted_are_removed(
 # Code bundles.
 
 
-def test_a_bundle_goes_with_the_last_batch_that_needs_it(
+def test_a_bundle_is_removed_with_the_last_batch_that_needs_it(
     project: StockProject, backend: ServerBackend
 ) -> None:
     names = {backend.stage(b"code", batch) for batch in (BATCH, OTHER, BATCH)}
@@ -159,7 +159,7 @@ def test_bundles_are_not_removed_while_others_stage_them(project: StockProject) 
     assert wrong == [] and files_in_download(project) == []
 
 
-def test_what_a_killed_program_began_to_remove_is_removed_by_the_next(
+def test_the_next_program_completes_an_interrupted_removal(
     project: StockProject, backend: ServerBackend
 ) -> None:
     path = project.home.in_download(backend.stage(b"code", BATCH))

@@ -38,7 +38,9 @@ def end(project: StockProject, name: str, batch: str = BATCH, done: bool = True)
     return ended
 
 
-def test_news_come_once_and_are_waited_for(project: StockProject, backend: ServerBackend) -> None:
+def test_poll_waits_for_finished_jobs_and_returns_each_once(
+    project: StockProject, backend: ServerBackend
+) -> None:
     backend.submit([job(backend, number) for number in range(2)], BATCH)
     start = time.monotonic()
     assert backend.poll(0.3) == []
@@ -80,7 +82,7 @@ def test_a_forgotten_batch_is_unknown(project: StockProject, backend: ServerBack
     assert backend.poll(0) == []
 
 
-def test_results_that_went_elsewhere_are_told(
+def test_results_that_went_to_another_folder_are_reported(
     project: StockProject, backend: ServerBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pymw.boinc.stock.backend._CHECK", 0.0)
@@ -94,7 +96,9 @@ def test_results_that_went_elsewhere_are_told(
     assert list(found) == [f"{BATCH}_1"] and "put nothing into" in found[f"{BATCH}_1"].reason
 
 
-def test_jobs_that_the_project_has_deleted_are_told(project: StockProject, backend: ServerBackend) -> None:
+def test_jobs_that_the_project_has_deleted_are_reported(
+    project: StockProject, backend: ServerBackend
+) -> None:
     """Their program may have slept while they were purged."""
     backend.submit([job(backend, number) for number in range(2)], BATCH)
     project.database.change("DELETE FROM workunit WHERE name = %s", (f"{BATCH}_1",))
@@ -132,7 +136,7 @@ def test_a_task_folder_that_is_away_is_waited_for(
     assert caplog.text.count("tasks wait until this changes") == 1
 
 
-def test_a_program_does_not_begin_to_wait_where_no_results_come_any_more(
+def test_a_program_refuses_a_task_folder_that_setup_has_replaced(
     project: StockProject, backend: ServerBackend
 ) -> None:
     """pymw_setup has changed the folder after the program had opened the project."""
@@ -181,13 +185,15 @@ def test_a_stock_project_is_known_by_its_config_xml(project: StockProject) -> No
         (lambda project: (project.home.folder / "templates").rmdir(), "templates is missing"),
     ],
 )
-def test_what_is_missing_is_one_sentence(project: StockProject, spoil: object, words: str) -> None:
+def test_missing_parts_of_a_project_give_one_sentence(
+    project: StockProject, spoil: object, words: str
+) -> None:
     spoil(project)  # type: ignore[operator]
     with pytest.raises(ProjectError, match=words):
         ServerBackend(project.home)
 
 
-def test_daemons_that_do_not_run_are_why_jobs_wait(project: StockProject) -> None:
+def test_stopped_daemons_are_named_as_the_reason_for_waiting(project: StockProject) -> None:
     host = socket.gethostname().partition(".")[0]
     config = project.home.folder / "config.xml"
     config.write_text(config.read_text().replace("<host>host</host>", f"<host>{host}</host>"))
@@ -213,7 +219,7 @@ def test_daemons_that_do_not_run_are_why_jobs_wait(project: StockProject) -> Non
     backend.close()
 
 
-def test_a_quorum_that_nobody_would_compare_is_refused(project: StockProject) -> None:
+def test_a_quorum_with_the_trivial_validator_is_refused(project: StockProject) -> None:
     config = project.home.folder / "config.xml"
     trivial = "<cmd>sample_trivial_validator -d 3 --app {} --sleep_interval 1</cmd>"
     for app, refused in (("pymw", True), ("other", False)):
@@ -234,7 +240,7 @@ def test_a_quorum_that_nobody_would_compare_is_refused(project: StockProject) ->
 # What the original's Manager is for.
 
 
-def test_batches_of_other_programs_are_looked_at_and_removed(
+def test_batches_of_other_programs_can_be_listed_and_removed(
     project: StockProject, backend: ServerBackend
 ) -> None:
     backend.submit([job(backend, number) for number in range(3)], BATCH)
@@ -300,9 +306,7 @@ def test_results_that_differ_end_the_job_if_no_other_computer_comes(
     assert caplog.text.count("such as those of") == 1
 
 
-def test_why_jobs_wait_is_said_as_far_as_the_database_tells(
-    project: StockProject, backend: ServerBackend
-) -> None:
+def test_reasons_for_waiting_come_from_the_database(project: StockProject, backend: ServerBackend) -> None:
     name = f"{BATCH}_1"
 
     def why() -> str:

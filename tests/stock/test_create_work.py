@@ -41,7 +41,7 @@ def test_a_command_line_survives_the_line_the_statement_and_the_client(command_l
 
 
 @given(st.lists(st.sampled_from("'\"\\<>&;#%\n \t\0x"), max_size=30).map("".join))
-def test_nothing_special_is_left_in_an_escape_command_line(command_line: str) -> None:
+def test_an_escaped_command_line_has_no_special_characters(command_line: str) -> None:
     escaped = templates.escape_command_line(command_line)
     assert unescaped(escaped) == command_line
     assert not set(escaped) & set("'\"\\<\n\t\0") and "&" not in escaped.replace("&#", "")
@@ -63,7 +63,7 @@ def test_it_is_run_in_its_project_whatever_the_environment_says(
     assert output == f"{tmp_path} {tmp_path} --appname pymw --stdin a b"
 
 
-def test_what_it_says_nothing_about_has_its_status(tmp_path: Path) -> None:
+def test_a_silent_failure_reports_its_exit_status(tmp_path: Path) -> None:
     _script(tmp_path, "exit 7")
     assert tools.create_work(tmp_path, []) == "exit status 7"
 
@@ -88,7 +88,7 @@ def test_a_program_that_cannot_be_run_is_one_sentence(
         ("create_work: app not found", False),
     ],
 )
-def test_only_what_passes_is_tried_again(output: str, later: bool) -> None:
+def test_only_temporary_errors_are_retried(output: str, later: bool) -> None:
     assert tools.may_work_later(output) is later
 
 

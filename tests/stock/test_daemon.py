@@ -20,7 +20,7 @@ VALUE = Attempt(files={"pymw_result": b"value", "pymw_log": b"log"})
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
-def test_a_signal_ends_it_in_order(stock_project: StockProject, number: signal.Signals) -> None:
+def test_a_signal_stops_the_daemon_cleanly(stock_project: StockProject, number: signal.Signals) -> None:
     with Assimilator(stock_project, "--sleep_interval", "1000") as daemon:
         daemon.wait_for_log("Starting")
         daemon.send(number)
@@ -41,7 +41,7 @@ def test_the_file_of_bin_stop_ends_it_and_keeps_it_from_starting(stock_project: 
     assert stock_project.states() == {f"{BATCH}_1": 1}
 
 
-def test_a_second_one_for_the_same_work_waits_until_the_first_has_ended(stock_project: StockProject) -> None:
+def test_a_second_daemon_for_the_same_work_waits_for_the_first(stock_project: StockProject) -> None:
     """Its end may be seen late: the database keeps a connection that waits for a locked row, and its lock."""
     batch = stock_project.tasks.create(BATCH)
     with Assimilator(stock_project) as daemon:
@@ -196,7 +196,7 @@ def test_results_that_disagree_wait_for_the_upload_folder_too(stock_project: Sto
     assert [replica.result.read_bytes() for replica in ended.disagreeing] == [b"1", b"2"]
 
 
-def test_a_batch_that_its_program_removes_meanwhile_is_of_no_interest(stock_project: StockProject) -> None:
+def test_a_batch_that_its_program_removes_meanwhile_is_skipped(stock_project: StockProject) -> None:
     for name in (BATCH, OTHER):
         stock_project.tasks.create(name)
     jobs = [f"{name}_{number}" for number in range(300) for name in (BATCH, OTHER)]
@@ -210,7 +210,7 @@ def test_a_batch_that_its_program_removes_meanwhile_is_of_no_interest(stock_proj
     assert len(stock_project.tasks.batch(OTHER).poll()) == 300
 
 
-def test_lines_look_as_those_of_boinc_s_daemons(stock_project: StockProject) -> None:
+def test_log_lines_look_like_those_of_boinc_s_daemons(stock_project: StockProject) -> None:
     stock_project.finished({f"{BATCH}_1": VALUE})
     with Assimilator(stock_project, "-one_pass") as daemon:
         assert daemon.wait() == 0

@@ -24,7 +24,7 @@ def test_a_database_that_was_started_again_is_reached_again(
     database.close()
 
 
-def test_a_wrong_password_is_one_sentence_that_does_not_tell_it(stock_project: StockProject) -> None:
+def test_the_error_for_a_wrong_password_does_not_show_it(stock_project: StockProject) -> None:
     access = stock_project.home.database
     with pytest.raises(ProjectError, match="cannot be reached as boincadm: Access denied") as caught:
         Database(DatabaseAccess(access.name, access.user, "wrong-word", access.host))
@@ -32,14 +32,14 @@ def test_a_wrong_password_is_one_sentence_that_does_not_tell_it(stock_project: S
     assert "wrong-word" not in repr(DatabaseAccess(access.name, access.user, "wrong-word", access.host))
 
 
-def test_bytes_come_back_as_they_went(stock_project: StockProject) -> None:
+def test_bytes_come_back_unchanged(stock_project: StockProject) -> None:
     raw = bytes(range(256)) * 100
     number = stock_project.insert("result", name="x", stderr_out=raw)
     found = stock_project.database.rows("SELECT stderr_out FROM result WHERE id = %s", (number,))
     assert found == [(raw,)]
 
 
-def test_a_transaction_is_there_as_a_whole_or_not_at_all(stock_project: StockProject) -> None:
+def test_a_transaction_is_atomic(stock_project: StockProject) -> None:
     one, other = Database(stock_project.home.database), stock_project.database
     with pytest.raises(LookupError), one.transaction():
         one.change("UPDATE app SET deprecated = 1")

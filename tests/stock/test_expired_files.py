@@ -21,13 +21,13 @@ TROUBLE = "[CRITICAL]"
 
 
 def needs(project: StockProject, state: int, *names: str) -> None:
-    """A workunit that names these input files. state: assimilate_state."""
+    """Add a workunit with these input files and this assimilate_state."""
     infos = "".join(f"<file_info>\n<name>{name}</name>\n</file_info>\n" for name in names)
     columns = {"name": f"pymw_1_{state}_{names}"[:190], "appid": project.app, "assimilate_state": state}
     project.insert("workunit", xml_doc=infos.encode(), batch=5, **columns)
 
 
-def test_what_has_expired_goes_and_nothing_else(stock_project: StockProject, files: JobFiles) -> None:
+def test_only_expired_files_are_removed(stock_project: StockProject, files: JobFiles) -> None:
     gone = [files.upload(b"old", PAST), files.upload(b"old", PAST, "arguments")]
     kept = [files.upload(b"new", LATER), files.upload(b"for ever", 0.0)]
     hexadecimal = "0123456789abcdef" * 2
@@ -50,7 +50,7 @@ def test_what_has_expired_goes_and_nothing_else(stock_project: StockProject, fil
 
 
 @pytest.mark.parametrize(("state", "stays"), [(0, True), (1, True), (2, False)])
-def test_what_a_workunit_needs_that_is_not_done_stays(
+def test_files_of_unfinished_workunits_stay(
     stock_project: StockProject, files: JobFiles, state: int, stays: bool
 ) -> None:
     used, unused = files.upload(b"used", PAST), files.upload(b"unused", PAST)
@@ -99,7 +99,7 @@ def test_all_workunits_are_looked_at(
     assert files.whole(*used)
 
 
-def test_a_workunit_that_ends_during_the_look_is_seen(stock_project: StockProject, files: JobFiles) -> None:
+def test_a_workunit_that_ends_during_the_scan_is_seen(stock_project: StockProject, files: JobFiles) -> None:
     used = files.upload(b"used", PAST)
     needs(stock_project, 0, used)
     needs(stock_project, 1, "other")
@@ -121,7 +121,7 @@ def test_a_file_that_is_gone_leaves_no_row_and_no_note(stock_project: StockProje
     assert TROUBLE not in log
 
 
-def test_a_link_goes_and_not_what_it_points_to(
+def test_a_link_is_removed_but_not_its_target(
     stock_project: StockProject, files: JobFiles, tmp_path: Path
 ) -> None:
     (tmp_path / "precious").touch()
@@ -136,7 +136,7 @@ def test_a_link_goes_and_not_what_it_points_to(
 # Others at the same time.
 
 
-def test_a_file_that_is_asked_for_in_the_middle_stays(stock_project: StockProject, files: JobFiles) -> None:
+def test_a_file_that_is_renewed_during_a_round_stays(stock_project: StockProject, files: JobFiles) -> None:
     asked, other = files.upload(b"asked for", PAST), files.upload(b"other", PAST)
     answers = list[bool]()
     one_round(stock_project, lambda: answers.extend([files.query(asked, LATER)] * (not answers)))
@@ -146,7 +146,7 @@ def test_a_file_that_is_asked_for_in_the_middle_stays(stock_project: StockProjec
     assert not files.query(other, LATER)
 
 
-def test_a_row_that_others_hold_is_left_for_later(stock_project: StockProject, files: JobFiles) -> None:
+def test_a_locked_row_is_left_for_later(stock_project: StockProject, files: JobFiles) -> None:
     name = files.upload(b"old", PAST)
     with files.database.transaction():
         files.database.rows("SELECT id FROM job_file FOR UPDATE")
@@ -161,9 +161,7 @@ def test_a_row_that_others_hold_is_left_for_later(stock_project: StockProject, f
 # What it does not do.
 
 
-def test_a_folder_that_cannot_be_written_to_is_said_once(
-    stock_project: StockProject, files: JobFiles
-) -> None:
+def test_an_unwritable_folder_is_logged_once(stock_project: StockProject, files: JobFiles) -> None:
     names = [files.upload(bytes([number]), PAST) for number in range(5)]
     folder = stock_project.home.download_dir
     mounted = subprocess.run(["mount", "--bind", folder, folder], capture_output=True, check=False)
@@ -181,9 +179,7 @@ def test_a_folder_that_cannot_be_written_to_is_said_once(
     assert files.whole()
 
 
-def test_one_that_cannot_be_removed_does_not_hold_up_the_others(
-    stock_project: StockProject, files: JobFiles
-) -> None:
+def test_an_unremovable_file_does_not_block_the_others(stock_project: StockProject, files: JobFiles) -> None:
     stuck, other = files.upload(b"stuck", PAST), files.upload(b"other", PAST)
     files.path(stuck).unlink()
     files.path(stuck).mkdir()
@@ -209,7 +205,7 @@ def test_a_download_folder_that_is_not_mounted_loses_no_rows(
     assert files.whole()
 
 
-def test_a_database_that_goes_in_the_middle_is_waited_for(
+def test_a_database_that_stops_during_a_round_is_waited_for(
     stock_project: StockProject, files: JobFiles, mariadb: MariaDB
 ) -> None:
     name = files.upload(b"old", PAST)
@@ -228,7 +224,7 @@ def test_a_database_that_goes_in_the_middle_is_waited_for(
 # No faster than others can wait.
 
 
-def test_it_takes_turns(
+def test_a_round_pauses_for_other_work(
     stock_project: StockProject, files: JobFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(expired_files, "_TURN", 0.0)
@@ -247,7 +243,7 @@ def test_it_takes_turns(
     assert len(files.rows()) == 1
 
 
-def test_more_than_a_round_looks_at_are_for_the_next_one(
+def test_files_beyond_a_round_s_limit_wait_for_the_next(
     stock_project: StockProject, files: JobFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(expired_files, "_FIND", expired_files._FIND.replace("20000", "3"))
@@ -265,7 +261,7 @@ def test_more_than_a_round_looks_at_are_for_the_next_one(
     assert files.whole()
 
 
-def test_one_of_those_that_share_the_work_does_it(stock_project: StockProject, files: JobFiles) -> None:
+def test_only_one_of_several_daemons_removes_files(stock_project: StockProject, files: JobFiles) -> None:
     name = files.upload(b"old", PAST)
     apps = {"pymw": stock_project.app, "other": stock_project.insert("app", name="other")}
     for app, options in (("pymw", ("--mod", "2", "1")), ("other", ())):

@@ -1,4 +1,4 @@
-"""No file is said to be there while it goes, and one who is killed meanwhile leaves nothing behind."""
+"""A file that is being removed never counts as present, and a killed daemon leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def strace(project: StockProject, call: str, inject: str, *more: str) -> list[st
 
 
 @pytest.mark.parametrize("moment", ["delay_enter", "delay_exit"])
-def test_who_asks_while_a_file_goes_hears_that_it_is_absent(
+def test_a_file_that_is_being_removed_is_reported_as_absent(
     stock_project: StockProject, files: JobFiles, moment: str
 ) -> None:
     name = files.upload(b"old", PAST)
@@ -98,7 +98,7 @@ def sent(project: StockProject) -> list[str]:
 
 
 def sent_before(project: StockProject, files: JobFiles, word: str) -> int:
-    """Which of the packets that the daemon sends says this last; it removes what has expired."""
+    """Run the daemon on the expired files; return the number of its last packet with this text."""
     stop = project.home.folder / "stop_daemons"
     with Assimilator(project, prefix=strace(project, "sendto", "trace=sendto")) as daemon:
         daemon.wait_for(files.whole)

@@ -1,4 +1,4 @@
-"""html/user/pymw.json, written by one program and read by strangers' ones."""
+"""html/user/pymw.json, which pymw_setup writes and remote programs read."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pymw.errors import ProjectError
 GOOD = Facts("pymw", ("ab" * 32, "01" * 32), 2)
 
 
-def test_what_is_written_is_read(tmp_path: Path) -> None:
+def test_facts_survive_writing_and_reading(tmp_path: Path) -> None:
     path = tmp_path / "pymw.json"
     GOOD.write(path)
     assert project_facts.read(path) == GOOD
@@ -41,7 +41,7 @@ def test_what_is_written_is_read(tmp_path: Path) -> None:
         {"runtimes": [1]},
     ],
 )
-def test_what_is_wrong_is_refused(tmp_path: Path, change: dict[str, object]) -> None:
+def test_invalid_facts_are_refused(tmp_path: Path, change: dict[str, object]) -> None:
     path = tmp_path / "pymw.json"
     GOOD.write(path)
     path.write_text(json.dumps({**json.loads(path.read_text()), **change}))
@@ -52,7 +52,7 @@ def test_what_is_wrong_is_refused(tmp_path: Path, change: dict[str, object]) -> 
 @pytest.mark.parametrize(
     "data", [b"", b"[]", b"{}", b"\xff\xfe", b"null", b"[" * 100_000, b"<html>404</html>", b'{"format": NaN}']
 )
-def test_what_is_no_such_file_is_a_value_error(data: bytes) -> None:
+def test_other_content_raises_value_error(data: bytes) -> None:
     with pytest.raises(ValueError, match=r"\w"):
         project_facts.parse(data)
 

@@ -48,7 +48,7 @@ def home(tmp_path: Path, text: str = GENERATED) -> ServerHome:
     return ServerHome.open(tmp_path)
 
 
-def test_what_the_generated_file_says(tmp_path: Path) -> None:
+def test_a_generated_config_xml_is_read(tmp_path: Path) -> None:
     found = home(tmp_path)
     access = found.database
     assert (access.name, access.user, access.password, access.host) == ("sandbox", "boincadm", "a & b", "")
@@ -114,12 +114,12 @@ def test_files_are_where_boinc_puts_them(tmp_path: Path) -> None:
         ("<boinc><config><db_name> </db_name></config></boinc>", "names no database"),
     ],
 )
-def test_what_is_no_configuration_is_one_sentence(tmp_path: Path, text: str, words: str) -> None:
+def test_an_invalid_config_xml_gives_one_sentence(tmp_path: Path, text: str, words: str) -> None:
     with pytest.raises(ProjectError, match=words):
         home(tmp_path, text)
 
 
-def test_what_is_no_project_is_one_sentence(tmp_path: Path) -> None:
+def test_a_folder_without_a_project_gives_one_sentence(tmp_path: Path) -> None:
     with pytest.raises(ProjectError, match=r"is not a project of the BOINC server: it has no config\.xml"):
         ServerHome.open(tmp_path)
     (tmp_path / "config.xml").mkdir()
@@ -127,6 +127,6 @@ def test_what_is_no_project_is_one_sentence(tmp_path: Path) -> None:
         ServerHome.open(tmp_path)
 
 
-def test_who_does_not_use_a_stock_project_does_not_load_the_database_s_module() -> None:
+def test_pymysql_is_imported_only_for_stock_projects() -> None:
     code = "import pymw, pymw.cli.main, sys; sys.exit('pymysql' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

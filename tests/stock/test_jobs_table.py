@@ -15,7 +15,7 @@ from tests.stock.stock_project import StockProject
 from tests.stock.submitting import BATCH, OTHER, job
 
 
-def test_cancelling_takes_unsent_results_and_only_what_has_not_ended(
+def test_cancelling_drops_unsent_results_and_skips_ended_jobs(
     project: StockProject, backend: ServerBackend
 ) -> None:
     backend.submit([job(backend, number) for number in range(3)], BATCH)
@@ -42,7 +42,7 @@ def test_cancelling_takes_unsent_results_and_only_what_has_not_ended(
 
 
 @pytest.mark.parametrize("collation", ["latin1_swedish_ci", "utf8mb4_unicode_ci", "utf8mb4_bin"])
-def test_a_batch_is_told_from_others_whatever_the_collation(
+def test_batches_are_distinguished_under_any_collation(
     project: StockProject, backend: ServerBackend, collation: str
 ) -> None:
     kind = f"VARCHAR(191) CHARACTER SET {collation.partition('_')[0]} COLLATE {collation} NOT NULL"
@@ -59,7 +59,7 @@ def test_a_batch_is_told_from_others_whatever_the_collation(
     assert plan[3] == "range" and plan[5] == "name", "the index is used"
 
 
-def test_a_database_that_is_away_for_a_while_ends_nothing(
+def test_a_short_outage_of_the_database_fails_nothing(
     mariadb: MariaDB, project: StockProject, backend: ServerBackend
 ) -> None:
     backend.submit([job(backend, 1)], BATCH)

@@ -106,7 +106,7 @@ def test_killed_at_a_step(stock_project: StockProject, call: str, count: int) ->
 
 
 @pytest.mark.parametrize("jobs", [1, 10])
-def test_all_is_on_the_disk_before_the_next_step(stock_project: StockProject, jobs: int) -> None:
+def test_each_step_is_synced_before_the_next(stock_project: StockProject, jobs: int) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
     stock_project.tasks.create(BATCHES[0])
     stock_project.finished({f"{BATCHES[0]}_{number}": VALUE for number in range(jobs)})

@@ -67,7 +67,7 @@ def test_the_project_is_set_up(server: RealServer) -> None:
     assert "LACKS" not in server.check()
 
 
-def test_create_work_does_what_is_relied_on(server: RealServer) -> None:
+def test_create_work_behaves_as_pymw_assumes(server: RealServer) -> None:
     create_work_facts.check(server.home, server.database)
 
 

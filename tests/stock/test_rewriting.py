@@ -29,7 +29,7 @@ def test_mode_owner_and_links_stay(tmp_path: Path) -> None:
     assert {path.name for path in real.parent.iterdir()} == {"config.xml", "config.xml.pymw-backup"}
 
 
-def test_no_backup_is_written_over(tmp_path: Path) -> None:
+def test_no_backup_is_overwritten(tmp_path: Path) -> None:
     path = tmp_path / "config.xml"
     path.write_bytes(b"1")
     names = []
@@ -40,7 +40,7 @@ def test_no_backup_is_written_over(tmp_path: Path) -> None:
     assert [(tmp_path / name).read_bytes() for name in names] == [b"1", b"2", b"3", b"1"]
 
 
-def test_what_cannot_be_written_stays_as_it_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unwritable_file_stays_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "config.xml"
     path.write_bytes(b"old")
 

@@ -21,7 +21,7 @@ VALUE = Attempt(files={"pymw_result": b"value", "pymw_log": b"log"})
 
 
 class StopsAfter(Stop):
-    """Wants to stop when it has been asked so often."""
+    """Requests a stop after this many checks."""
 
     def __init__(self, times: int) -> None:
         super().__init__(Path("missing"))
@@ -33,7 +33,7 @@ class StopsAfter(Stop):
 
 
 class Calls(StopsAfter):
-    """Does something when it has been asked so often, and stops never."""
+    """Runs an action after this many checks, and never requests a stop."""
 
     def __init__(self, times: int, something: Callable[[], object]) -> None:
         super().__init__(times)
@@ -52,7 +52,7 @@ def one_pass(project: StockProject, stop: Stop) -> tuple[bool, str]:
     return Daemon(project.home, project.tasks, Log(log), stop, "pymw").one_pass(), log.getvalue()
 
 
-def test_a_round_that_takes_long_hands_over_what_it_has(
+def test_a_long_round_delivers_its_finished_part(
     stock_project: StockProject, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(handover, "_LONGEST", 0.0)
@@ -65,7 +65,7 @@ def test_a_round_that_takes_long_hands_over_what_it_has(
     assert set(stock_project.states().values()) == {2}
 
 
-def test_a_stop_ends_a_round_after_the_workunit_at_hand(stock_project: StockProject) -> None:
+def test_a_stop_ends_a_round_after_the_current_workunit(stock_project: StockProject) -> None:
     batch = stock_project.tasks.create(BATCH)
     stock_project.finished(dict.fromkeys(JOBS, VALUE))
     _, log = one_pass(stock_project, StopsAfter(6))
@@ -92,7 +92,7 @@ def test_a_stop_does_not_wait_for_a_large_file(stock_project: StockProject) -> N
     assert ended.result is not None and ended.result.read_bytes() == bytes(3 << 20)
 
 
-def test_a_task_dir_that_goes_in_the_middle_of_a_round_loses_nothing(stock_project: StockProject) -> None:
+def test_a_task_dir_that_vanishes_during_a_round_loses_nothing(stock_project: StockProject) -> None:
     batch = stock_project.tasks.create(BATCH)
     stock_project.finished(dict.fromkeys(JOBS, VALUE))
     folder, away = stock_project.task_dir, stock_project.task_dir.with_name("away")
@@ -123,7 +123,7 @@ def test_a_batch_that_its_program_removes_in_the_middle_of_a_round_is_done(
     assert set(stock_project.states().values()) == {2}
 
 
-def test_a_batch_that_cannot_be_looked_at_is_left(stock_project: StockProject) -> None:
+def test_an_unreadable_batch_is_left_for_later(stock_project: StockProject) -> None:
     (stock_project.task_dir / BATCH).symlink_to(BATCH)
     stock_project.finished(dict.fromkeys([*JOBS, "other_1"], VALUE))
     everything, log = one_pass(stock_project, StopsAfter(1000))

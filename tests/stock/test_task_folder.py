@@ -36,7 +36,7 @@ def tasks(tmp_path: Path) -> TaskFolder:
 
 
 @given(job=ENDED)
-def test_a_line_is_one_line_and_says_what_it_was_made_of(job: FinishedJob) -> None:
+def test_a_journal_line_is_one_line_with_the_job_s_fields(job: FinishedJob) -> None:
     line = line_of(job)
     assert line.endswith(b"\n")
     assert len(line.splitlines()) == 1
@@ -55,7 +55,7 @@ def test_the_files_of_a_success_are_named_by_its_job(tasks: TaskFolder) -> None:
     ]
 
 
-def test_news_come_once_and_the_first_line_of_a_job_counts(tasks: TaskFolder) -> None:
+def test_each_job_is_returned_once_and_its_first_line_counts(tasks: TaskFolder) -> None:
     batch = tasks.create("b")
     assert batch.poll() == []
     batch.record([line_of(FinishedJob("b_1", reason="first")), line_of(FinishedJob("b_2"))])
@@ -65,7 +65,7 @@ def test_news_come_once_and_the_first_line_of_a_job_counts(tasks: TaskFolder) ->
     assert batch.recorded() == {"b_1", "b_2", "b_3"}
 
 
-def test_however_a_line_is_cut_the_next_one_is_read(tasks: TaskFolder) -> None:
+def test_the_line_after_a_torn_one_is_read(tasks: TaskFolder) -> None:
     cut, whole = line_of(FinishedJob("b_1", stderr='"\\\n}')), line_of(FinishedJob("b_2"))
     for length in range(len(cut)):
         tasks.remove("b", print)
@@ -81,7 +81,7 @@ def test_however_a_line_is_cut_the_next_one_is_read(tasks: TaskFolder) -> None:
 @pytest.mark.parametrize(
     "line", [b"", b"[]", b"3", b"null", b"{}", b'{"name": "b_1"}', b"\xff\x00", b'{"name": "b_1", "resu']
 )
-def test_a_line_that_is_none_is_skipped(tasks: TaskFolder, line: bytes) -> None:
+def test_an_invalid_line_is_skipped(tasks: TaskFolder, line: bytes) -> None:
     batch = tasks.create("b")
     (batch.folder / JOURNAL).write_bytes(line + b"\n")
     batch.record([line_of(FinishedJob("b_2"))])
@@ -92,9 +92,7 @@ def test_a_line_that_is_none_is_skipped(tasks: TaskFolder, line: bytes) -> None:
     "change",
     [{"name": 3}, {"name": "../b_1"}, {"reason": None}, {"by": []}, {"by": {"host": 3}}, {"stderr": 1}],
 )
-def test_a_line_with_something_else_than_it_should_have_is_skipped(
-    tasks: TaskFolder, change: dict[str, object]
-) -> None:
+def test_a_line_with_wrong_fields_is_skipped(tasks: TaskFolder, change: dict[str, object]) -> None:
     batch = tasks.create("b")
     line = json.dumps({**json.loads(line_of(FinishedJob("b_1"))), **change})
     (batch.folder / JOURNAL).write_text(line + "\n")
@@ -159,7 +157,7 @@ def test_a_bundle_is_dropped_with_the_last_batch_that_needs_it(tasks: TaskFolder
     assert dropped == ["one", "two"]
 
 
-def test_a_batch_is_as_open_to_others_as_task_dir(tasks: TaskFolder) -> None:
+def test_a_batch_has_the_permissions_of_task_dir(tasks: TaskFolder) -> None:
     tasks.path.chmod(0o2775)
     batch = tasks.create("b")
     assert {oct(path.stat().st_mode & 0o7777) for path in (batch.folder, batch.folder / BUNDLES)} == {
@@ -167,7 +165,7 @@ def test_a_batch_is_as_open_to_others_as_task_dir(tasks: TaskFolder) -> None:
     }
 
 
-def test_a_place_where_something_else_is_mounted_is_no_task_dir(tasks: TaskFolder) -> None:
+def test_an_empty_mount_point_is_not_a_task_dir(tasks: TaskFolder) -> None:
     tasks.check()
     (tasks.path / LOCK).unlink()
     with pytest.raises(ProjectError, match="is not a folder that pymw_setup has made, or its file s"):

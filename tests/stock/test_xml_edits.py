@@ -51,13 +51,13 @@ def is_kept(before: bytes, after: bytes) -> bool:
 
 
 def is_within(few: list[tuple[str, str]], many: list[tuple[str, str]]) -> bool:
-    """Whether all of these are among those, in the same order."""
+    """Return whether the first sequence is a subsequence of the second."""
     remaining = iter(many)
     return all(each in remaining for each in few)
 
 
 @pytest.mark.parametrize("shape", [*SHAPES, *EMPTY])
-def test_daemons_come_into_every_shape_of_config_xml(shape: str) -> None:
+def test_daemons_are_added_to_every_shape_of_config_xml(shape: str) -> None:
     before = {**SHAPES, **EMPTY}[shape]
     after, done = given_to(before)
     had, has = commands(before), commands(after)
@@ -76,7 +76,7 @@ def test_daemons_come_into_every_shape_of_config_xml(shape: str) -> None:
     assert given_to(after) == (after, [])
 
 
-def test_what_is_written_looks_as_what_was_there() -> None:
+def test_new_elements_match_the_file_s_style() -> None:
     after, _ = given_to(MADE, quorum=2)
     new = f"""        <daemon>
             <cmd>{ASSIMILATOR} -d 3 --app pymw --sleep_interval 1 -p {TASKS}</cmd>
@@ -113,7 +113,7 @@ def test_only_the_folder_of_an_assimilator_changes() -> None:
         ("pymw_assimilator -p /older --pymw /old", "pymw_assimilator -p /older --pymw /new"),
     ],
 )
-def test_however_the_folder_is_written_it_is_replaced(command: str, changed: str) -> None:
+def test_the_folder_is_replaced_in_any_spelling(command: str, changed: str) -> None:
     """Programs and the assimilator must read the same one from config.xml."""
     assert with_task_dir(command, Path("/new")) == changed
     assert task_dir(changed) == "/new"
@@ -178,7 +178,7 @@ PROJECT = (DATA / "project.xml").read_bytes()
         b"<boinc>\n  <!-- <app><name>pymw</name></app> -->\n</boinc>\n",
     ],
 )
-def test_the_application_comes_into_every_shape_of_project_xml(before: bytes) -> None:
+def test_the_application_is_added_to_every_shape_of_project_xml(before: bytes) -> None:
     text = XmlText(before, "project.xml")
     arm = pymw_platforms.load("aarch64-unknown-linux-gnu")
     assert project_files.add_application(text, [arm]) == [
@@ -231,7 +231,7 @@ def _daemon(draw: st.DrawFn) -> str:
 
 @st.composite
 def _config(draw: st.DrawFn) -> tuple[str, str, str]:
-    """What is before <daemons>, itself or nothing, and what is after it."""
+    """Draw a config.xml in three parts: before <daemons>, that element or nothing, and the rest."""
     start = draw(st.sampled_from(["", '<?xml version="1.0" ?>', '<?xml version="1.0" encoding="UTF-8"?>\n']))
     inside = [draw(_blank) + draw(st.one_of(_daemon(), _comment)) for _ in range(draw(st.integers(0, 3)))]
     several = f"<daemons a='>'>{''.join(inside)}{draw(_blank)}</daemons>"
@@ -247,7 +247,7 @@ _name = st.text(st.characters(codec="utf-8", categories=["L", "N", "P", "S", "Zs
 
 @settings(deadline=None)
 @given(_config(), _name, st.integers(1, 3))
-def test_any_folder_comes_into_any_config_xml_and_nothing_else_changes(
+def test_any_folder_is_added_to_any_config_xml_and_nothing_else_changes(
     config: tuple[str, str, str], name: str, quorum: int
 ) -> None:
     before, element, behind = config

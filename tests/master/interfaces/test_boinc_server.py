@@ -61,7 +61,7 @@ class TestStockServer(Transport):
     @pytest.fixture
     @classmethod
     def lookout(cls, served: FakeServer, monkeypatch: pytest.MonkeyPatch) -> None:
-        """Looks come at once, as the computers do."""
+        """Poll without delay, as the fake computers answer at once."""
         cls.server = served
         monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
         monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
@@ -72,6 +72,6 @@ class TestStockServer(Transport):
         return BOINCInterface(self.server.home.folder)
 
     def release(self, interface: Interface) -> None:
-        """Nothing of it is left."""
+        """The batch leaves nothing behind."""
         assert [path.name for path in self.server.home.task_dir.iterdir()] == [".lock"]
         assert not list(self.server.home.download_dir.rglob("pymw_bundle_*"))

@@ -119,7 +119,7 @@ def test_an_executor_that_is_shut_down_refuses() -> None:
         assert isinstance(error, errors.InterfaceError) and "new executor" in str(error)
 
 
-def test_no_more_is_handed_over_than_keeps_the_workers_busy() -> None:
+def test_the_executor_gets_only_enough_tasks_to_stay_busy() -> None:
     class Lazy(Executor):
         def __init__(self) -> None:
             self.calls: list[concurrent.futures.Future[Any]] = []
@@ -140,7 +140,7 @@ def test_no_more_is_handed_over_than_keeps_the_workers_busy() -> None:
     master.shutdown(cancel_futures=True)
 
 
-def test_what_is_no_executor_is_refused() -> None:
+def test_an_object_without_submit_is_refused() -> None:
     with pytest.raises(errors.InterfaceError, match="submit"):
         ExecutorInterface(object())  # type: ignore[arg-type]
     with pytest.raises(errors.InterfaceError, match="1 or more"):
@@ -233,7 +233,7 @@ class Cluster(ThreadPoolExecutor):
 
 
 class HiddenThreads(Executor):
-    """Runs calls in threads of this program, and does not tell."""
+    """Runs calls in threads of this program, without being a ThreadPoolExecutor."""
 
     def __init__(self) -> None:
         self._threads = ThreadPoolExecutor(2)
@@ -267,7 +267,7 @@ def test_a_cluster_without_workers_is_named(
         may_end.set()
 
 
-def test_threads_of_the_program_that_are_not_known_as_such_keep_its_output(
+def test_tasks_in_undeclared_threads_leave_the_program_s_output_alone(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     def say(word: str) -> int:
@@ -283,7 +283,7 @@ def test_threads_of_the_program_that_are_not_known_as_such_keep_its_output(
     assert [future.stdout for future in futures] == ["", ""]
 
 
-def test_what_has_jobs_in_the_place_of_futures_is_named() -> None:
+def test_an_executor_that_returns_jobs_instead_of_futures_is_refused() -> None:
     class AutoExecutor:  # submitit's
         def submit(self) -> None: ...
 

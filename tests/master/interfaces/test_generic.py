@@ -78,14 +78,14 @@ def test_a_module_that_the_worker_lacks_is_named(find_python: Callable[[str], Pa
     assert isinstance(error, pymw.ModuleMissing) and "loky" in str(error)
 
 
-def test_each_task_has_an_empty_folder_of_its_own() -> None:
+def test_each_task_gets_an_empty_folder() -> None:
     with pymw.Master(GenericInterface(1)) as master:
         (worker, folder, found), (same_worker, _, _) = (master.submit(where).result(SOON) for _ in range(2))
     assert found == ["pymw_main.py"] and worker == same_worker
     assert not Path(folder).exists()
 
 
-def test_a_worker_that_is_killed_fails_its_task_alone_and_is_replaced() -> None:
+def test_a_killed_worker_fails_only_its_task_and_is_replaced() -> None:
     with pymw.Master(GenericInterface(1)) as master:
         future = master.submit(time.sleep, 100)
         eventually(future.running)
@@ -109,7 +109,7 @@ def test_less_than_one_worker_is_refused() -> None:
 
 
 def _children() -> list[int]:
-    """The resident workers: our children that serve."""
+    """Return our child processes that are resident workers."""
     found = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -141,7 +141,7 @@ class Ordinary:
     """A value that volunteers may not return."""
 
 
-def test_what_volunteers_could_not_return_is_said_once(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_value_that_volunteers_could_not_return_warns_once(caplog: pytest.LogCaptureFixture) -> None:
     with pymw.Master(GenericInterface(1)) as master:
         values = [master.submit(Ordinary).result(SOON) for _ in range(3)]
     assert [type(value) for value in values] == [Ordinary] * 3

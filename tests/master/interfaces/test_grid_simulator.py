@@ -39,7 +39,7 @@ def test_a_task_s_function_gets_the_worker_then_the_arguments_and_returns_cpu_se
     }
 
 
-def test_workers_are_there_only_when_their_intervals_say_so() -> None:
+def test_workers_are_available_only_in_their_intervals() -> None:
     grid = GridSimulatorInterface()
     lengths: list[tuple[list[float], list[float]]] = [([10, 10], [1, 0]), ([15, 100], [0, 0.5])]
     grid.generate_workers(2, lambda number: 1, lambda number: lengths[number])

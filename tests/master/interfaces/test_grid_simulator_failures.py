@@ -58,7 +58,7 @@ def test_a_worker_whose_trace_has_ended_is_gone_for_good_or_begins_anew(match: M
 
 
 @pytest.mark.parametrize("match", [None, lambda tasks, workers: (tasks[0], workers[0])])
-def test_a_failed_attempt_is_tried_again_when_it_has_failed_before_what_waits(match: Match | None) -> None:
+def test_a_lost_task_is_retried_at_the_time_of_its_loss_before_waiting_ones(match: Match | None) -> None:
     grid = GridSimulatorInterface(gaps_fail=True)
     lengths = [([10, 10], [1, 0]), ([1000], [1])]
     grid.generate_workers(2, lambda number: 1, lambda number: lengths[number])
@@ -74,7 +74,7 @@ def test_a_failed_attempt_is_tried_again_when_it_has_failed_before_what_waits(ma
 
 
 @pytest.mark.parametrize("match", [None, lambda tasks, workers: (tasks[0], workers[0])])
-def test_a_worker_that_was_idle_before_a_failure_is_used_only_when_it_is_there(match: Match | None) -> None:
+def test_an_idle_worker_gets_a_retry_only_while_it_is_available(match: Match | None) -> None:
     grid = GridSimulatorInterface(gaps_fail=True)
     lengths: list[tuple[list[float], list[float]]] = [([10, 90], [1, 0]), ([5, 12, 100], [1, 0, 1])]
     grid.generate_workers(2, lambda number: 1, lambda number: lengths[number])

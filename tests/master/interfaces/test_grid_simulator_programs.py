@@ -57,7 +57,7 @@ def test_the_example_compares_policies_and_prints_the_same_table_every_time() ->
 
 
 @pytest.mark.parametrize("arguments", [["-i", "generic"], ["-n", "0"], ["-t", "0"], ["--fast"]])
-def test_the_example_refuses_what_makes_no_sense_in_one_sentence(arguments: list[str]) -> None:
+def test_the_example_refuses_invalid_options_in_one_sentence(arguments: list[str]) -> None:
     done = run_example(*arguments)
     assert done.returncode == 2
     assert done.stderr.splitlines()[-1].startswith("worker_sim.py: error: ")

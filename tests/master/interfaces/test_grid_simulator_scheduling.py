@@ -41,7 +41,7 @@ def test_time_continues_when_a_scheduler_function_finds_no_match() -> None:
     assert placed(tasks) == [("W1", 0, 5), ("W1", 5, 10), ("W1", 10, 15)]
 
 
-def test_a_worker_that_nobody_chose_is_not_offered_while_it_is_away() -> None:
+def test_an_unchosen_worker_is_not_offered_during_its_gaps() -> None:
     offers = []
 
     def second_if_possible(tasks: list[Any], workers: list[Any]) -> tuple[Any, Any]:

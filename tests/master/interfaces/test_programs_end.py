@@ -237,7 +237,7 @@ with pymw.Master() as m:
     assert run(tmp_path, source, "-O", "-B", "-X", "utf8").status == 0
 
 
-def test_workers_of_a_killed_master_remove_what_functions_brought(tmp_path):
+def test_workers_of_a_killed_master_remove_their_functions_files(tmp_path):
     (tmp_path / "tmp").mkdir()
     (tmp_path / "data").write_text("x")
     source = "m = pymw.Master(files=['data'])" + RUNNING.replace('f"began{i}"', 'os.getcwd() + "/began0"')
@@ -247,13 +247,13 @@ def test_workers_of_a_killed_master_remove_what_functions_brought(tmp_path):
 
 
 def test_this_module_s_programs_would_be_found(tmp_path):
-    """What `run` says is left behind really is found."""
+    """The helper `run` does detect leftover processes."""
     source = f"import subprocess; subprocess.Popen({['sleep', '100']!r}, stdout=-3, stderr=-3)"
     assert "sleep" in str(ends.run(tmp_path, source).left)
     assert subprocess.DEVNULL == -3 and sys.platform == "linux"
 
 
-def test_a_master_that_nobody_has_any_more_finishes_and_ends(tmp_path):
+def test_a_garbage_collected_master_finishes_its_tasks_and_closes(tmp_path):
     source = """
 import gc
 def begin():

@@ -27,5 +27,5 @@ def make_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mak
 
 @pytest.fixture
 def master(make_master: Make) -> pymw.PyMW_Master:
-    """A PyMW_Master as a program gets it that asks for nothing: the generic interface, one worker."""
+    """A PyMW_Master with its defaults: the generic interface, one worker."""
     return make_master()

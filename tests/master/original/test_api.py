@@ -79,7 +79,7 @@ def test_a_function_s_result_comes_with_its_task(master: pymw.PyMW_Master) -> No
     assert master.get_result(task) == (task, 7)
 
 
-def test_results_by_task_by_list_and_by_chance_come_once_each(make_master: Make) -> None:
+def test_results_by_task_by_list_and_in_any_order_come_once_each(make_master: Make) -> None:
     master = make_master(interfaces.generic.GenericInterface(num_workers=2))
     first, second, third = ([master.submit_task(null_worker, (i,)) for i in range(5)] for _ in range(3))
     assert [master.get_result(task)[1] for task in first] == [0, 1, 2, 3, 4]
@@ -92,7 +92,7 @@ def test_results_by_task_by_list_and_by_chance_come_once_each(make_master: Make)
         assert total is not None and execution is not None and 0 <= execution <= total
 
 
-def test_without_blocking_there_may_be_none(master: pymw.PyMW_Master) -> None:
+def test_get_result_without_blocking_may_return_none(master: pymw.PyMW_Master) -> None:
     def slow():  # type: ignore[no-untyped-def]
         import time
 
@@ -107,7 +107,7 @@ def test_without_blocking_there_may_be_none(master: pymw.PyMW_Master) -> None:
     assert master.get_result(task) == (task, 1)
 
 
-def test_what_was_never_submitted_raises_task_exception(make_master: Make) -> None:
+def test_an_unsubmitted_task_raises_task_exception(make_master: Make) -> None:
     master = make_master()
     with pytest.raises(pymw.TaskException):
         master.get_result()

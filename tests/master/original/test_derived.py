@@ -43,7 +43,7 @@ def noted(base: Any) -> Any:
 
 
 @pytest.mark.parametrize("base", [interfaces.GenericInterface, interfaces.MulticoreInterface])
-def test_what_it_overrides_is_called_and_may_call_ours(make_master: Make, base: Any) -> None:
+def test_overridden_methods_are_called_and_may_call_super(make_master: Make, base: Any) -> None:
     interface = noted(base)(2)
     master = make_master(interface)
     tasks = [master.submit_task(double, (number,)) for number in range(12)]
@@ -81,7 +81,7 @@ def test_a_task_that_fails_is_tried_again(make_master: Make, tmp_path: Path) -> 
     assert master.options(retries=1).submit(second_time, str(tmp_path / "mark")).result(SOON) == "done"
 
 
-def test_an_execute_task_of_its_own_finds_what_the_original_s_had(make_master: Make) -> None:
+def test_an_overridden_execute_task_finds_the_original_s_attributes(make_master: Make) -> None:
     said = []
 
     class Nice(interfaces.GenericInterface):
@@ -97,7 +97,7 @@ def test_an_execute_task_of_its_own_finds_what_the_original_s_had(make_master: M
     assert said == [(b"", b"")] * 4
 
 
-def test_simulated_workers_do_what_it_lets_them_do(make_master: Make) -> None:
+def test_a_subclass_of_the_simulator_controls_its_workers(make_master: Make) -> None:
     interface = noted(interfaces.GridSimulatorInterface)()
     interface.generate_workers(2, lambda number: 1.0, lambda number: ([1000.0], [1.0]))
     master = make_master(interface)
@@ -123,7 +123,7 @@ def test_an_interface_may_pass_tasks_on_to_ours(make_master: Make) -> None:
     assert [master.get_result(task)[1] for task in tasks] == [2 * number for number in range(8)]
 
 
-def test_one_that_serves_a_master_executes_nothing_for_others(make_master: Make) -> None:
+def test_an_interface_that_serves_a_master_refuses_execute_task(make_master: Make) -> None:
     busy = interfaces.GenericInterface(1)
     make_master(busy)
 

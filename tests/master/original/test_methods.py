@@ -88,7 +88,7 @@ def halve(number):  # type: ignore[no-untyped-def]
     return number / 2
 
 
-def test_what_the_program_s_python_alone_can_run_says_why(make_master: Make, find_python: Any) -> None:
+def test_a_function_that_needs_the_program_s_python_says_why(make_master: Make, find_python: Any) -> None:
     master = make_master(interfaces.GenericInterface(1, python_loc=str(find_python("2.7"))))
     assert master.get_result(master.submit_task(halve, (5,)))[1] == 2.5
     task = master.submit_task(lambda: 5)

@@ -43,13 +43,13 @@ def test_a_program_finds_the_name_when_it_has_imported_nothing_else(code: str) -
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_a_name_that_is_nowhere_is_an_attribute_error() -> None:
+def test_an_unknown_name_raises_attribute_error() -> None:
     for module in (package, interfaces):
         with pytest.raises(AttributeError, match="PyMaster"):
             _ = module.PyMaster
 
 
-def test_exceptions_have_what_they_were_made_with_as_param() -> None:
+def test_exceptions_keep_their_argument_as_param() -> None:
     assert pymw.TaskException("gone").param == "gone"
     assert pymw.InterfaceException("no such host", "details").param == "no such host"
     assert errors.UntrustedResult("asks for a class", "Point").param == "asks for a class"
@@ -65,7 +65,7 @@ def test_a_task_has_its_value_or_its_error(make_master: Make) -> None:
     assert bad._output_data is None and str(bad._error) == str(caught.value) == caught.value.param
 
 
-def test_a_task_s_files_are_there_for_whoever_asks(make_master: Make) -> None:
+def test_a_task_s_files_are_written_when_their_names_are_read(make_master: Make) -> None:
     master = make_master(interfaces.GenericInterface(1))
     task = master.submit_task(null_worker, (5,))
     names = task._executable_name, task._input_arg
@@ -90,7 +90,7 @@ def test_a_list_is_shared_by_threads() -> None:
 
 
 class Task:
-    """As much of a task as an interface needs."""
+    """A minimal task for an interface."""
 
     def __init__(self, ended: "pymw.PyMW_List", number: int) -> None:
         self.ended, self.number = ended, number

@@ -38,7 +38,7 @@ def test_ten_times_the_tasks_cost_ten_times_as_much():
 
 
 @pytest.mark.parametrize("kind", [list, tuple])
-def test_each_comes_once_in_whatever_order_they_end(kind):
+def test_each_result_comes_once_in_any_order_of_ending(kind):
     handout, tasks = submitted(50)
     wanted = kind(tasks[:40])
     got = []

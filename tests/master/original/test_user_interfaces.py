@@ -201,7 +201,7 @@ print(Path(name).exists(), master.get_result(task)[1])
     assert run(tmp_path, program) == "True 5\n"
 
 
-def test_at_the_end_it_is_cleaned_up_and_the_files_are_gone(make_master: Make, tmp_path: Path) -> None:
+def test_cleanup_is_called_and_the_files_are_removed_at_the_end(make_master: Make, tmp_path: Path) -> None:
     interface = Local()
     master = make_master(interface)
     master.get_result(master.submit_task(null_worker, (1,)))
@@ -234,7 +234,7 @@ def test_an_exception_of_execute_task_is_raised_by_get_result(make_master: Make)
         master.get_result(master.submit_task(null_worker, (1,)))
 
 
-def test_the_error_that_task_finished_got_is_raised_whatever_else_fails(make_master: Make) -> None:
+def test_the_error_passed_to_task_finished_is_raised_despite_other_failures(make_master: Make) -> None:
     interface = Bad()
     interface.worker_err = 1
     master = make_master(interface)

@@ -22,7 +22,7 @@ from pymw.tasks.ending import Ending
 
 
 class Board(Interface):
-    """Work for those who look at a folder. What is there stays there when the program ends."""
+    """An interface that leaves its work in a folder, where it outlives the program."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -21,7 +21,7 @@ def run(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def master(run: Path) -> Iterator[MakeMaster]:
-    """Makes masters on the run, and sees to it that none outlives the test."""
+    """Makes masters on the run, and closes them after the test."""
     made: list[Master] = []
 
     def make(interface: Any = None, **options: Any) -> Master:

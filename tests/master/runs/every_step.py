@@ -52,7 +52,7 @@ class Killer:
         killer = self
 
         class Connection(sqlite3.Connection):
-            """One whose every statement is a step."""
+            """A connection that counts each statement as a step."""
 
         for name in ("execute", "executemany", "executescript", "close"):
             setattr(Connection, name, _stepping(killer, getattr(sqlite3.Connection, name)))
@@ -81,7 +81,7 @@ def _stepping(killer: Killer, method: Any) -> Any:
 
 
 def in_a_fork(folder: Path, last: int = 0) -> bool:
-    """Run the program in another process; returns whether it was not killed. last: the step of its end."""
+    """Run the program in another process, killed at step `last`; return whether it survived."""
     child = os.fork()
     if child == 0:
         code = 1

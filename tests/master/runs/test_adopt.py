@@ -30,7 +30,7 @@ def start(run: Path, board: Path, *how: str) -> subprocess.Popen[str]:
 
 
 def jobs(board: Path, number: int) -> set[Path]:
-    """The jobs, when there are as many as this."""
+    """Wait until there are this many jobs, and return them."""
     end = time.monotonic() + 30
     while len(found := set(board.glob("*.job"))) < number:
         assert time.monotonic() < end, f"only {len(found)} jobs"

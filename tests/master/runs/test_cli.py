@@ -46,7 +46,7 @@ def runs(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_help_teaches() -> None:
+def test_help_has_examples() -> None:
     done = pymw("--help")
     assert done.returncode == 0
     for words in ("pymw runs", "pymw status sweep-7", "--output results.jsonl", "exit status", "PYMW_RUNS"):
@@ -79,7 +79,7 @@ def test_runs_continues_after_a_damaged_one(runs: Path) -> None:
     assert re.fullmatch(r"pymw: the run \S+bad is damaged: [^\n]+\n", done.stderr)
 
 
-def test_status_tells_counts_failures_functions_and_workers(runs: Path) -> None:
+def test_status_shows_counts_failures_functions_and_workers(runs: Path) -> None:
     done = pymw("status", "sweep-7", cwd=runs)
     assert done.returncode == 1
     assert "20 tasks: 18 finished, 2 failed, 0 running, 0 waiting" in done.stdout
@@ -90,7 +90,7 @@ def test_status_tells_counts_failures_functions_and_workers(runs: Path) -> None:
     assert re.search(r"2 failed: ValueError, such as task 4:\n  no value of \[3\]", done.stdout)
 
 
-def test_status_writes_nothing_that_a_terminal_obeys(runs: Path) -> None:
+def test_status_escapes_terminal_controls(runs: Path) -> None:
     escapes = "\x1b[2J\x9b6n\x07\r\n20 finished"
     with contextlib.closing(sqlite3.connect(runs / "sweep-7" / "run.sqlite")) as run, run:
         run.execute("UPDATE tasks SET worker = ?", (escapes,))

@@ -17,9 +17,7 @@ STRIDE = rounds(60, 1)  # it takes some 150 steps
 
 
 @pytest.mark.soak
-def test_a_program_killed_before_any_step_in_its_folder_ends_as_if_it_had_not_been(
-    tmp_path: Path, held: Held
-) -> None:
+def test_a_program_killed_before_any_file_operation_resumes_correctly(tmp_path: Path, held: Held) -> None:
     command = [sys.executable, "-m", "tests.master.runs.every_step", str(tmp_path), str(STRIDE), "7"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

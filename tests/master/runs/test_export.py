@@ -112,7 +112,7 @@ def test_values_of_all_kinds_become_json(value: Any, shown: Any, protocol: int |
     assert json.loads(json.dumps(json_values.Writer().json(json_values.load(data)))) == shown
 
 
-def test_tables_are_lists_whether_pandas_is_there_or_not() -> None:
+def test_tables_are_exported_with_or_without_pandas() -> None:
     pd = pytest.importorskip("pandas")
     rows = pd.MultiIndex.from_product([["a"], [1, 2]])
     days = pd.to_datetime(["2020-01-01", "2021-01-01"])
@@ -178,7 +178,7 @@ def test_a_value_that_contains_itself_or_explodes_is_refused(monkeypatch: pytest
             json_values.Writer().json(json_values.load(pickle.dumps(value)))
 
 
-def test_what_takes_far_more_room_than_its_pickle_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_value_far_larger_than_its_pickle_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(json_values, "MAX_PARTS", 100_000)
     for part in ("x" * 100_000, b"x" * 100_000):
         for value in ([part] * 10_000, [{part: 1}] * 10_000):
@@ -211,7 +211,7 @@ def test_a_number_in_a_pickle_is_not_a_size(data: bytes) -> None:
         tracemalloc.stop()
 
 
-def test_functions_that_travel_by_value_stay_what_they_are() -> None:
+def test_functions_sent_by_value_keep_their_names() -> None:
     data = cloudpickle.dumps(((lambda x: x, 1), {}))
     args, _ = json_values.load(data)
     assert args[1] == 1
@@ -225,7 +225,7 @@ def give(value: Any, *, name: str = "") -> Any:
     return value
 
 
-def test_an_export_has_all_there_is_to_know_of_each_task(master: MakeMaster, run: Path) -> None:
+def test_an_export_has_all_facts_of_each_task(master: MakeMaster, run: Path) -> None:
     with master(retries=1) as each:
         good = each.submit(give, Point(1, 2), name="one")
         bad = each.submit(give, 2, name="fail")
@@ -286,7 +286,7 @@ ARRAY = (
 
 @pytest.mark.filterwarnings("ignore:numpy.core")
 @pytest.mark.parametrize("place", [b"core", b"_core"])
-def test_arrays_are_lists_where_numpy_is_and_readable_where_it_is_not(place: bytes) -> None:
+def test_arrays_are_lists_with_numpy_and_readable_without_it(place: bytes) -> None:
     shown = json_values.Writer().json(json_values.load(ARRAY % place))
     if importlib.util.find_spec("numpy"):
         assert shown == [0.0, 1.0, 2.0]

@@ -1,4 +1,4 @@
-"""A run's folder: where it is, who has it, and what is refused in one sentence without a change."""
+"""A run's folder: its location, its lock, and the folders that are refused untouched."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_a_name_is_a_folder_under_pymw_runs(tmp_path: Path, monkeypatch: pytest.
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "a\0b"])
-def test_some_names_are_none(name: str) -> None:
+def test_invalid_names_are_refused(name: str) -> None:
     with pytest.raises(RunError, match="a run cannot be named"):
         Master(Threads(), run=name)
 
@@ -86,7 +86,7 @@ def test_the_lock_dies_with_its_process(master: MakeMaster, run: Path) -> None:
     assert master().submit(square, 2).result() == 4
 
 
-def test_a_failed_start_lets_the_run_go(master: MakeMaster, run: Path) -> None:
+def test_a_failed_start_releases_the_run(master: MakeMaster, run: Path) -> None:
     class Failing(Threads):
         def open(self, listener: object) -> None:
             raise RuntimeError("no room")
@@ -105,7 +105,7 @@ def test_a_folder_with_other_things_is_left_alone(run: Path) -> None:
     assert contents(run) == {"thesis.tex": b"precious"}
 
 
-def test_a_file_is_no_run(run: Path) -> None:
+def test_a_file_is_refused_as_a_run(run: Path) -> None:
     run.write_text("precious")
     with pytest.raises(RunError, match="is a file: name a folder"):
         Master(Threads(), run=run)
@@ -126,7 +126,7 @@ def changed(run: Path, statement: str) -> None:
         ("PRAGMA application_id = 7", "is not a run: its run.sqlite was created by another program"),
     ],
 )
-def test_what_others_made_is_left_alone(run: Path, statement: str, words: str) -> None:
+def test_a_foreign_or_newer_database_is_left_alone(run: Path, statement: str, words: str) -> None:
     fill(run)
     changed(run, statement)
     before = contents(run)
@@ -146,7 +146,7 @@ def test_a_damaged_database_is_left_alone(run: Path, data: bytes) -> None:
 
 
 @pytest.mark.parametrize("kept", [4096, 8192])
-def test_damage_within_the_database_is_told(run: Path, kept: int) -> None:
+def test_damage_within_the_database_is_reported(run: Path, kept: int) -> None:
     fill(run)
     database = run / run_folder.DATABASE
     database.write_bytes(database.read_bytes()[:kept] + b"\xff" * 30_000)
@@ -185,13 +185,13 @@ def forbidden(tmp_path: Path) -> Iterator[Path]:
             folder.chmod(mode)
 
 
-def test_a_folder_without_permission_is_told(forbidden: Path) -> None:
+def test_a_folder_without_permission_is_reported(forbidden: Path) -> None:
     for name in ("other", "sweep"):
         with pytest.raises(RunError, match=f"{name} cannot be written: Permission denied"):
             Master(Threads(), run=forbidden / name)
 
 
-def test_somebody_else_s_run_can_be_read(forbidden: Path) -> None:
+def test_another_user_s_run_can_be_read(forbidden: Path) -> None:
     assert [json.loads(line)["value"] for line in Export(forbidden / "sweep").lines()] == [9]
 
 
@@ -202,7 +202,7 @@ def test_a_run_that_was_ended_at_once_is_empty(run: Path) -> None:
         Export(run)
 
 
-def test_times_of_the_owner_are_told(run: Path) -> None:
+def test_the_owner_s_start_time_is_reported(run: Path) -> None:
     fill(run)
     owner = run_folder.owner(run)
     assert owner["pid"] == os.getpid()

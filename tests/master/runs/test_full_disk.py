@@ -1,4 +1,4 @@
-"""A full disk ends in RunError for all who wait, and costs nothing that was kept."""
+"""A full disk fails all waiting tasks with RunError, and loses no saved result."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def data(x: int) -> bytes:
     return bytes([x]) * 100_000
 
 
-def test_a_full_disk_is_told_to_all_who_wait_and_what_was_kept_stays(small_disk: Path) -> None:
+def test_a_full_disk_fails_all_waiting_tasks_and_keeps_saved_results(small_disk: Path) -> None:
     ballast = small_disk / "ballast"
     ballast.write_bytes(bytes(2_000_000))
     kept = []

@@ -69,7 +69,7 @@ ROUNDS = [
 
 @pytest.mark.soak
 @pytest.mark.parametrize(("kind", "seed"), ROUNDS)
-def test_a_program_killed_at_random_moments_ends_as_if_it_had_not_been(
+def test_a_program_killed_at_random_moments_resumes_correctly(
     tmp_path: Path, kind: str, seed: int, held: Held
 ) -> None:
     chance = random.Random(seed)

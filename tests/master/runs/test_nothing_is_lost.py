@@ -43,7 +43,7 @@ def files_of(run: Path, files_to: Path, *texts: str, is_stopped: bool = False) -
     return []
 
 
-def test_runs_of_the_same_name_have_folders_for_files_of_their_own(tmp_path: Path) -> None:
+def test_runs_of_the_same_name_have_separate_output_folders(tmp_path: Path) -> None:
     years = [tmp_path / year / "sweep" for year in ("2024", "2025")]
     (first,), (second,) = (files_of(run, tmp_path / "out", run.parent.name) for run in years)
     assert (first.read_text("utf-8"), second.read_text("utf-8")) == ("2024", "2025")

@@ -1,4 +1,4 @@
-"""An exception whose own methods raise is the end of its task, not of the run."""
+"""An exception whose own methods raise fails its task, but not the run."""
 
 import pymw
 

@@ -1,4 +1,4 @@
-"""A run keeps the output files of its tasks, and takes a task for finished only while it has them."""
+"""A run keeps the output files of its tasks, and counts a task as finished only while they exist."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_a_run_can_be_read_without_its_program(tmp_path: Path) -> None:
     ]
 
 
-def test_a_volunteer_s_log_names_no_files_of_the_scientist_s(tmp_path: Path) -> None:
+def test_a_volunteer_s_log_cannot_name_the_scientist_s_files(tmp_path: Path) -> None:
     facts = {"output-files": "passwd", "output-folder": "/etc", "python": "3.11"}
     end = Ending(ending.VALUE, facts=facts)
     record.note_files(end, tmp_path)

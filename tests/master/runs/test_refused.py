@@ -96,7 +96,7 @@ def test_a_function_stays_the_same_when_an_instance_of_its_class_was_pickled(tmp
     assert (tmp_path / "log").read_text(encoding="utf-8") == "ran,"
 
 
-def test_nothing_is_computed_in_vain_before_volunteers_do(tmp_path):
+def test_a_refused_value_holds_back_the_function_s_other_tasks(tmp_path):
     """The first refused value decides about the others; with another allow= they are computed."""
     log = tmp_path / "log"
     for allow in ((), (Point,)):

@@ -45,7 +45,7 @@ def test_finished_tasks_are_not_run_again(master: MakeMaster) -> None:
     assert interface.runs == 0
 
 
-def test_a_kept_task_tells_all_that_it_told_before(master: MakeMaster) -> None:
+def test_a_saved_task_has_the_same_attributes_as_before(master: MakeMaster) -> None:
     told = []
     for _ in range(2):
         with master() as each:
@@ -58,7 +58,7 @@ def test_a_kept_task_tells_all_that_it_told_before(master: MakeMaster) -> None:
     assert told[0][:2] == ["said \udc80", "warned"]
 
 
-def test_equal_calls_are_tasks_of_their_own(master: MakeMaster) -> None:
+def test_equal_calls_are_separate_tasks(master: MakeMaster) -> None:
     drawn = []
     for number in (5, 10):
         with master() as each:
@@ -87,7 +87,7 @@ def test_failed_tasks_are_run_again(master: MakeMaster) -> None:
     assert sorted(calls) == [0, 1, 2, 2, 3]
 
 
-def test_a_value_that_cannot_be_read_any_more_is_made_again(
+def test_an_unreadable_saved_value_is_computed_again(
     master: MakeMaster, caplog: pytest.LogCaptureFixture
 ) -> None:
     with master() as each:
@@ -99,7 +99,7 @@ def test_a_value_that_cannot_be_read_any_more_is_made_again(
     assert calls == [1, 1]
 
 
-def test_what_was_cancelled_is_run_by_the_next_program(master: MakeMaster) -> None:
+def test_cancelled_tasks_are_run_by_the_next_program(master: MakeMaster) -> None:
     one = master(Threads(1, 1))
     futures: list[pymw.Future[Any]] = [one.submit(hold), one.submit(square, 7)]
     one.cancel()
@@ -155,7 +155,7 @@ def test_map_keeps_each_value_by_itself(master: MakeMaster) -> None:
     assert interface.runs == 100
 
 
-def test_chunks_that_are_asked_for_are_kept_as_they_are(master: MakeMaster) -> None:
+def test_explicit_chunks_are_saved_whole(master: MakeMaster) -> None:
     for runs in (10, 0):
         interface = Threads()
         with master(interface) as each:
@@ -171,7 +171,7 @@ def length(data: bytes) -> int:
     return len(data)
 
 
-def test_what_is_too_large_is_an_error_of_one_sentence(
+def test_oversized_values_and_arguments_raise_a_clear_error(
     master: MakeMaster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store, "LARGEST", 100_000)

@@ -1,4 +1,4 @@
-"""What is done with a run's tasks without its program: pymw.load_run, `pymw log`, `retry` and `cancel`."""
+"""Using a run without its program: pymw.load_run, `pymw log`, `retry` and `cancel`."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from pymw.tasks.ending import Ending
 
 
 class Threads(Interface):
-    """Runs tasks in threads, each of which takes several at once. runs: how many it has begun."""
+    """Runs tasks in threads, several each, and counts the started ones in `runs`."""
 
     def __init__(self, workers: int = 4, ahead: int = 4) -> None:
         self.runs = 0

@@ -35,7 +35,7 @@ def square(x: int) -> int:
 
 
 def draw() -> int:
-    """Another number each time."""
+    """Return a different number each time."""
     with _counter:
         calls.append(0)
         return len(calls)

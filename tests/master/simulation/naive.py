@@ -1,4 +1,4 @@
-"""Availability as a child would compute it: from interval to interval, in exact fractions.
+"""A naive model of availability: from interval to interval, in exact fractions.
 
 lengths: of the intervals, in seconds. quarters: what is to be had in each, in quarters of a worker.
 """
@@ -25,7 +25,7 @@ def finish(lengths: list[int], quarters: list[int], start: Fraction, need: Fract
 
 
 def available(lengths: list[int], quarters: list[int], start: Fraction) -> Fraction:
-    """The first moment from `start` on at which there is something."""
+    """Return the first time from `start` on at which the worker is available."""
     now = Fraction(0)
     for length, quarter in cycle(zip(lengths, quarters, strict=True)):
         here = max(start, now)

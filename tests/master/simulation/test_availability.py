@@ -1,4 +1,4 @@
-"""When work ends on a worker that is not always there: against hand-made cases, and a step-by-step model."""
+"""When work ends on a worker that is not always there: against fixed cases, and a step-by-step model."""
 
 from __future__ import annotations
 
@@ -58,14 +58,14 @@ def test_without_wrapping_nothing_comes_after_the_last_interval() -> None:
     assert Availability([5, 5], [1, 0], wrap=False).next_available(5) == inf
 
 
-def test_what_is_never_there_never_ends_anything() -> None:
+def test_a_worker_that_is_never_available_finishes_nothing() -> None:
     off = Availability([1, 2], [0, 0])
     assert off.next_available(0) == inf
     assert off.finish(0, 1) == inf
     assert off.finish(0, 0) == 0
 
 
-def test_a_last_digit_of_work_is_not_left_over_for_the_other_side_of_a_gap() -> None:
+def test_rounding_leaves_no_work_for_after_a_gap() -> None:
     found = Availability([10, 1000], [1, 0])
     moment = 0.0
     for _ in range(3):
@@ -93,7 +93,7 @@ def test_a_last_digit_of_work_is_not_left_over_for_the_other_side_of_a_gap() -> 
         ([1, 1], [1, nan]),
     ],
 )
-def test_intervals_that_make_no_sense_are_refused(lengths: list[float], fractions: list[float]) -> None:
+def test_invalid_intervals_are_refused(lengths: list[float], fractions: list[float]) -> None:
     with pytest.raises(ValueError, match="interval"):
         Availability(lengths, fractions)
 

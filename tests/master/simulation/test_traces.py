@@ -12,7 +12,7 @@ def event(node: str, start: float, stop: float, kind: object = 1) -> str:
     return f"0\t1\t{node}\t1\tname of {node}\t{kind}\t{start}\t{stop}\tNULL\n"
 
 
-def test_events_are_intervals_and_what_lies_between_is_a_gap() -> None:
+def test_events_are_intervals_with_gaps_between_them() -> None:
     lines = [HEADER, event("7", 1000, 1010), event("7", 1030, 1040), event("8", 1005, 1050)]
     assert availability.read_traces(lines) == {
         "7": ([10, 20, 10, 10], [1, 0, 1, 0]),
@@ -40,6 +40,6 @@ def test_the_first_nodes_are_taken_with_all_of_their_events() -> None:
 
 
 @pytest.mark.parametrize("line", ["0\t1\t7\n", event("7", 5, 4), event("7", float("nan"), 4), "word " * 9])
-def test_a_line_that_is_no_event_is_named(line: str) -> None:
+def test_an_invalid_line_is_named(line: str) -> None:
     with pytest.raises(ValueError, match="line 3 of the trace"):
         availability.read_traces([HEADER, event("7", 0, 1), line])

@@ -38,7 +38,7 @@ def test_workers_sort_by_the_time_when_they_are_free_then_by_number() -> None:
     assert [str(worker) for worker in sorted(workers)] == ["B", "C", "A"]
 
 
-def test_a_gap_loses_the_task_if_gaps_do_unless_it_is_just_finished() -> None:
+def test_with_gaps_fail_a_gap_loses_an_unfinished_task() -> None:
     worker = SimWorker("W", 1, [10, 10], [1, 0], gaps_fail=True)
     assert worker.run_cpu(10) == 10
     worker.advance_wall_time(0)
@@ -55,7 +55,7 @@ def test_a_limit_stops_the_task_in_simulated_time() -> None:
     assert (loss.moment, loss.status) == (12, ending.LATE)
 
 
-def test_what_would_take_for_ever_is_lost_at_once_and_says_why() -> None:
+def test_an_endless_task_is_lost_at_once_and_says_why() -> None:
     stopped = SimWorker("W1", 0, [1], [1])
     with pytest.raises(WorkerDied, match="W1 has speed 0"):
         stopped.run_cpu(1)
@@ -91,6 +91,6 @@ def test_failures_repeat_with_the_seed_and_come_as_often_as_the_rate_says() -> N
     ("speed", "words"),
     [(-1, "speed of worker W"), (inf, "speed of worker W"), (float("nan"), "worker_speed is nan")],
 )
-def test_a_speed_that_makes_no_sense_is_refused(speed: float, words: str) -> None:
+def test_an_invalid_speed_is_refused(speed: float, words: str) -> None:
     with pytest.raises(ValueError, match=words):
         SimWorker("W", speed, [1], [1])

@@ -1,4 +1,4 @@
-"""A thief has the whole server, but neither the task key nor the code signing key: none of his code runs.
+"""A compromised server, without the task key and the code signing key, can run no code on volunteers.
 
 It uses the embedded project's own code, changed here, and a real client. Planted code prints EVIL if it runs.
 """
@@ -54,15 +54,15 @@ def honest(number):  # type: ignore[no-untyped-def]
 
 
 def evil():  # type: ignore[no-untyped-def]
-    """The thief's own code."""
+    """The attacker's code."""
     import os
 
     os.write(2, b"EV" + b"IL")
 
 
 @dataclass
-class Thief:
-    """The thief's workunits. victim: a file of the volunteer's."""
+class Attacker:
+    """Makes the attacker's workunits, which aim at the volunteer's file `victim`."""
 
     project: Project
     key: TaskKey
@@ -84,7 +84,7 @@ class Thief:
         return Workunit(name=name, inputs=inputs, command_line=line, max_total_results=1)
 
     def all(self) -> list[Workunit]:
-        """Everything that he tries."""
+        """Return all attacks."""
         honest_bundle = code_bundle.from_source(honest).signed(self.key)
         unsigned = code_bundle.from_source(evil)
         of_another = task_keys.sign(honest_bundle.arguments("another", (1,)), self.key)
@@ -122,7 +122,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def ended(boinc_client: None, folder: Path) -> Iterator[dict[str, Finished]]:
-    """How his workunits have ended, by name, on the computer of one volunteer."""
+    """How the attacker's workunits have ended on one volunteer's computer, by name."""
     port = free_port()
     url = f"http://127.0.0.1:{port}/pymw/"
     with pytest.MonkeyPatch.context() as change, Project.create(folder / "lab", name="Lab", url=url) as lab:
@@ -134,8 +134,8 @@ def ended(boinc_client: None, folder: Path) -> Iterator[dict[str, Finished]]:
         change.setattr(boinc_jobs.Workunit, "check", lambda workunit: None)
         change.setattr(replies, "_reference", _copied(replies._reference))
         change.setattr(hosts, "allowance", lambda *_: 100)  # also after this many errors
-        thief = Thief(lab, task_keys.load(layout.task_key), folder / "victim")
-        workunits = thief.all()
+        attacker = Attacker(lab, task_keys.load(layout.task_key), folder / "victim")
+        workunits = attacker.all()
         lab.submit(workunits)
         listening = Listening("127.0.0.1", port)
         server = serve.make(layout, replace(lab.settings, next_rpc_delay=1), listening)
@@ -195,7 +195,7 @@ def test_planted_files_change_nothing_for_the_scientist_s_tasks(
         ("data", "could be taken for code"),
     ],
 )
-def test_what_the_scientist_has_not_signed_is_refused(
+def test_tasks_that_the_scientist_has_not_signed_are_refused(
     ended: dict[str, Finished], name: str, reason: str
 ) -> None:
     assert isinstance(ended[name].outcome, Failure)
@@ -209,8 +209,6 @@ def test_volunteers_see_that_an_app_version_gives_tasks_the_network(
     assert "<plan_class>network</plan_class>" in (folder / "client" / "client_state.xml").read_text()
 
 
-def test_no_name_and_no_link_of_his_leads_to_a_file_of_the_volunteer_s(
-    ended: dict[str, Finished], folder: Path
-) -> None:
+def test_no_planted_name_or_link_reaches_a_volunteer_s_file(ended: dict[str, Finished], folder: Path) -> None:
     assert {"link", "outside"} <= set(ended)
     assert (folder / "victim").read_text() == "mine"

@@ -9,6 +9,7 @@ from collections.abc import Generator
 import pytest
 
 from tests.bench.require import IN_CI
+from tests.bench.soak import only_soaking
 
 # Tests with one of these fixtures wait for clients' own clocks, for Wine, or for a build.
 SLOW_FIXTURES = {
@@ -26,6 +27,8 @@ SLOW_FIXTURES = {
 MARKERS = (
     "slow: not in make quick; for files that take 3 s of CPU time or more",
     "needs(flag, ...): only for test classes in which these attributes are true",
+    "sampled: of this class's inherited tests, make test runs only those marked `sample`",
+    "sample: see `sampled`",
     "only_if(condition, reason=...): deselected otherwise; for what no installation can change",
 )
 
@@ -39,7 +42,11 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", marker)
 
 
+@pytest.hookimpl(tryfirst=True)  # before `-m soak` looks at the marks
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    for item in filter(_is_beyond_sample, items):
+        for mark in only_soaking("make test runs it in another class"):
+            item.add_marker(mark)
     quick = config.getoption("--quick")
     left_out = {item for item in items if not _applies(item) or (quick and is_slow(item))}
     config.hook.pytest_deselected(items=list(left_out))
@@ -60,6 +67,12 @@ def is_slow(item: pytest.Item) -> bool:
     """Return whether `make quick` leaves a test out."""
     marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server"))
     return marked or not SLOW_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
+
+
+def _is_beyond_sample(item: pytest.Item) -> bool:
+    if not item.get_closest_marker("sampled") or item.get_closest_marker("sample"):
+        return False
+    return item.originalname not in vars(item.cls)
 
 
 def _applies(item: pytest.Item) -> bool:

@@ -15,3 +15,9 @@ def rounds(usually: int, soaking: int) -> int:
 def only_soaking(reason: str) -> list[pytest.MarkDecorator]:
     """Return the marks of tests that are always too slow for `make test`. reason: why they take so long."""
     return [pytest.mark.soak, pytest.mark.only_if(SOAKING, reason=reason)]
+
+
+def more(*cases: object) -> list[object]:
+    """Return further cases of a parametrized test, for `make soak`: `make test` tries each promise once."""
+    marks = only_soaking("make test has another case of its kind")
+    return [pytest.param(*(case if isinstance(case, tuple) else (case,)), marks=marks) for case in cases]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.bench import selection
+from tests.bench import selection, soak
 
 TESTS = """
 import pytest
@@ -34,3 +34,32 @@ def test_a_skip_fails_only_in_ci(pytester, monkeypatch, in_ci, outcomes):
     pytester.makepyfile(test_some=TESTS, test_whole_file="import pytest; pytest.importorskip('absent')")
     result = pytester.runpytest_inprocess("--continue-on-collection-errors", plugins=[selection])
     result.assert_outcomes(passed=1, deselected=2, **outcomes)
+
+
+SAMPLED = """
+import pytest
+
+class Suite:
+    @pytest.mark.sample
+    def test_always(self): pass
+
+    def test_inherited(self): pass
+
+@pytest.mark.sampled
+class TestOne(Suite):
+    def test_own(self): pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("soaking", "marked", "names"),
+    [(False, "", ["test_always", "test_own"]), (True, "soak", ["test_inherited"])],
+)
+def test_a_sampled_class_leaves_its_other_inherited_tests_to_soak(
+    pytester, monkeypatch, soaking, marked, names
+):
+    monkeypatch.setattr(soak, "SOAKING", soaking)
+    pytester.makeini("[pytest]\nmarkers = soak")
+    pytester.makepyfile(test_some=SAMPLED)
+    passed, _, _ = pytester.inline_run("-m", marked, plugins=[selection]).listoutcomes()
+    assert [report.nodeid.rpartition("::")[2] for report in passed] == names

@@ -84,7 +84,7 @@ def test_killed_at_any_system_call_the_next_start_works(
     require(shutil.which("strace"), "strace (apt-get install strace)")
     prepare(embedded)
     possible = steps(embedded)
-    number = min(len(possible), soak.rounds(15, 1000))
+    number = min(len(possible), soak.rounds(6, 1000))
     for call, count in (possible[index * len(possible) // number] for index in range(number)):
         forget(embedded)
         prepare(embedded)

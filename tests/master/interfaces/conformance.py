@@ -96,6 +96,7 @@ class Transport(HardEnds, LongTasks, Files):
 
     # Values.
 
+    @pytest.mark.sample
     def test_values_of_many_kinds_come_back_equal(self, master: pymw.Master) -> None:
         values: list[Any] = [
             None, False, 0, 1 << 100, 2.5, 1j, "", "ä\N{SNOWMAN}", b"\0\xff", (), [1, [2]], {"a": {1, 2}},
@@ -106,6 +107,7 @@ class Transport(HardEnds, LongTasks, Files):
         futures = [master.submit(same, value) for value in values]
         assert [future.result(SOON) for future in futures] == values
 
+    @pytest.mark.sample
     def test_a_large_value_and_argument_travel(self, master: pymw.Master) -> None:
         data = os.urandom(1 << 20) * 24
         assert master.submit(same, data).result(SOON) == data
@@ -141,6 +143,7 @@ class Transport(HardEnds, LongTasks, Files):
 
     # Exceptions.
 
+    @pytest.mark.sample
     def test_an_exception_has_its_type_message_and_remote_traceback(self, master: pymw.Master) -> None:
         error = master.submit(fail, "the reason").exception(SOON)
         assert type(error) is KeyError and error.args == ("the reason",)
@@ -165,6 +168,7 @@ class Transport(HardEnds, LongTasks, Files):
     # What a task prints.
 
     @pytest.mark.needs("own_streams")
+    @pytest.mark.sample
     def test_each_task_has_its_own_stdout_and_stderr(self, master: pymw.Master) -> None:
         futures = [master.submit(say, number) for number in range(min(50, self.many))]
         for number, future in enumerate(futures):
@@ -197,6 +201,7 @@ class Transport(HardEnds, LongTasks, Files):
         (tmp_path / "go").touch()
         futures[long].result(SOON)
 
+    @pytest.mark.sample
     def test_many_tasks_run_exactly_once_each(self, master: pymw.Master, tmp_path: Path) -> None:
         log = tmp_path / "log"
         log.touch()
@@ -204,6 +209,7 @@ class Transport(HardEnds, LongTasks, Files):
         assert [future.result(SOON) for future in futures] == list(range(self.many))
         assert sorted(map(int, log.read_text().split())) == list(range(self.many))
 
+    @pytest.mark.sample
     def test_map_gives_values_in_order(self, master: pymw.Master) -> None:
         assert list(master.map(same, range(self.many), timeout=SOON)) == list(range(self.many))
 
@@ -244,6 +250,7 @@ class Transport(HardEnds, LongTasks, Files):
         assert [value.stdout for value in lines] == ["a-1.00\n", "b-2.35\n"]
 
     @pytest.mark.needs("takes_files", "own_processes")
+    @pytest.mark.sample
     def test_modules_of_one_s_own_are_sent(self, master: pymw.Master, tmp_path: Path) -> None:
         (tmp_path / "pymw_test_helper.py").write_text("def twice(x):\n    return 2 * x\n")
         with_module = master.options(modules=[tmp_path / "pymw_test_helper.py"])
@@ -279,6 +286,7 @@ class Transport(HardEnds, LongTasks, Files):
         eventually(lambda: master.status()["interface"]["num_active_workers"] == 0)
 
     @pytest.mark.needs("stops_tasks")
+    @pytest.mark.sample
     def test_closing_during_work_leaves_no_process(self, tmp_path: Path) -> None:
         interface = self.make(2)
         master = pymw.Master(interface)

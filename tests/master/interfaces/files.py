@@ -82,6 +82,7 @@ class Files:
     """A part of Conformance."""
 
     @pytest.mark.needs("takes_files", "own_processes")
+    @pytest.mark.sample
     def test_files_come_back_that_the_program_has_asked_for(self, master, tmp_path):
         asking = master.options(outputs=["*.csv", "plots/"])
         futures = [asking.submit(leave_files, seed, seed == 2) for seed in range(3)]
@@ -156,6 +157,7 @@ class Files:
         assert future.result(SOON) == ("ran well\n", 1e9)
 
     @pytest.mark.needs("takes_files", "own_processes")
+    @pytest.mark.sample
     def test_a_large_input_file_is_read_where_it_is(self, master, tmp_path, monkeypatch):
         monkeypatch.setattr("pymw.programs.bundles.data_files.LARGE", 1000)
         (tmp_path / "large 1.bin").write_bytes(b"large" * 1000)

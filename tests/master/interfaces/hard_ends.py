@@ -78,6 +78,7 @@ class HardEnds:
                 assert future.result(SOON) == number
 
     @pytest.mark.needs("survives_death", "own_streams")
+    @pytest.mark.sample
     def test_the_last_words_of_a_task_that_died_are_kept(self, master: pymw.Master) -> None:
         future = master.submit(die, "exit")
         future.exception(SOON)
@@ -91,6 +92,7 @@ class HardEnds:
 
     # Stopping.
 
+    @pytest.mark.sample
     def test_a_waiting_task_is_cancelled_and_never_runs(self, narrow: pymw.Master, tmp_path: Path) -> None:
         blocker = narrow.submit(wait_for, tmp_path / "go")
         waiting = [narrow.submit(touch, tmp_path / str(number)) for number in range(5)]
@@ -106,6 +108,7 @@ class HardEnds:
         assert len(ran) <= (0 if self.stops_tasks else 1)
 
     @pytest.mark.needs("stops_tasks")
+    @pytest.mark.sample
     def test_a_running_task_is_cancelled_and_its_process_is_gone(
         self, narrow: pymw.Master, tmp_path: Path
     ) -> None:
@@ -124,6 +127,7 @@ class HardEnds:
         eventually(lambda: not is_alive(pid))
 
     @pytest.mark.needs("stops_tasks")
+    @pytest.mark.sample
     def test_a_time_limit_ends_a_task(self, master: pymw.Master, tmp_path: Path) -> None:
         master.submit(same, 1).result(SOON)
         started = time.monotonic()
@@ -141,6 +145,7 @@ class HardEnds:
         futures = [narrow.options(timeout=5).submit(nap, 1.0) for _ in range(6)]
         assert [future.result(SOON) for future in futures] == [1.0] * 6
 
+    @pytest.mark.sample
     def test_a_failed_task_is_tried_again(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(retries=3).submit(fail_times, tmp_path, 2)
         assert future.result(SOON) == 2

@@ -62,6 +62,7 @@ class LongTasks:
     needs: Any
 
     @pytest.mark.needs("hears")
+    @pytest.mark.sample
     def test_a_running_task_is_heard(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
         expected = [State(0, 0.0), {"step": 0}, State(1, 0.5), {"step": 1}]

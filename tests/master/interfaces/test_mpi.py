@@ -54,6 +54,7 @@ def as_root() -> Iterator[None]:
         yield
 
 
+@pytest.mark.sampled
 class TestMPI(Shared, Conformance):
     survives_death = False
     stops_tasks = False

@@ -19,13 +19,13 @@ from pymw.interfaces.multicore import MulticoreInterface, launching, loop
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 
-from tests.master.interfaces.conformance import Conformance
+from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, eventually, is_alive, read, wait_for
 
 pytestmark = pytest.mark.slow
 
 
-class TestMulticore(Conformance):
+class TestMulticore(Shared, Conformance):
     def make(self, workers: int) -> Interface:
         return MulticoreInterface(workers)
 

@@ -71,7 +71,9 @@ class ArgumentError(FunctionError):
 class InterfaceError(PyMWError):
     """An interface cannot be used, or failed.
 
-    details: more information, such as the exception of the engine behind the interface; "" if there is none.
+    Attributes:
+        details: More information, such as the exception of the engine behind the interface; "" if there is
+            none.
     """
 
     def __init__(self, message: str, details: str = "") -> None:
@@ -134,7 +136,9 @@ class ResultLost(TaskError):
 class ResultsDisagree(ResultLost):
     """Several computers have done the task, and too few of their results agree.
 
-    values: each computer's return value or exception. computers: their numbers in the project.
+    Attributes:
+        values: Each computer's return value or exception.
+        computers: Their numbers in the project.
     """
 
     def __init__(self, message: str, values: Sequence[object] = (), computers: Sequence[str] = ()) -> None:
@@ -152,9 +156,10 @@ TRUSTED_ADVICE = (
 class UntrustedResult(TaskError):
     """An untrusted computer's answer contains more than plain data, is damaged, or is too large.
 
-    asked: the class, function or attribute that it asks for; "" if it is damaged or too large. data: the
-    received bytes, for pymw.results.read_untrusted(data, allow=[...]). raised: the exception that the task
-    raised, as far as it could be read.
+    Attributes:
+        asked: The class, function or attribute that it asks for; "" if it is damaged or too large.
+        data: The received bytes, for pymw.results.read_untrusted(data, allow=[...]).
+        raised: The exception that the task raised, as far as it could be read.
     """
 
     raised: BaseException | None = None
@@ -168,7 +173,9 @@ class UntrustedResult(TaskError):
 class CommandFailed(TaskError):
     """A program ended with an exit status other than 0.
 
-    returncode: its exit status, or -N if signal N killed it. stdout, stderr: its output.
+    Attributes:
+        returncode: Its exit status, or -N if signal N killed it.
+        stdout, stderr: Its output.
     """
 
     returncode: int = 1

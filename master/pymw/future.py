@@ -36,7 +36,8 @@ log = logging.getLogger("pymw")
 PENDING, RUNNING, FINISHED = "PENDING", "RUNNING", "FINISHED"
 CANCELLED = "CANCELLED_AND_NOTIFIED"  # concurrent.futures' name for "cancelled, and all who wait know it"
 
-# Guards the making of conditions, and settling without one. Held for some instructions, never while waiting.
+# One lock for all futures guards their states and the creation of their conditions. Never wait while holding
+# it, and take a future's condition first.
 _making = threading.Lock()
 _nothing = Ending(ending.LOST)
 _OPEN = (PENDING, RUNNING)
@@ -132,7 +133,7 @@ class Future(concurrent.futures.Future[T]):
                 self.__made_callbacks = []
             return self.__made_callbacks
 
-    # Questions about the task.
+    # The state of the task.
 
     @property
     def stdout(self) -> str:
@@ -239,10 +240,7 @@ class Future(concurrent.futures.Future[T]):
         return super().result()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        """Return the exception that `result` would raise, None if there is a value.
-
-        Waits as `result` does.
-        """
+        """Wait like `result`, and return the exception that it would raise; None if there is a value."""
         if self._state == FINISHED:
             return self._exception
         try:
@@ -270,7 +268,7 @@ class Future(concurrent.futures.Future[T]):
     # For the code that runs the task.
 
     def run(self, worker: Any = None, moment: float | None = None) -> bool:
-        """Note that a worker takes it; returns False if it is over already."""
+        """Mark the task as running on a worker; return False if it has ended already."""
         with _making:
             if self._state not in (PENDING, RUNNING):
                 return False
@@ -280,16 +278,16 @@ class Future(concurrent.futures.Future[T]):
         return True
 
     def wait_again(self) -> bool:
-        """Note that it waits for another attempt; returns False if it is over already."""
+        """Mark the task as waiting for another attempt; return False if it has ended already."""
         with _making:
             if self._state not in (PENDING, RUNNING):
                 return False
             self._state = PENDING
-        self.worker = None  # or an interface would take it for the one who has to do it
+        self.worker = None  # otherwise the interface would pin the next attempt to this worker
         return True
 
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
-        """Give it its value or exception, and tell all who wait; returns False if it has ended already."""
+        """Set the value or exception, and wake all waiters; return False if the task has ended already."""
         if not self._end(FINISHED, value, error, end):
             return False
         self._call_back()
@@ -321,7 +319,7 @@ class Future(concurrent.futures.Future[T]):
         return True
 
     def _call_back(self) -> None:
-        """Call what waits for the end, which may raise anything that is not an Exception."""
+        """Run the callbacks. Their Exceptions are logged, but KeyboardInterrupt and the like propagate."""
         try:
             if self.__made_callbacks is not None:
                 self._invoke_callbacks()  # type: ignore[attr-defined]
@@ -350,7 +348,7 @@ class Future(concurrent.futures.Future[T]):
 
 
 def _renew_lock() -> None:
-    """In a fork of this program: a thread that is not there may have held it."""
+    """Replace the lock in a fork: another thread of the parent may have held it."""
     global _making  # noqa: PLW0603
     _making = threading.Lock()
 
@@ -360,9 +358,10 @@ if hasattr(os, "register_at_fork"):
 
 
 class Owner:
-    """Answers a future's questions about itself: the dispatcher of the master that made it.
+    """The methods that a future needs from its dispatcher.
 
-    shows_output: whether the program shows what a task has printed when the task ends.
+    Attributes:
+        shows_output: Whether the program shows a task's output when the task ends.
     """
 
     shows_output = False
@@ -375,7 +374,7 @@ class Owner:
         return 0.0
 
     def why(self, task: Future[Any]) -> str:
-        """Return why a task has not ended; "" if there is nothing to say."""
+        """Return why a task has not ended; "" if that is unknown."""
         return ""
 
     def output(self, task: Future[Any]) -> tuple[str, str]:
@@ -383,7 +382,7 @@ class Owner:
         return "", ""
 
     def reports(self, task: Future[Any], known: Reports) -> list[Any]:
-        """Return what a task has reported. known: what it had the last time."""
+        """Return a task's reports, reusing those that are `known`."""
         return []
 
     def place(self, task: Future[Any]) -> Path:
@@ -405,11 +404,7 @@ class Reports:
         self._is_complete = False
 
     def more(self, records: bytes, read: Callable[[bytes], Any]) -> list[Any]:
-        """Add the new reports, and return all values.
-
-        Args:
-            records: see pymw_worker/reports.py. read: turns pickled bytes into a value.
-        """
+        """Add the new reports in `records` (pymw_worker/reports.py), and return all values."""
         with self._lock:
             if records and not self._is_complete:
                 for number, data in reports.unpack(records, self._last):

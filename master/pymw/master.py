@@ -139,12 +139,10 @@ class Master(concurrent.futures.Executor):
         return dispatcher
 
     def options(self, **changes: Unpack[TaskOptions]) -> Master:
-        """Return the same master with other options for what is submitted through it.
+        """Return the same master with other options for the tasks that are submitted through it.
 
-            quick = master.options(timeout=60, retries=2)
-            future = quick.submit(simulate, seed)
-
-        Closing one closes both. Raises TypeError or ValueError for options that make no sense.
+        For example, `master.options(timeout=60, retries=2).submit(simulate, seed)`. Closing one closes both.
+        Raises TypeError or ValueError for invalid options.
         """
         other = object.__new__(type(self))
         other.__dict__.update(self.__dict__)
@@ -298,8 +296,8 @@ class Master(concurrent.futures.Executor):
     def for_many_calls(self, shares_jobs: bool = True) -> Master:
         """Return the same master for many calls of one function, as `map` submits them.
 
-        All of them use the same code bundle, even if the program changes something in the meantime.
-        shares_jobs: whether several of them may be in one job of a volunteer's.
+        All use the same code bundle, even if the program changes something in the meantime. With
+        `shares_jobs`, several may go into one volunteer's job.
         """
         other = self.options()
         other._functions = UserFunctions(
@@ -320,14 +318,11 @@ class Master(concurrent.futures.Executor):
         return False
 
     def _keeps_variables(self) -> bool:
-        """Return whether workers put their own variables in place for each task: then each call is one."""
+        """Return whether each call must be a task, because workers set its variables anew."""
         return False
 
     def _may_chunk(self) -> bool:
-        """Return whether a task may hold several calls.
-
-        Not where limits are for each call, or each is kept.
-        """
+        """Return whether a task may hold several calls: not if each has its own limits, or is saved."""
         return self._run is None and not (
             self._options.timeout or self._options.retries or self._options.portable or self._options.outputs
         )
@@ -335,7 +330,7 @@ class Master(concurrent.futures.Executor):
     def as_completed(
         self, futures: Iterable[Future[T]], timeout: float | None = None
     ) -> Iterator[concurrent.futures.Future[T]]:
-        """Return the futures as they end; concurrent.futures.as_completed."""
+        """Yield the futures as they end, like concurrent.futures.as_completed."""
         return concurrent.futures.as_completed(futures, checks.waiting_time("timeout", timeout))
 
     def wait(self, timeout: float | None = None) -> bool:
@@ -352,17 +347,11 @@ class Master(concurrent.futures.Executor):
         return True
 
     def status(self) -> dict[str, Any]:
-        """Return how many tasks wait, run, have finished, failed, were cancelled.
-
-        And what the interface says.
-        """
+        """Return the numbers of tasks in each state, and the interface's own status."""
         return {**self._dispatcher.state(), "interface": self._interface.get_status()}
 
     def why(self) -> str:
-        """Return why tasks have not ended: a line for each kind of reason; "" if all have.
-
-        Future.state says it of one task.
-        """
+        """Return why tasks have not ended, a line for each kind of reason. Future.state explains one task."""
         return self._dispatcher.why_all()
 
     def cancel(self) -> None:

@@ -135,10 +135,13 @@ class PyMW_Master(Master):
     ) -> tuple[PyMW_Task | None, Any]:
         """Return a task that has ended, and its value.
 
-        task: the wanted task, a list of which any will do, or None for any that was not returned yet.
-        blocking: wait for it; otherwise (None, None) is returned if none has ended yet. Raises TaskException
-        if the task failed, with the worker's traceback in its text, if a task was never submitted, and if all
-        results have been returned; also the exception that a user's interface reported for the task.
+        Raises TaskException if the task failed (with the worker's traceback in its text) or was never
+        submitted, or if all results have been returned. The exception that a user's interface reported is
+        raised as it is.
+
+        Args:
+            task: The wanted task, a list of which any will do, or None for any that was not returned yet.
+            blocking: Whether to wait; otherwise (None, None) is returned if none has ended yet.
         """
         ended = self._tasks.next(self._tasks.checked(task), blocking)
         if ended is None:

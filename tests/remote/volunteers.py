@@ -18,7 +18,7 @@ from tests.bench.slot import Slot
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
 _PAUSE = 0.05  # seconds between requests
-_PATIENCE = 20.0  # seconds that the worker has to stop a task
+_STOP_TIMEOUT = 20.0  # seconds that the worker has to stop a task
 _WORKUNIT = re.compile(r"<workunit>\n(.*?)</workunit>", re.DOTALL)
 _REFERENCE = re.compile(r"<file_name>(.*?)</file_name>\s*<open_name>(.*?)</open_name>")
 
@@ -70,7 +70,7 @@ class Worker(FakeVolunteer):
         task = self._running
         if task not in self.tasks:  # the project has aborted it
             self._slot.cancel()
-            answer = self._answers.get(timeout=_PATIENCE)
+            answer = self._answers.get(timeout=_STOP_TIMEOUT)
         else:
             try:
                 answer = self._answers.get(timeout=_PAUSE)

@@ -60,7 +60,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _parser(first_word: str) -> argparse.ArgumentParser:
-    """Return a parser that knows the command with this name; all commands for any other word."""
+    """Return a parser for the command with this name, or for all if there is no such command.
+
+    Each command sets `command`, a function that takes the options and returns the exit status.
+    """
     parser = command.Parser(prog="pymw", description=DESCRIPTION, epilog=EXAMPLES)
     command.add_version(parser)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)

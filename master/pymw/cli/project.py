@@ -25,11 +25,7 @@ examples:
 
 
 def add_to(commands: Any) -> None:
-    """Add the command `project` to a command line.
-
-    commands: what argparse's add_subparsers returned. Each command sets `command`, a function that takes the
-    options and returns the exit status, and may raise PyMWError.
-    """
+    """Add the command `project` to the subparsers of `pymw`."""
     project = commands.add_parser(
         "project", help="run a BOINC project", description=DESCRIPTION, epilog=EXAMPLES
     )

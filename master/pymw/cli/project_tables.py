@@ -18,7 +18,7 @@ _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", 
 
 
 def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str = "") -> None:
-    """Print a project's status. delay: why no tasks are being sent."""
+    """Print a project's status; `delay` says why no tasks are being sent."""
     print(f"{settings.name}  {settings.url}")
     unfinished = counts.workunits - counts.succeeded - counts.failed
     print(

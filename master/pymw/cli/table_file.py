@@ -30,10 +30,7 @@ GUESSED = "{} is not UTF-8, and was read as Windows-1252: set --encoding if that
 
 @dataclass(frozen=True)
 class Table:
-    """The wanted columns of a table.
-
-    rows: a dictionary by the wanted names for each row. note: what the user should know about the reading.
-    """
+    """The wanted columns of a table: a dictionary for each row, and warnings for the user in `note`."""
 
     rows: list[dict[str, str]]
     note: str = ""
@@ -49,10 +46,8 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
     """Return the columns with these names, in any order and below any title.
 
     Names are compared case-insensitively, and punctuation counts as "_". Cells are returned as text,
-    unchanged; only in columns of numbers a decimal comma becomes a point.
-
-    encoding: "" detects it. decimal: "," or "."; "" detects it. Raises ArgumentError that names the line and
-    the remedy; OSError.
+    unchanged, except that a decimal comma in a column of numbers becomes a point. An empty `encoding` or
+    `decimal` is detected. Raises ArgumentError that names the line and the remedy; OSError.
     """
     text, note = decoded(path, path.read_bytes(), encoding)
     separator = _SEPARATOR.match(text)
@@ -90,7 +85,7 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
 
 
 def is_plain(start: bytes) -> bool:
-    """Return whether a file that begins like this has ASCII's line endings: it is no UTF-16 or workbook."""
+    """Return whether a file that begins like this can be split at line feeds: not UTF-16 or a workbook."""
     return b"\0" not in start and not start.startswith(
         (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, *_WORKBOOKS)
     )
@@ -210,7 +205,7 @@ def _decimals_in(lines: Sequence[_Line]) -> set[str]:
 def _plain(path: Path, name: str, cells: list[str], sure: set[str], delimiter: str) -> list[str]:
     """Return the cells of a column, with numbers in the form that programs read.
 
-    sure: the decimal separators elsewhere in the table. Raises ArgumentError if the column is ambiguous.
+    `sure` has the decimal separators of the other columns. Raises ArgumentError if this one is ambiguous.
     """
     marks = _marks(cells)
     numbers = _ungrouped(cells)

@@ -61,10 +61,7 @@ _HOPELESS = (ending.UNLOADABLE, ending.UNRETURNABLE, ending.UNREAD)
 
 
 class Settler(Owner):
-    """Settles the tasks of one master.
-
-    counts: how many tasks were submitted, have finished, have failed, and were cancelled.
-    """
+    """Settles the tasks of one master, and keeps their `counts` by outcome."""
 
     def __init__(self) -> None:
         self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
@@ -110,20 +107,26 @@ class Settler(Owner):
                 self._all_settled()
 
     def _all_settled(self) -> None:
-        """With the lock held: called when no task is left."""
+        """Called, with the lock held, when no task is left."""
 
 
 class Dispatcher(Settler):
     """Runs the tasks of one master on one interface.
 
-    match: chooses a task and a worker from the lists of both, like the original's scheduler_func; None: the
-    next task goes to any worker. files: keeps the output files of tasks; None for the default folder.
-    keeps_running: whether a task counts as running as soon as the interface has it.
+    Attributes:
+        keeps_running: Whether a task counts as running as soon as the interface has it.
     """
 
     def __init__(
         self, interface: Interface, match: Match | None = None, files: OutputFiles | None = None
     ) -> None:
+        """Open the interface, and start the thread.
+
+        Args:
+            match: Chooses a task and a worker, like the original's scheduler_func. None: the next task goes
+                to any worker.
+            files: Keeps the output files of tasks; None for the default folder.
+        """
         super().__init__()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
@@ -182,7 +185,7 @@ class Dispatcher(Settler):
             return {"waiting": len(self._queue), "running": len(self._running), **self.counts}
 
     def delay(self) -> str:
-        """Return the fixable reasons why tasks are waiting, as of the interface's last look."""
+        """Return the fixable reasons why tasks are waiting, as of the interface's last check."""
         return self._interface.delay()
 
     def why_all(self) -> str:
@@ -387,11 +390,11 @@ class Dispatcher(Settler):
             task.bundle = self._folders.placed(task.bundle, options, work if work.shares_jobs else None)
 
     def announce(self, tasks: list[Task]) -> list[Task]:
-        """Called with tasks before the interface gets them; returns those that the interface must start."""
+        """Prepare for the start of these tasks; return those that the interface does not have yet."""
         return tasks
 
     def keep(self, settled: list[Settled]) -> None:
-        """Called with tasks that have ended; makes sure that they are settled."""
+        """Settle tasks that have ended; a run saves them first."""
         self.settle(settled)
 
     def _all_settled(self) -> None:
@@ -431,7 +434,7 @@ class Dispatcher(Settler):
             self.close()
 
     def _turn(self) -> None:
-        """Start what can be started, end what is late, and wait until there is more to do."""
+        """Start the tasks that have room, stop overdue ones, and sleep until there is more to do."""
         wakeups = self._wakeups
         try:
             began = self._start_matched() if self._match else self._start_next()

@@ -40,7 +40,7 @@ _MAX_NAMES = 20
 
 
 def take_missed(end: Ending) -> list[str]:
-    """Remove the paths that a task has looked for in vain from its stderr, and return them."""
+    """Remove the paths that a task failed to find from its stderr, and return them."""
     missed = _MISSED.findall(end.stderr)
     end.stderr = _MISSED.sub("", end.stderr)
     return missed[:_MAX_NAMES]
@@ -98,7 +98,7 @@ def _line(option: str, values: list[str], as_flags: bool) -> str:
 
 
 def _named_by(error: BaseException | None) -> list[str]:
-    """Return what may be the paths that an exception could not open."""
+    """Return the words of an exception that may be paths which could not be opened."""
     name = getattr(error, "filename", None) if type(error) in (FileNotFoundError, PermissionError) else None
     if isinstance(name, str | PurePath):
         return [os.fspath(name)]
@@ -111,7 +111,7 @@ def _named_by(error: BaseException | None) -> list[str]:
 
 
 def _candidates(name: str) -> list[Path]:
-    """Return what a task's path may mean here: an absolute one may begin with the task's folder."""
+    """Return the local paths that a task's path may mean: an absolute one may begin with its folder."""
     parts = PurePosixPath(name.replace("\\", "/")).parts
     if not PurePath(name).is_absolute() and not re.match(r"/|\w:", name):
         return [Path(*parts)]
@@ -169,7 +169,7 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool) -> str:
 
 
 def _to_send(path: Path) -> str:
-    """Return a file's folder, as the task needs its neighbours next; never a folder with everything."""
+    """Return a file's folder, as the task will need its neighbours too, unless that is home or the like."""
     if relative := relative_name(str(path)):
         path = Path(relative.partition("/")[0])
     elif path.is_file():

@@ -48,8 +48,9 @@ class OutputFiles:
     def __init__(self, folder: Path, number: Callable[[Task], int] | None = None) -> None:
         """Create nothing before a task needs it.
 
-        folder: for all files. number: returns a task's number in its run, where an existing folder is
-        replaced. None: tasks are counted, starting after the existing folders, and no folder is replaced.
+        Args:
+            number: Returns a task's number in its run; an existing folder of that number is replaced. None:
+                tasks are numbered after the existing folders.
         """
         self.folder = folder
         with contextlib.suppress(FileNotFoundError):  # the program's current folder may have been removed
@@ -68,7 +69,7 @@ class OutputFiles:
         self._writing = threading.Lock()
 
     def count(self, task: Task) -> None:
-        """Give a task its number, in order of submission; or with in_place the program's current folder."""
+        """Number a task in order of submission; with in_place, record the current folder instead."""
         if task.options.in_place:
             self._homes[task] = Path.cwd()
         elif self._number is None:
@@ -170,7 +171,7 @@ class OutputFiles:
         self._writers.update(dict.fromkeys((end.files or {}).values(), ref(task)))
 
     def drop(self, task: Task, end: Ending | None = None) -> None:
-        """Remove the files of an attempt that does not count. end: the result of `keep`, if it was called."""
+        """Remove the files of a discarded attempt. If `keep` was called, pass its result as `end`."""
         with self._lock:
             place = self._places.pop(task, None)
         if place is not None:

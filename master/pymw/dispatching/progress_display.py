@@ -33,7 +33,7 @@ Delay = Callable[[], str]
 
 
 class _Bars(Progress):
-    """Bars, and below them what tasks wait for."""
+    """A progress bar, and below it why tasks are waiting."""
 
     delay = ""
 
@@ -44,10 +44,7 @@ class _Bars(Progress):
 
 
 class _Follower:
-    """A thread that draws the counts of a master again and again, until `stop`.
-
-    delay: returns the fixable reasons why tasks are waiting.
-    """
+    """A thread that redraws the counts of a master, and why its tasks wait, until `stop`."""
 
     def __init__(self, state: State, delay: Delay, period: float) -> None:
         self._state = state
@@ -58,7 +55,7 @@ class _Follower:
         self._thread.start()
 
     def stop(self) -> None:
-        """Draw no more."""
+        """Stop drawing."""
         self._stopping.set()
         self._thread.join()
 
@@ -70,7 +67,7 @@ class _Follower:
         raise NotImplementedError
 
     def _counts(self) -> tuple[int, dict[str, int], str]:
-        """Return how many tasks have ended, all counts, and what the others wait for."""
+        """Return the number of ended tasks, all counts, and why the other tasks wait."""
         state = self._state()
         ended = state["finished"] + state["failed"] + state["cancelled"]
         delay = visible(self._delay()) if ended < state["submitted"] else ""
@@ -109,10 +106,7 @@ class Display(_Follower):
 
 
 class NotebookBar(_Follower):
-    """A progress bar below a notebook's cell, in any program that shows notebooks.
-
-    show: IPython's `display`.
-    """
+    """A progress bar below a notebook's cell, drawn through IPython's `display`."""
 
     def __init__(self, state: State, show: Callable[..., Any], delay: Delay = str) -> None:
         self._began = time.monotonic()
@@ -140,7 +134,7 @@ class NotebookBar(_Follower):
 
 
 class Lines(_Follower):
-    """The same as a line every few seconds, for logs and pipes; nothing if all is done before the first."""
+    """A line of progress every few seconds, for logs and pipes. Short programs print none."""
 
     def __init__(self, state: State, delay: Delay = str) -> None:
         self._last = ""
@@ -156,16 +150,13 @@ class Lines(_Follower):
 
 
 def _more(state: dict[str, int], before: str = "") -> str:
-    """Return what is noteworthy besides."""
+    """Return the numbers of running, failed and cancelled tasks that are not 0."""
     parts = [f"{state[name]} {name}" for name in ("running", "failed", "cancelled") if state[name]]
     return before + ", ".join(parts) if parts else ""
 
 
 def start(state: State, delay: Delay = str) -> Display | NotebookBar | Lines:
-    """Begin to show the counts of a master: as a bar in a notebook or on a terminal, else as lines on stderr.
-
-    delay: returns the fixable reasons why tasks are waiting; "" if there are none.
-    """
+    """Start showing a master's progress: as a bar in a notebook or terminal, else as lines on stderr."""
     console = Console(file=sys.stderr)
     if console.is_jupyter:
         from IPython.display import display  # noqa: PLC0415  it is there, as this is a notebook

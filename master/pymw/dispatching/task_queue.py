@@ -75,17 +75,17 @@ class Limits:
     def __init__(self) -> None:
         self._heap: list[tuple[float, int, int, ref[Task]]] = []
         self._numbers = count()
-        self._most = _FEW  # entries before those of ended tasks are removed
+        self._cleanup_at = _FEW  # entries before those of ended tasks are removed
         self._clock, self._looked = 0.0, time.monotonic()
 
     def watch(self, task: Task, seconds: float) -> None:
         """Start the time limit of a task."""
         if not self._heap:  # the clock has not been running
             self._looked = time.monotonic()
-        if len(self._heap) >= self._most:
+        if len(self._heap) >= self._cleanup_at:
             self._heap = [entry for entry in self._heap if _runs(entry)]
             heapq.heapify(self._heap)
-            self._most = max(_FEW, 2 * len(self._heap))
+            self._cleanup_at = max(_FEW, 2 * len(self._heap))
         heapq.heappush(self._heap, (self._now() + seconds, next(self._numbers), task.attempts, ref(task)))
 
     def expired(self) -> list[Task]:

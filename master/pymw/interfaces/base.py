@@ -39,9 +39,9 @@ class Listener(Protocol):
         """Report that `room` may return more than before."""
 
     def note(self, handles: list[tuple[Task, str]]) -> None:
-        """Save texts by which `adopt` can find tasks again; in a run they are on the disk on return.
+        """Save handles by which `adopt` finds tasks again; in a run they are on the disk on return.
 
-        To be called in `start`, before any action that must not be repeated. Raises RunError.
+        Call it in `start`, before any action that must not be repeated. Raises RunError.
         """
 
 
@@ -128,26 +128,26 @@ class Interface(OriginalMethods, ABC):
         """
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
-        """Take over tasks that an earlier program of the same run started, and that have not ended.
+        """Take over unfinished tasks that an earlier program of the same run started.
 
-        tasks: each with its last text from `note`, "" if there is none; the program may have ended before it
-        really started that work. Returns the tasks whose end will be reported as if they had been started
-        now; the others are passed to `start`. For interfaces whose work outlives the program.
+        For interfaces whose work outlives the program. Returns the tasks whose end it will report; the others
+        are passed to `start`.
+
+        Args:
+            tasks: Each with its last handle from `note`, or "". The program may have died before it really
+                started that work.
         """
         return []
 
     def detach(self, wanted: Callable[[], Collection[str]]) -> None:
         """Close, but leave a run's unfinished work in place, so that a later program can `adopt` it.
 
-        wanted: returns that work's texts from `note`, once no more tasks are reported as ended.
+        Call `wanted` for that work's handles, once no more tasks are reported as ended.
         """
         self.close()
 
     def withdraw(self, left: Collection[str]) -> None:
-        """Stop work that earlier programs left, by its texts from `note`.
-
-        Called instead of `open`.
-        """
+        """Stop the work with these handles, which earlier programs left. Called instead of `open`."""
 
     @abstractmethod
     def cancel(self, task: Task) -> None:
@@ -182,10 +182,7 @@ class Interface(OriginalMethods, ABC):
         return work.pack_one(args)
 
     def job_limits(self, options: Options) -> tuple[float, int]:
-        """Return the target run time of a job with several calls in seconds, and its value's maximum bytes.
-
-        options: of its tasks. 0 bytes: unlimited.
-        """
+        """Return the target seconds of a job with several calls, and its value's maximum bytes (0: any)."""
         return self.job_seconds, 0
 
     def compares_results(self) -> bool:
@@ -231,17 +228,11 @@ class Interface(OriginalMethods, ABC):
         return [None] if self.room() > 0 else []
 
     def no_match(self) -> bool:
-        """Handle that no task fits any available worker.
-
-        Returns whether to check again at once, in simulated time.
-        """
+        """Called when no task fits an available worker. Return True to be asked again at once."""
         return False
 
     def no_task(self) -> bool:
-        """Handle that no task is waiting.
-
-        Returns whether to check again at once, because simulated time has advanced.
-        """
+        """Called when no task is waiting. Return True to be asked again at once, as in simulated time."""
         return False
 
     def get_status(self) -> dict[str, Any]:

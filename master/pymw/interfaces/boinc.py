@@ -38,7 +38,7 @@ from pymw.tasks.options import Options
 
 __all__ = ["BOINCInterface", "Manager"]
 
-_MOST_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
+_MAX_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
 _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
 _STATUS_SECONDS = 2.0  # seconds between checks of who works on what
 _JOBS_PER_STATUS = 500
@@ -190,7 +190,7 @@ class BOINCInterface(Interface):
 
     def room(self) -> int:
         """Return how many more jobs the project can have."""
-        return 0 if self._backend.is_full() else _MOST_JOBS - len(self._names)
+        return 0 if self._backend.is_full() else _MAX_JOBS - len(self._names)
 
     def job_limits(self, options: Options) -> tuple[float, int]:
         """Return the limits from the options and set_boinc_args."""

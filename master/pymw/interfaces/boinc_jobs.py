@@ -39,7 +39,7 @@ _OVERHEAD = 1 << 20  # bytes of a result file besides its value
 
 
 class Refusals:
-    """Knows the features of one project. One thread may use it."""
+    """Checks tasks against the features of one project. Not thread-safe."""
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
@@ -57,8 +57,11 @@ class Refusals:
     ) -> PyMWError | None:
         """Return why a task is refused; None if it is not. Warn once if few volunteers can run it.
 
-        min_quorum: results that must agree. outputs: patterns of its output files. runtime: where it runs.
-        brings_python: whether its Python is a layer.
+        Args:
+            min_quorum: Results that must agree.
+            outputs: Patterns of its output files.
+            runtime: Where it runs.
+            brings_python: Whether its Python is a layer.
         """
         if outputs and not self._backend.sends_files():
             return InterfaceError(
@@ -147,7 +150,7 @@ class RunTimes:
         self._lock = threading.Lock()
 
     def note(self, bundle: str, seconds: float) -> None:
-        """Record a task that has ended. bundle: digest of its code bundle."""
+        """Record the run time of a task, by the digest of its code bundle."""
         with self._lock:
             tasks, mean = self._means.get(bundle, (0, 0.0))
             tasks = min(tasks + 1, _LAST)
@@ -167,8 +170,7 @@ def rounded(seconds: float) -> float:
 def agreeing(comparison: Comparison, agree: Function, limit: int, read: Reader) -> str:
     """Return the name of the first earlier result that a result agrees with; "" if there is none.
 
-    limit: maximum bytes of a result. read: reads an untrusted value. Exceptions agree if they are equal,
-    without a call of the function. Output files must be equal.
+    Exceptions agree only if they are equal, without a call of `agree`. Output files must be equal, too.
     """
     value, error = results.value_of(read_ending(comparison.file, None, limit), read)
     if isinstance(error, UntrustedResult) and error.asked and comparison.earlier:
@@ -197,7 +199,7 @@ class JobMaker:
     """
 
     def __init__(self, backend: Backend, key: task_keys.TaskKey | None, arguments: str) -> None:
-        """arguments: additional ones for the application, on each command line."""
+        """Prepare jobs whose command lines end with `arguments`."""
         self.demand = backend.demand()
         self.agreement: Agreement = agreements.BITWISE
         self.run_times = RunTimes()
@@ -215,7 +217,7 @@ class JobMaker:
     def demand_of(self, task: Task, bundle: CodeBundle, longest: float) -> Demand | PyMWError:
         """Return a task's requirements, or the reason why the project cannot run it.
 
-        longest: maximum seconds of a job with several calls.
+        A job with several calls is estimated to take at most `longest` seconds.
         """
         options = task.options
         agreement = options.agreement or self.agreement
@@ -250,10 +252,7 @@ class JobMaker:
     def make(
         self, name: str, task: Task, bundle: CodeBundle, call: bytes, demand: Demand, live: Live | None
     ) -> Job:
-        """Return the job of a task, and stage its code bundle if it is new. Raises PyMWError.
-
-        live: the messages that the task should send while it runs.
-        """
+        """Return the job of a task, and stage its code bundle if it is new. Raises PyMWError."""
         agreement = task.options.agreement or self.agreement
         plan = self._environments.plan(bundle, task.options)
         if (bundle.digest, plan.fact) not in self._staged:
@@ -314,7 +313,7 @@ class JobMaker:
     def _learned_seconds(
         self, task: Task, bundle: CodeBundle, estimated: float | None, longest: float
     ) -> float | None:
-        """Return how long a task takes, based on earlier ones. estimated: the user's value for one call."""
+        """Return a task's likely run time, from earlier tasks or the user's estimate for one call."""
         seconds, latest = None, task.options.deadline or self.demand.delay_bound
         if isinstance(task, PackedJob):
             seconds, latest = task.seconds(estimated), longest
@@ -346,9 +345,9 @@ def _alike(agreement: Agreement) -> bool | str:
 
 
 def load_key(backend: Backend, path: Path | None) -> task_keys.TaskKey | None:
-    """Load the key that signs the project's tasks; return None if they are not signed.
+    """Load the key that signs tasks from `path`, the project or the default place; None if unsigned.
 
-    path: the key's file; None for the project's key, or the default one. Raises InterfaceError, KeyFileError.
+    Raises InterfaceError, KeyFileError.
     """
     trusted, secret = backend.task_keys()
     if not trusted and path is None:

@@ -15,9 +15,9 @@ log = logging.getLogger("pymw")
 
 
 class LocalCards:
-    """Gives each card to one worker, so that it never has two tasks. One thread at a time may use it.
+    """Gives each card to one of the workers, so that it never has two tasks. Not thread-safe.
 
-    workers: how many there are. python: the program that runs tasks; None for this one.
+    `python` is the program that runs tasks; None for this one.
     """
 
     def __init__(self, workers: int, python: str | None = None) -> None:

@@ -33,10 +33,9 @@ _OPTIONS = (
 
 
 def parse_options(parser: Any = None, args: Sequence[str] | None = None) -> Any:
-    """Add PyMW's options to an optparse or argparse parser, and parse.
+    """Add PyMW's options to an optparse or argparse parser, by default a new one, and parse.
 
-    parser: None for a new one. args: None for the command line's. Returns the pair (options, other
-    arguments). An unknown option ends the program with a short message.
+    Returns (options, other arguments). An unknown option ends the program with a short message.
     """
     if parser is None:
         parser = argparse.ArgumentParser(formatter_class=argparse.ArgumentDefaultsHelpFormatter)

@@ -28,9 +28,10 @@ _LOOK_SECONDS = 60.0  # between two looks for new app versions and new kinds of 
 
 
 class Environments:
-    """The environments of one program's tasks. One thread at a time may use it.
+    """The environments of one program's tasks. Not thread-safe.
 
-    targets: returns the app versions of the project's computers. remedy: the command that builds new ones.
+    `targets` returns the app versions of the project's computers; `remedy` is the command that builds new
+    ones.
     """
 
     def __init__(self, targets: Callable[[], Sequence[Target]], remedy: str) -> None:

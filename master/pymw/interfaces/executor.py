@@ -30,7 +30,7 @@ _LARGE = 1 << 16  # bytes of a code bundle that is not sent with every task
 # What Dask and Parsl raise when a worker has died; not imported, as neither may be there.
 _DEATHS = {"ExecutorlibSocketError", "KilledWorker", "ManagerLost", "WorkerLost"}
 _PAUSE = 1.0  # seconds between looks at a cluster, whose workers come and go
-_WARNING_DELAY = 10.0  # seconds without a worker, after which the program hears of it
+_WARNING_DELAY = 10.0  # seconds without a worker until a warning
 _NO_WORKERS = "the cluster has no workers: see what its batch system says about their jobs"
 
 log = logging.getLogger("pymw")
@@ -49,7 +49,7 @@ class ExecutorInterface(Interface):
     must_start_early = True
 
     def __init__(self, executor: Executor, width: int | None = None) -> None:
-        """width: how many tasks the executor runs at once; None to find out. Raises InterfaceError."""
+        """Use an executor that runs `width` tasks at once; None asks it. Raises InterfaceError."""
         if not callable(getattr(executor, "submit", None)):
             raise InterfaceError(f"{executor!r} is not an executor: it has no submit method")
         if width is not None and checks.whole("width", width, None) < 1:
@@ -64,7 +64,7 @@ class ExecutorInterface(Interface):
         self._tasks: dict[Task, EngineFuture | None] = {}  # None while a task is being handed over
         self._sent: dict[str, int] = {}  # how often each large code bundle was sent, by digest
         self._held: deque[Task] = deque()  # with a time limit, until the executor has nothing that waits
-        self._lives: dict[Task, TaskFeedback | Files] = {}  # by which running tasks are heard
+        self._lives: dict[Task, TaskFeedback | Files] = {}  # progress and reports of running tasks
         self._number = 0  # of the last task
         self._folder: TemporaryFolder | None = None
         self._busy = 0  # calls that the executor has, wanted or not
@@ -80,7 +80,7 @@ class ExecutorInterface(Interface):
             threading.Thread(target=self._watch, name="pymw cluster", daemon=True).start()
 
     def _watch(self) -> None:
-        """Use workers that come later, and say when there are none."""
+        """Follow the cluster's number of workers, and warn when it has none."""
         last = time.monotonic()  # when there was a worker, or nothing to do
         while not self._stopped.wait(_PAUSE):
             try:
@@ -133,7 +133,7 @@ class ExecutorInterface(Interface):
             future.cancel()
 
     def close(self) -> None:
-        """Cancel what waits. The executor is its owner's to shut down."""
+        """Cancel the waiting tasks, but leave the executor open."""
         with self._lock:
             self._closed = True
             self._stopped.set()
@@ -148,7 +148,7 @@ class ExecutorInterface(Interface):
         here.forget(self._key)
 
     def progress(self, task: Task) -> float:
-        """Return what the task says, if it runs on this computer."""
+        """Return the task's progress, if it runs on this computer."""
         live = self._lives.get(task)
         return live.progress if live is not None else 0.0
 
@@ -171,7 +171,7 @@ class ExecutorInterface(Interface):
             self._submit(task)
 
     def _submit(self, task: Task, whole: bool = False) -> None:
-        """Hand a task over. whole: with its code, whatever the processes may have."""
+        """Submit a task; with `whole` including its code, even if the processes should have that."""
         with self._lock:
             if task not in self._tasks:
                 return
@@ -200,7 +200,7 @@ class ExecutorInterface(Interface):
         assert code is not None
         data: bytes | None = code.local
         if len(code.data) > _LARGE and not whole:
-            # Each process keeps it; one that has not got it yet says so.
+            # Each process caches it. One that lacks it raises Missing, and `_done` submits the task again.
             times = self._sent[code.digest] = self._sent.get(code.digest, 0) + 1
             data = code.local if times <= self.width else None
         number, files = self._files_of(task)
@@ -218,7 +218,7 @@ class ExecutorInterface(Interface):
         )
 
     def _files_of(self, task: Task) -> tuple[int, str]:
-        """Return the number of a call, and the path of the files by which its task is heard."""
+        """Return a new number for a call, and the path of the files for its progress and reports."""
         with self._lock:
             if self._folder is None and not self._closed:
                 self._folder = TemporaryFolder()
@@ -228,14 +228,14 @@ class ExecutorInterface(Interface):
         return number, path
 
     def _run_numbered(self, number: int) -> Ending | None:
-        """Runs in a thread of this program, of which the executor has not told."""
+        """Run a task without copying it, when the executor turns out to use threads of this process."""
         task = self._numbered.get(number)
         if task is None or task.call is None:  # it was cancelled
             return None
         return self._run_here(task, pickle.loads(task.call))
 
     def _run_here(self, task: Task, call: tuple[tuple[Any, ...], dict[str, Any]]) -> Ending | None:
-        """Runs in a thread of the pool."""
+        """Run a task in the calling thread of the pool."""
         if not self.listener.started(task, threading.current_thread().name):
             return None
         assert task.work is not None
@@ -243,7 +243,7 @@ class ExecutorInterface(Interface):
         return pool_call.run_in_thread(task.work.function, *call, live)
 
     def _done(self, task: Task, future: EngineFuture) -> None:
-        """Called when the executor is done with a task, in whatever thread it likes."""
+        """Report a task that the executor has finished. Called in any thread."""
         with self._lock:
             self._busy -= 1
         if not future.cancelled() and isinstance(future.exception(), Missing):
@@ -283,7 +283,7 @@ class ExecutorInterface(Interface):
 
 
 def _failure(error: BaseException) -> Ending:
-    """Return the ending of a task that the executor, not the function, has failed."""
+    """Return the ending of a task that failed because of the executor, not its function."""
     if isinstance(error, BrokenExecutor) or type(error).__name__ in _DEATHS:
         message = (
             "a worker process of the executor has died: probably this task or another one crashed, or memory "
@@ -302,7 +302,7 @@ def _refused(error: BaseException) -> Ending:
 
 
 def _has_threads(executor: Executor) -> bool:
-    """Return whether it runs calls in this very process."""
+    """Return whether the executor runs calls in this process and interpreter."""
     if not isinstance(executor, concurrent.futures.ThreadPoolExecutor):
         return False
     interpreters: Any = getattr(concurrent.futures, "InterpreterPoolExecutor", ())
@@ -310,7 +310,7 @@ def _has_threads(executor: Executor) -> bool:
 
 
 def _width_of(executor: Any) -> int:
-    """Return how many calls it runs at once, as far as it tells; else the number of cores."""
+    """Return how many calls the executor runs at once; the number of cores if it doesn't say."""
     workers = _workers_of(executor)
     if workers is not None:
         return workers

@@ -40,11 +40,13 @@ _STOPPING = 10.0  # seconds; the worker first asks the task to end
 
 
 def wasi_program(given: Path | None, folder: Path, packages: tuple[str, ...] = ()) -> Path:
-    """Return the path of the program. Its library is beside it.
+    """Return the path of the wasi runtime's program, beside its library. Raises InterfaceError.
 
-    given: an app version of the runtime for this computer, or the program itself; None: let pymw-package
-    build it, which takes a few minutes the first time. folder: for unpacked files.
-    packages: packages with compiled parts for the program that is built. Raises InterfaceError.
+    Args:
+        given: An app version for this computer, or the program itself. None builds it, which takes a few
+            minutes the first time.
+        folder: Where to unpack an app version.
+        packages: Compiled packages to build in.
     """
     try:
         if given is None:
@@ -81,12 +83,14 @@ class GenericInterface(Interface):
         python_loc: str = sys.executable,
         runtime_loc: str | PathLike[str] | None = None,
     ) -> None:
-        """Make it; workers start when they are needed. Raises InterfaceError for less than one worker.
+        """Create the interface; workers start when they are needed. Raises InterfaceError.
 
-        num_workers: tasks that run at once. python_loc: the Python that runs them. Another version than this
-        program's runs functions that travel as source: portable=True, or the original's modules, dep_funcs.
-        runtime_loc: folder of an app version with the wasi runtime, for tasks with runtime="wasi"; None: the
-        runtime is made when it is first needed.
+        Args:
+            num_workers: How many tasks run at once.
+            python_loc: The Python that runs them. Another version than this program's needs the function's
+                source: portable=True, or the original's modules or dep_funcs.
+            runtime_loc: An app version with the wasi runtime, for runtime="wasi". None builds the runtime on
+                first use.
         """
         if checks.whole("num_workers", num_workers, None) < 1:
             raise InterfaceError(f"the generic interface needs at least one worker, not {num_workers}")
@@ -114,7 +118,7 @@ class GenericInterface(Interface):
         self._folder = TemporaryFolder()
 
     def open(self, listener: Listener) -> None:
-        """Begin to serve. Raises TypeError for a class that cannot be allowed."""
+        """Start serving. Raises TypeError for a class that cannot be allowed."""
         if self.allow:
             self._check  # noqa: B018  numpy is not imported before it is needed
         super().open(listener)
@@ -131,11 +135,11 @@ class GenericInterface(Interface):
         return VolunteerCheck(self.allow)
 
     def room(self) -> int:
-        """Return how many workers have nothing to do."""
+        """Return the number of idle workers."""
         return max(0, len(self._idle) - len(self._waiting))
 
     def get_available_workers(self) -> list[Any]:
-        """Return the numbers of the workers that have nothing to do."""
+        """Return the numbers of the idle workers."""
         with self._lock:
             return list(self._idle)
 
@@ -201,21 +205,18 @@ class GenericInterface(Interface):
         self._folder.remove()
 
     def patience(self, options: Options) -> float | None:
-        """Return somewhat more than the time limit, which the worker obeys."""
+        """Return a little more than the time limit: the worker enforces it first."""
         return options.timeout and options.timeout + _STOPPING
 
     def progress(self, task: Task) -> float:
-        """Return what the task has said of itself (pymw_worker.progress)."""
         resident = self._resident_of(task)
         return resident.progress() if resident is not None else 0.0
 
     def records(self, task: Task) -> bytes:
-        """Return what the task has reported."""
         resident = self._resident_of(task)
         return resident.records() if resident is not None else b""
 
     def output(self, task: Task) -> tuple[str, str]:
-        """Return the end of what the task has printed, if its options want it."""
         resident = self._resident_of(task)
         return resident.output() if resident is not None else ("", "")
 

@@ -54,11 +54,12 @@ class GridSimulatorInterface(Interface):
         gaps_fail: bool = False,
         seed: object = 0,
     ) -> None:
-        """A grid with the workers of these traces, or with none yet.
+        """Create a grid with the workers of these traces, or with none yet. Raises ValueError, OSError.
 
-        trace_files: see read_workers_from_fta_tab_files. wrap, failure_rate, gaps_fail: of the workers that
-        it makes, see SimWorker. seed: of the random failures; a run with the same seed has the same ones.
-        Raises ValueError, OSError.
+        Args:
+            trace_files: See read_workers_from_fta_tab_files.
+            wrap, failure_rate, gaps_fail: As in SimWorker, for the workers that the grid makes.
+            seed: Determines the random failures.
         """
         self._new = {"wrap": wrap, "failure_rate": failure_rate, "gaps_fail": gaps_fail}
         self._grid = Grid(seed)
@@ -66,7 +67,9 @@ class GridSimulatorInterface(Interface):
         self._losses: list[tuple[float, int, Task, Ending]] = []  # attempts that fail later
         self._numbers = count()
         self._holds = 0
-        self._hasty = True  # whether several tasks may be started before it is known how the first one ends
+        self._may_batch = (
+            True  # whether several tasks may be started before it is known how the first one ends
+        )
         self._makespan = 0.0
         for trace_file in trace_files:
             self.read_workers_from_fta_tab_files(trace_file)
@@ -77,8 +80,8 @@ class GridSimulatorInterface(Interface):
         """Add a worker, free from the start of the simulation."""
         with self._lock:
             self._grid.add(worker)
-            self._hasty = self._hasty and self._grid.unfailing
-        self._go_on()
+            self._may_batch = self._may_batch and self._grid.unfailing
+        self._wake_dispatcher()
 
     def generate_workers(
         self,
@@ -86,11 +89,12 @@ class GridSimulatorInterface(Interface):
         speed_func: Callable[[int], float],
         avail_func: Callable[[int], tuple[Sequence[float], Sequence[float]]],
     ) -> None:
-        """Add workers W0, W1, ...
+        """Add workers W0, W1, ... Raises ValueError.
 
-        speed_func: gets the number of a worker and returns its speed. avail_func: gets it and returns the
-        lengths of intervals in seconds, and the fraction of the worker, 0 to 1, that is available in each.
-        Raises ValueError.
+        Args:
+            speed_func: Returns the speed of the worker with a number.
+            avail_func: Returns the lengths of its intervals in seconds, and its available fraction in each, 0
+                to 1.
         """
         for number in range(checks.whole("num_workers", num_workers, 0)):
             speed, available = _of_worker(speed_func, number), _of_worker(avail_func, number)
@@ -104,10 +108,14 @@ class GridSimulatorInterface(Interface):
         num_workers: int | None = None,
         speed_func: Callable[[int], float] = lambda number: 1.0,
     ) -> None:
-        """Add the nodes of an event trace of the Failure Trace Archive, by their node ids.
+        """Add the nodes of a trace of the Failure Trace Archive, named by their ids.
 
-        event_trace_file: an event_trace.tab: a path, an open file, or its lines. num_workers: how many of
-        the first nodes to take; None: all. speed_func: as in generate_workers. Raises ValueError, OSError.
+        Raises ValueError, OSError.
+
+        Args:
+            event_trace_file: An event_trace.tab: its path, an open file, or its lines.
+            num_workers: How many of the first nodes to take; None for all.
+            speed_func: As in generate_workers.
         """
         if num_workers is not None:
             checks.whole("num_workers", num_workers, 0)
@@ -117,10 +125,10 @@ class GridSimulatorInterface(Interface):
 
     @contextmanager
     def hold(self) -> Iterator[None]:
-        """Let simulated time stand still inside a `with` block, while tasks are submitted.
+        """Stop simulated time inside a `with` block, while tasks are submitted.
 
-        A scheduler function then chooses among all of them from the start. Without it, what it gets to see
-        first depends on how fast the program submits, and two runs may differ.
+        A scheduler function then chooses among all of them. Without it, the first choices depend on how fast
+        the program submits, and two runs may differ.
         """
         with self._lock:
             self._holds += 1
@@ -129,26 +137,17 @@ class GridSimulatorInterface(Interface):
         finally:
             with self._lock:
                 self._holds -= 1
-            self._go_on()
+            self._wake_dispatcher()
 
     def get_status(self) -> dict[str, Any]:
-        """Figures of the simulation so far; times are simulated seconds.
-
-        num_total_workers, num_lost_workers (that never come back), num_executed_tasks, num_lost_attempts,
-        lost_wall_time (what was spent on those), cur_sim_time, makespan (when the last of the finished tasks
-        finishes), and total, mean, median and stddev of the finished tasks' wall and CPU times, as
-        mean_wall_time and so on.
-        """
+        """Return statistics of the simulation so far, in simulated seconds (docs/grid-simulator.md)."""
         with self._lock:
             return {**self._grid.figures(), "makespan": self._makespan}
 
-    # What a master asks, also by the original's names.
+    # Called by the master, also under the original's names.
 
     def get_available_workers(self) -> list[SimWorker]:
-        """Return the workers that are free at the current simulated time.
-
-        Raises InterfaceError if none ever is.
-        """
+        """Return the workers that are free now. Raises InterfaceError if none ever will be."""
         with self._lock:
             if self._holds:
                 return []
@@ -158,12 +157,12 @@ class GridSimulatorInterface(Interface):
             return workers
 
     def reserve_worker(self, worker: SimWorker) -> bool:
-        """Take one of get_available_workers; returns whether it was one of them."""
+        """Reserve one of get_available_workers; return False for any other worker."""
         with self._lock:
             return self._grid.reserve(worker)
 
     def worker_finished(self, worker: SimWorker) -> None:
-        """A worker that was reserved is free again, at its own time."""
+        """Release a reserved worker, which is free from its own current time on."""
         with self._lock:
             self._grid.release(worker)
 
@@ -184,7 +183,7 @@ class GridSimulatorInterface(Interface):
         task.task_finished()
 
     def no_match(self) -> bool:
-        """As try_avail_check_again."""
+        """Advance the time, like try_avail_check_again."""
         return self.try_avail_check_again()
 
     def no_task(self) -> bool:
@@ -206,7 +205,7 @@ class GridSimulatorInterface(Interface):
             if not lost:
                 self._check_alive()
             # A task that fails may have to be tried again before the next one is started.
-            room = max(1, len(self._grid.workers)) if self._hasty else 1
+            room = max(1, len(self._grid.workers)) if self._may_batch else 1
         if lost:
             self.listener.ended(lost)
         return room
@@ -216,7 +215,7 @@ class GridSimulatorInterface(Interface):
         ended: list[tuple[Task, Ending]] = []
         with self._lock:
             for task in tasks:
-                self._hasty = self._hasty and task.options.timeout is None
+                self._may_batch = self._may_batch and task.options.timeout is None
                 worker = self._take(task.worker)
                 if worker is None:
                     ended.append((task, Ending(ending.REFUSED, error=InterfaceError(_DEAD))))
@@ -231,18 +230,18 @@ class GridSimulatorInterface(Interface):
         """Do nothing: the computed result stays, but will not be used."""
 
     def close(self) -> None:
-        """There is nothing to stop."""
+        """Do nothing: no process is running."""
 
-    # How it is done.
+    # Helpers.
 
     def _take(self, chosen: SimWorker | None) -> SimWorker | None:
-        """Return the worker of a task that starts now, reserved."""
+        """Reserve and return the chosen worker, or else the earliest free one."""
         if chosen is not None and self._grid.reserve(chosen):
             return chosen
         return self._grid.earliest()
 
     def _begin(self, task: Task, worker: SimWorker) -> Ending | None:
-        """Return how a task ends on a worker; None if that is told later, or the task is over already."""
+        """Simulate a task and return its ending; None if it was cancelled, or fails at a later time."""
         end = attempt(task, worker)
         if end is None:
             return None
@@ -255,7 +254,7 @@ class GridSimulatorInterface(Interface):
         return end
 
     def _lost_by(self, moment: float) -> list[tuple[Task, Ending]]:
-        """Return the attempts that have failed by then, to be reported."""
+        """Remove and return the attempts that have failed by this time."""
         lost = []
         while self._losses and self._losses[0][0] <= moment:
             _, _, task, end = heappop(self._losses)
@@ -266,12 +265,12 @@ class GridSimulatorInterface(Interface):
         if self._grid.dead and not self._losses:
             raise InterfaceError(_DEAD if self._grid.workers else _NO_WORKERS)
 
-    def _go_on(self) -> None:
+    def _wake_dispatcher(self) -> None:
         listener = getattr(self, "listener", None)
         if listener is not None:
             listener.room_again()
 
 
 def _of_worker(function: Callable[..., Any], number: int) -> Any:
-    """Return what a function says of a worker; those of PyMW 0.3 get no number."""
+    """Call a function with a worker's number; those written for PyMW 0.3 take none."""
     return function() if takes_nothing(function) else function(number)

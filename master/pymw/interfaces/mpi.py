@@ -39,7 +39,7 @@ class MPIInterface(ExecutorInterface):
     """
 
     def __init__(self, num_workers: int = 1) -> None:
-        """num_workers: processes to start, where mpiexec has not started them. Raises InterfaceError."""
+        """Use `num_workers` new processes, unless mpiexec has started them. Raises InterfaceError."""
         if checks.whole("num_workers", num_workers, None) < 1:
             raise InterfaceError(f"the number of workers is {num_workers}: it must be 1 or more")
         self._lines = lifeline.Lifelines()
@@ -69,7 +69,7 @@ class MPIInterface(ExecutorInterface):
         self.width = self.chunk_width = self.executor.num_workers  # type: ignore[attr-defined]
 
     def start(self, tasks: list[Task]) -> None:
-        """As for any executor; once a worker has died, tasks are refused."""
+        """Submit tasks, or refuse them once a worker has died."""
         if not self._broken:
             super().start(tasks)
             return
@@ -78,11 +78,11 @@ class MPIInterface(ExecutorInterface):
         self.listener.ended([(task, Ending(ending.REFUSED, message=message, error=error)) for task in tasks])
 
     def room(self) -> int:
-        """As for any executor; one that is broken takes all, to refuse them."""
+        """Return the executor's room. A broken one takes all tasks, in order to refuse them."""
         return 1000 if self._broken else super().room()
 
     def close(self) -> None:
-        """Cancel what waits, let what runs end, and end the workers."""
+        """Cancel the waiting tasks, give the running ones a moment, and end the workers."""
         super().close()
         if self._shut:
             return
@@ -97,7 +97,7 @@ class MPIInterface(ExecutorInterface):
         self._lines.close()
 
     def _boot(self) -> str:
-        """Wait for the workers; returns what went wrong, "" if nothing did."""
+        """Wait for the workers to start; return the problem, or ""."""
         booting = _in_thread(self.executor.bootup)  # type: ignore[attr-defined]
         end = time.monotonic() + _BOOT
         while booting.is_alive():
@@ -110,7 +110,7 @@ class MPIInterface(ExecutorInterface):
         return ""
 
     def _died(self) -> None:
-        """A worker on this computer has died, of which mpi4py says nothing."""
+        """Fail all tasks after a worker on this computer has died: mpi4py would wait forever."""
         self._broken = True
         self._lose(Ending(ending.DIED, message=_DEAD))
 
@@ -156,20 +156,20 @@ def _executor(num_workers: int, address: str, python_args: list[str]) -> Any:
 
 
 def _manager(executor: Any) -> threading.Thread | None:
-    """Return the thread of mpi4py's that serves this executor."""
+    """Return mpi4py's thread that serves this executor."""
     thread = getattr(getattr(executor, "_pool", None), "thread", None)
     return thread if isinstance(thread, threading.Thread) else None
 
 
 def _in_thread(function: Any) -> threading.Thread:
-    """Run what may never return."""
+    """Call a function that may never return in a daemon thread."""
     thread = threading.Thread(target=function, name="pymw mpi", daemon=True)
     thread.start()
     return thread
 
 
 def _end_without(executor: Any) -> None:
-    """At the program's end mpi4py would wait for workers that are gone: end without it, as a failure."""
+    """Make the program exit with status 1 at its end, where mpi4py would wait for the dead workers."""
 
     def end() -> None:
         manager = _manager(executor)

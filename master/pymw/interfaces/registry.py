@@ -52,11 +52,13 @@ def interface(
     project: str | PathLike[str] | None = None,
     cores: int | None = None,
 ) -> Interface:
-    """Return an Interface for the arguments of Master.
+    """Return an Interface for the arguments of Master. Raises InterfaceError for an invalid interface.
 
-    arguments: for the interface that `given` names, or whose class it is. max_workers: how many tasks run at
-    once. project: its folder or URL, for "boinc". cores: used by each task, so that multicore runs fewer
-    tasks at once. Raises InterfaceError for an invalid interface.
+    Args:
+        arguments: For the interface that `given` names, or whose class it is.
+        max_workers: How many tasks run at once.
+        project: Its folder or URL, for "boinc".
+        cores: Used by each task, so that multicore runs fewer tasks at once.
     """
     if hasattr(given, "__index__") and not isinstance(given, bool):
         given, arguments = "multicore", (given, *arguments)

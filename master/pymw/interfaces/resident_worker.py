@@ -14,17 +14,17 @@ from pymw_worker.supervisor import process
 from pymw.boinc.protocol import task_messages
 from pymw.system import forks
 
-_END_PATIENCE = 5.0  # seconds for it to end its task and itself
-_CANCEL_PATIENCE = 10.0  # seconds after which an unresponsive worker is killed
+_END_TIMEOUT = 5.0  # seconds for it to end its task and itself
+_CANCEL_TIMEOUT = 10.0  # seconds after which an unresponsive worker is killed
 
 Answered = Callable[[list[str]], None]
 
 
 class ResidentWorker:
-    """One worker process. A thread reads its answers.
+    """One worker process, whose slot is `folder`.
 
-    answered: called with the words of each answer (`done 0`, `cancelled`, `failed REASON`), and with `died
-    HOW` when the process ended unexpectedly. folder: its slot.
+    A thread calls `answered` with the words of each answer (`done 0`, `cancelled`, `failed REASON`), and with
+    `died HOW` if the process ends unexpectedly.
     """
 
     def __init__(self, python: str, archive: Path, folder: Path, answered: Answered) -> None:
@@ -33,10 +33,10 @@ class ResidentWorker:
         self._answered = answered
         self._ending = False
         self._runs = self._answers = 0
-        self._said_in = folder
+        self._reports_in = folder
         self._timer: threading.Timer | None = None
-        self._said = folder.with_name(f"{folder.name}.stderr")
-        with self._said.open("wb") as stderr, forks.delayed:
+        self._stderr = folder.with_name(f"{folder.name}.stderr")
+        with self._stderr.open("wb") as stderr, forks.delayed:
             # A separate session: only the master gets Ctrl-C, and then ends the worker by closing its stdin.
             self._process = subprocess.Popen(
                 [python, "-E", "-c", names.START % "__main__", str(archive), "--serve"],
@@ -53,28 +53,28 @@ class ResidentWorker:
         """Make it run a task in its slot, with the worker's options. Raises OSError if it is dead."""
         self._runs += 1
         in_runtime = options[:1] == ("--runtime",)
-        self._said_in = self.folder / names.SAVED / names.SAID if in_runtime else self.folder
+        self._reports_in = self.folder / names.SAVED / names.SAID if in_runtime else self.folder
         self._write("run", str(self.folder), *options)
 
     def is_busy(self) -> bool:
-        """Return whether it is running a task that it has not answered yet."""
+        """Return whether a task has had no answer yet."""
         return self._runs > self._answers
 
     def cancel(self) -> None:
-        """Make it stop its task. It answers; otherwise it is killed after a while."""
+        """Ask it to stop its task; kill it if it does not answer in time."""
         with contextlib.suppress(OSError):  # if it is dead, `died` follows
             self._write("cancel")
-        self._timer = threading.Timer(_CANCEL_PATIENCE, self._kill_if_stuck, [self._runs])
+        self._timer = threading.Timer(_CANCEL_TIMEOUT, self._kill_if_stuck, [self._runs])
         self._timer.daemon = True
         self._timer.start()
 
     def progress(self) -> float:
         """Return how much of its task is done, from 0 to 1."""
-        return float(reporting.read_progress(str(self._said_in / names.PROGRESS)) or 0.0)
+        return float(reporting.read_progress(str(self._reports_in / names.PROGRESS)) or 0.0)
 
     def records(self) -> bytes:
         """Return the records of its task's reports."""
-        return bytes(reports.read(str(self._said_in / names.REPORTS)))
+        return bytes(reports.read(str(self._reports_in / names.REPORTS)))
 
     def output(self) -> tuple[str, str]:
         """Return the end of its task's output, if the arguments ask for it."""
@@ -92,11 +92,11 @@ class ResidentWorker:
     def join(self) -> None:
         """Wait until it has ended; kill it if that takes too long."""
         try:
-            self._process.wait(_END_PATIENCE)
+            self._process.wait(_END_TIMEOUT)
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
-        self._thread.join(_END_PATIENCE)
+        self._thread.join(_END_TIMEOUT)
 
     def _write(self, *line: str) -> None:
         assert self._process.stdin is not None
@@ -125,6 +125,6 @@ class ResidentWorker:
             self._answered(["died", self._how(status)])
 
     def _how(self, status: int) -> str:
-        output = self._said.read_text("utf-8", "replace").strip().splitlines()
+        output = self._stderr.read_text("utf-8", "replace").strip().splitlines()
         last = f" ({output[-1]})" if output else ""
         return f"the worker {process.describe(status)}{last}"

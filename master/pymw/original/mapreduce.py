@@ -31,7 +31,7 @@ class PyMW_MapReduce:
     """Splits data, maps the parts, and reduces the results."""
 
     def __init__(self, master: Master) -> None:
-        """master: the PyMW_Master whose interface runs the steps."""
+        """Run the steps on a PyMW_Master."""
         self._master = master
 
     def submit_task_mapreduce(
@@ -47,11 +47,13 @@ class PyMW_MapReduce:
     ) -> PyMW_Task:
         """Submit a map-reduce; return a task whose value is the list of exec_reduce's return values.
 
-        exec_map gets one of num_worker parts of input_data. exec_reduce gets the value of one exec_map
-        (red_worker -1), or one of red_worker parts of all these values joined, which must be lists in that
-        case. modules, dep_funcs: as in submit_task. file_input: input_data is a list of lists whose first
-        item is a file's path; the files' bytes are split into equal shares, and exec_map gets a list of
-        blocks [path, first byte, byte after the last].
+        Args:
+            exec_map: Gets one of num_worker parts of input_data.
+            exec_reduce: Gets the value of one exec_map; or, unless red_worker is -1, one of red_worker parts
+                of all these lists joined.
+            modules, dep_funcs: As in submit_task.
+            file_input: Whether input_data has lists that begin with a file's path. The files' bytes are then
+                split evenly, and exec_map gets a list of blocks [path, first byte, byte after the last].
         """
         checks.whole("num_worker", num_worker)
         if red_worker != -1:

@@ -18,7 +18,7 @@ _NO_MORE = "All results of these tasks have been handed out already"
 
 
 class ResultQueue:
-    """The tasks of one PyMW_Master. submitted: all tasks that get_result knows, in order."""
+    """The tasks of one PyMW_Master that get_result knows; `submitted` lists them in order."""
 
     def __init__(self) -> None:
         self.submitted: list[PyMW_Task] = []
@@ -26,7 +26,7 @@ class ResultQueue:
         self._fetched: set[PyMW_Task] = set()
         self._ended: list[PyMW_Task] = []  # in the order of their ends
         self._next = 0  # position in _ended; all tasks before it were returned
-        self._news = threading.Condition()
+        self._change = threading.Condition()
         self._list: Tasks = ()  # the list of the last request
         self._length = 0  # of that list when it was checked
         self._place = 0  # in that list, after the last returned task
@@ -67,7 +67,7 @@ class ResultQueue:
 
         None if there is none yet and `blocking` is not set. Raises TaskError if there will never be one.
         """
-        with self._news:
+        with self._change:
             task = self._ready(wanted) if wanted else self._ready_of_all()
             if task is None:
                 task = self._wait(wanted, blocking) if wanted else self._wait_for_any(blocking)
@@ -104,7 +104,7 @@ class ResultQueue:
         while left:
             if not blocking:
                 return None
-            self._news.wait()
+            self._change.wait()
             for task in self._ended[seen:]:
                 seen += 1
                 if task in left:
@@ -117,12 +117,12 @@ class ResultQueue:
         while len(self._fetched) < len(self._known):
             if not blocking:
                 return None
-            self._news.wait()
+            self._change.wait()
             if (task := self._ready_of_all()) is not None:
                 return task
         raise TaskError(_NO_MORE)
 
     def _note_end(self, task: PyMW_Task) -> None:
-        with self._news:
+        with self._change:
             self._ended.append(task)
-            self._news.notify_all()
+            self._change.notify_all()

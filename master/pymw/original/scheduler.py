@@ -19,7 +19,7 @@ from pymw.interfaces.original.methods import workers_of
 
 Call = tuple[Callable[..., Any], tuple[Any, ...]]
 
-_PATIENCE = 1.0  # seconds until an interface without a free worker is asked again
+_RETRY_SECONDS = 1.0  # seconds until an interface without a free worker is asked again
 
 
 def as_function(executable: Callable[..., Any], args: tuple[Any, ...]) -> Call:
@@ -67,41 +67,41 @@ class PyMW_List:
 
     def __init__(self) -> None:
         self._items: list[Any] = []
-        self._news = threading.Condition()
+        self._change = threading.Condition()
 
     def __len__(self) -> int:
         return len(self._items)
 
     def get_data(self) -> list[Any]:
         """Return a copy of the items."""
-        with self._news:
+        with self._change:
             return list(self._items)
 
     def append(self, item: Any) -> None:
         """Add an item, and wake the threads that wait for one."""
-        with self._news:
+        with self._change:
             self._items.append(item)
-            self._news.notify_all()
+            self._change.notify_all()
 
     def pop(self, blocking: bool = False) -> Any:
-        """Remove and return the last item; None if there is none. blocking: wait until there is one."""
+        """Remove and return the last item. If there is none, wait with `blocking`, or return None."""
         return self.pop_specific((), blocking)
 
     def pop_specific(self, item_list: Iterable[Any] = (), blocking: bool = False) -> Any:
         """Like pop, but only for the items in item_list; an empty one means any item."""
         wanted = list(item_list)
-        with self._news:
+        with self._change:
             while True:
                 for index in reversed(range(len(self._items))):
                     if not wanted or self._items[index] in wanted:
                         return self._items.pop(index)
                 if not blocking:
                     return None
-                self._news.wait()
+                self._change.wait()
 
     def contains(self, item: Any) -> bool:
         """Return whether the item is in the list."""
-        with self._news:
+        with self._change:
             return item in self._items
 
 
@@ -119,8 +119,10 @@ class PyMW_Scheduler:
     ) -> None:
         """Create it; `_start_scheduler` starts it.
 
-        interface: an object with the original's methods. task_match_func: gets the lists of waiting tasks and
-        of available workers, and returns a matching task and worker, or (None, None).
+        Args:
+            interface: An object with the original's methods.
+            task_match_func: Gets the lists of waiting tasks and of available workers, and returns a matching
+                task and worker, or (None, None).
         """
         self._task_queue = task_queue
         self._interface = interface
@@ -145,7 +147,7 @@ class PyMW_Scheduler:
             while tasks := self._task_queue.get_data():
                 task, worker = self._matched(tasks, workers_of(self._interface))
                 if task is None or self._task_queue.pop_specific([task]) is None:
-                    self._change.wait(_PATIENCE)
+                    self._change.wait(_RETRY_SECONDS)
                     continue
                 with contextlib.suppress(Exception):
                     self._interface.reserve_worker(worker)

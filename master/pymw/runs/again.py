@@ -33,9 +33,9 @@ _CODE = "SELECT bundle, options FROM code WHERE function = ?"
 
 
 def interface_of(folder: Path, changes: Mapping[str, Any]) -> Interface:
-    """Return the interface of the run's last program, with the user's changes.
+    """Return the interface of the run's last program, with changed arguments of registry.named.
 
-    changes: arguments of registry.named. Raises RunError, InterfaceError, ProjectError.
+    Raises RunError, InterfaceError, ProjectError.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         row = connection.execute("SELECT value FROM settings WHERE name = 'interface'").fetchone()
@@ -49,9 +49,9 @@ def interface_of(folder: Path, changes: Mapping[str, Any]) -> Interface:
 
 
 def withdraw(folder: Path, changes: Mapping[str, Any]) -> int:
-    """Stop the remaining jobs on volunteers' computers of a run that is not in use; return their number.
+    """Cancel the volunteers' jobs of a run that is not in use; return their number.
 
-    changes: see interface_of. Raises RunError, InterfaceError, ProjectError.
+    Takes the `changes` of interface_of, and raises its errors.
     """
     store.open_to_read(folder).close()  # otherwise a missing run would be created
     with contextlib.closing(Store(folder, adopts=True)) as kept:

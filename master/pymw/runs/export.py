@@ -25,13 +25,13 @@ WHERE tasks.number > ? AND state IN ({states}) ORDER BY tasks.number LIMIT ?
 
 
 class Export:
-    """The tasks of a run, read one after the other. unreadable: the number of unreadable values so far."""
+    """Reads the tasks of a run in order, and counts the `unreadable` values."""
 
-    def __init__(self, folder: Path, failed_alone: bool = False, all_versions: bool = False) -> None:
-        """Open a run. all_versions: include tasks of earlier versions of functions. Raises RunError."""
+    def __init__(self, folder: Path, only_failed: bool = False, all_versions: bool = False) -> None:
+        """Open a run. `all_versions` includes tasks of earlier versions of functions. Raises RunError."""
         self.unreadable = 0
         self._folder = folder
-        states = [store.FAILED] if failed_alone else list(store.STATES)
+        states = [store.FAILED] if only_failed else list(store.STATES)
         self._query = _QUERY.format(
             tasks="main.tasks" if all_versions else "newest", states=", ".join(map(str, states))
         )

@@ -26,9 +26,9 @@ class FunctionKeys:
         self._last_earlier = int(store.setting("earlier functions"))
 
     def find(self, bundle: CodeBundle, options: Options, context: bytes) -> tuple[bytes, bytes | None]:
-        """Return the key of a function, and one that is equal under all versions of Python, if there is one.
+        """Return a function's key, and one that holds under all versions of Python, or None.
 
-        context: the key of whatever else its results depend on; b"" for nothing.
+        `context` is the key of whatever else its results depend on.
         """
         key, source = bundle.key, bundle.lasting_key()
         if context:

@@ -206,10 +206,7 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
 
 
 class Writer:
-    """Converts one value for json.dumps. plain: whether the value had only types that JSON supports.
-
-    size: bytes of the pickle that the value came from.
-    """
+    """Converts one value from a pickle of `size` bytes; `plain` says whether it had only JSON's types."""
 
     def __init__(self, size: int = 0) -> None:
         self.plain = True

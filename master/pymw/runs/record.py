@@ -27,7 +27,7 @@ _EXAMPLE = 2000  # characters of a message in an example
 
 
 def note_files(end: Ending, run: Path) -> None:
-    """Add a task's output files to its facts. run: its folder; paths inside it survive a move."""
+    """Add a task's output files to its facts; relative to the run's folder, so that it can be moved."""
     if _NAMES in end.facts or _FOLDER in end.facts:  # forged by a volunteer, to lead elsewhere
         end.facts = {name: fact for name, fact in end.facts.items() if name not in (_NAMES, _FOLDER)}
     if end.files:

@@ -34,11 +34,7 @@ class _Batch:
 
 
 class Recorder:
-    """Writes events from any thread to the store, in a separate thread.
-
-    kept: called with ended tasks when they are on the disk. failed: called once, when writing has become
-    impossible, with the reason and the tasks whose endings were not written.
-    """
+    """Writes events from any thread to the store, in a separate thread."""
 
     def __init__(
         self,
@@ -46,6 +42,13 @@ class Recorder:
         kept: Callable[[list[Settled]], None],
         failed: Callable[[RunError, list[Settled]], None],
     ) -> None:
+        """Start the thread.
+
+        Args:
+            kept: Called with ended tasks once they are on the disk.
+            failed: Called once if writing becomes impossible, with the reason and the tasks whose endings are
+                lost.
+        """
         self.error: RunError | None = None
         self._store = store
         self._kept = kept
@@ -64,17 +67,14 @@ class Recorder:
     # Events. Any thread may call these methods.
 
     def function(self, number: int, key: bytes, name: str, code: bytes, options: str) -> None:
-        """Write a function that the store does not have.
-
-        code: its code bundle. options: those of its first task, as JSON.
-        """
+        """Write a new function, with its code bundle and its first task's options as JSON."""
         with self._lock:
             self._batch.rows.functions.append((number, key, name))
             if len(code) <= _LARGEST_CODE:
                 self._batch.rows.code.append((number, code, options))
 
     def use(self, function: int, program: int, source: bytes | None, python: str) -> None:
-        """Write that a program calls a function. source, python: see CodeBundle.lasting_key."""
+        """Write that a program calls a function. For `source` see CodeBundle.lasting_key."""
         with self._lock:
             self._batch.rows.uses.append((function, program))
             if source is not None:

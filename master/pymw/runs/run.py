@@ -43,7 +43,8 @@ _SIZE = 16  # bytes of a task's key: enough to be unique for any number of tasks
 class RunDispatcher(Dispatcher):
     """Runs the tasks of one master, and saves them and their results in a run.
 
-    is_program: whether this is the run's own program, which submits its tasks again.
+    Attributes:
+        is_program: Whether this is the run's own program, which submits its tasks again.
     """
 
     is_program = True
@@ -55,10 +56,9 @@ class RunDispatcher(Dispatcher):
         run: str | PathLike[str],
         files_to: Path | None = None,
     ) -> None:
-        """Open a run. Raises RunError.
+        """Open a run by its name or folder. Raises RunError.
 
-        run: its name or folder, as for run_folder.find. files_to: for output files, which go into a subfolder
-        with the run's name; None for one in the run.
+        Output files go into the run's folder, or into one with its name in `files_to`.
         """
         self._adopts = type(interface).adopt is not Interface.adopt
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
@@ -108,6 +108,7 @@ class RunDispatcher(Dispatcher):
         with self._naming:
             if task.options.outputs and not self._has_files:
                 self._prepare_files()
+            # Counting only equal calls keeps the keys independent of the order of submission.
             equal_calls = self._equal.get(call_key, 0)
             self._equal[call_key] = equal_calls + 1
         task.key = hashlib.sha256(call_key + equal_calls.to_bytes(8, "big")).digest()[:_SIZE]
@@ -255,7 +256,7 @@ class RunDispatcher(Dispatcher):
     # Called by the dispatcher.
 
     def announce(self, tasks: list[Task]) -> list[Task]:
-        """Record that these go to the interface; return those that it does not have already."""
+        """Record that these tasks go to the interface; return those that it does not have already."""
         earlier = []
         for task in tasks:
             record = task.record
@@ -280,9 +281,9 @@ class RunDispatcher(Dispatcher):
             self.settle([_failed(task, self._recorder.error) for task, *_ in settled])
 
     def _give_up(self, error: RunError, lost: list[Settled]) -> None:
-        """Handle that writing has become impossible: all waiting callers get the error now.
+        """Fail all tasks, because the run cannot be written any more.
 
-        Work that outlives the program continues, for the time when there is space again.
+        Work that outlives the program continues: a later program can fetch it when the disk has room.
         """
         log.error("%s", error)
         self.settle([_failed(task, error) for task, *_ in lost])
@@ -298,7 +299,7 @@ def _failed(task: Task, reason: RunError) -> Settled:
 
 
 def _keepable(settled: Settled) -> Settled:
-    """Return the same with the value as bytes, or with an error if the value cannot be saved."""
+    """Return an ended task with its value pickled, or with an error if that cannot be saved."""
     task, value, error, end = settled
     if error is None and end.data is None:  # the interface ran it in this process
         try:

@@ -24,7 +24,7 @@ PARENT, PARENT_VARIABLE = "pymw_runs", "PYMW_RUNS"
 APPLICATION = int.from_bytes(b"PyMW", "big")  # SQLite's application_id, at byte 68 of a database
 SCHEMA = 1  # SQLite's user_version, at byte 60
 
-_PATIENCE = 0.5  # seconds for which another program's check of the lock may delay us
+_LOCK_TIMEOUT = 0.5  # seconds for which another program's check of the lock may delay us
 
 
 def parent() -> Path:
@@ -33,10 +33,7 @@ def parent() -> Path:
 
 
 def find(run: str | PathLike[str]) -> Path:
-    """Return the folder of a run. Raises RunError for an invalid name.
-
-    run: a name for a folder under parent(). A name with a path separator, and a Path, is the folder itself.
-    """
+    """Return a run's folder: a name is below parent(), unless it is a path. Raises RunError if invalid."""
     if not isinstance(run, str | PathLike):
         raise TypeError(f"run is {run!r}: it must be a name or a folder")
     name = os.fspath(run)
@@ -53,7 +50,7 @@ def is_run(folder: Path) -> bool:
 
 
 def error_context(folder: Path, action: str) -> AbstractContextManager[None]:
-    """Turn errors of SQLite and the system into a RunError. action: "read", "written"."""
+    """Turn errors of SQLite and the system into a RunError: the run cannot be "read" or "written"."""
     return files.database_context(f"the run {folder}", action, RunError)
 
 
@@ -113,7 +110,7 @@ class Lock:
         with error_context(folder, "written"):
             folder.mkdir(parents=True, exist_ok=True)
             self._connection = sqlite3.connect(
-                folder / LOCK, timeout=_PATIENCE, isolation_level=None, check_same_thread=False
+                folder / LOCK, timeout=_LOCK_TIMEOUT, isolation_level=None, check_same_thread=False
             )
             try:
                 self._connection.execute("BEGIN EXCLUSIVE")
@@ -130,12 +127,12 @@ class Lock:
         if sys.platform == "win32":  # copying does not release locks there
             return
         self._folder_handle = os.open(folder, os.O_RDONLY)
-        end = time.monotonic() + _PATIENCE
+        end = time.monotonic() + _LOCK_TIMEOUT
         with contextlib.suppress(OSError):  # a file system without such locks
             while not locks.lock(self._folder_handle, wait=False):
                 if time.monotonic() > end:
                     raise sqlite3.OperationalError("the folder is locked")
-                time.sleep(_PATIENCE / 50)
+                time.sleep(_LOCK_TIMEOUT / 50)
 
     def release(self) -> None:
         """Let other programs use the run. May be called twice."""
@@ -143,7 +140,7 @@ class Lock:
         self.forget()
 
     def forget(self) -> None:
-        """Leave it to the parent process, in a fork of the program."""
+        """Close this process's handle in a fork, and leave the lock to the parent."""
         if self._folder_handle >= 0:
             os.close(self._folder_handle)
             self._folder_handle = -1

@@ -73,7 +73,7 @@ Row = tuple[Any, ...]
 
 @dataclass(slots=True)
 class StoredTask:
-    """A task from an earlier program. handle: the interface's own text about it."""
+    """A task from an earlier program, with the `handle` by which its interface finds it again."""
 
     number: int
     state: int
@@ -121,16 +121,20 @@ _STATEMENTS = {
 class Store:
     """The database of this program's run. One thread writes, others look up tasks.
 
-    empty: whether it had no tasks when it was opened. next_number: for the first new task. program: the
-    number of this program among those that have used the run. functions: ids of the functions by key.
-    hash_seed: PYTHONHASHSEED of its workers, from the first program of the run.
+    Attributes:
+        empty: Whether it had no tasks when it was opened.
+        next_number: For the first new task.
+        program: The number of this program among those that have used the run.
+        functions: Ids of the functions by key.
+        hash_seed: PYTHONHASHSEED of its workers, from the first program of the run.
     """
 
     def __init__(self, folder: Path, adopts: bool = False, is_program: bool = True) -> None:
         """Open or create a run. Raises RunError.
 
-        adopts: whether the interface can find tasks again that an earlier program gave to it. is_program:
-        whether the program submits its tasks again; otherwise all tasks are kept.
+        Args:
+            adopts: Whether the interface can find tasks again that an earlier program gave to it.
+            is_program: Whether the program submits its tasks again; otherwise all tasks are kept.
         """
         run_folder.check(folder)
         self.folder = folder
@@ -166,8 +170,9 @@ class Store:
     def _keep_log(self) -> None:
         """Write the logged data into the database if the log file was deleted.
 
-        That happens when this process copies the run's folder, which drops SQLite's locks on Unix, and
-        another process then reads the database.
+        On Unix, closing any descriptor of a file drops all of the process's POSIX locks on it (fcntl(2)), as
+        when the program copies its run's folder. A reader then believes that it is the last connection, and
+        deletes the log.
         """
         if self._log_number() == self._log:
             return

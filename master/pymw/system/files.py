@@ -141,7 +141,7 @@ def write(
 
 
 def pieces(data: bytes | Path) -> Iterator[bytes]:
-    """Yield a file's content in pieces. data: the content, or its path. Raises OSError."""
+    """Yield these bytes, or this file's content in pieces. Raises OSError."""
     if isinstance(data, bytes):
         yield data
         return

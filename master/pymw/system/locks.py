@@ -15,9 +15,9 @@ _IN_USE, _LEFT = "in_use", "left"
 
 
 def lock(handle: int, *, wait: bool = True) -> bool:
-    """Unix: lock an open file or folder until it is closed. Raises OSError.
+    """Lock an open file or folder until it is closed; return whether that worked. Only on Unix.
 
-    wait: until no other process has locked it. Returns whether it is locked now.
+    With `wait` it waits for other holders. Raises OSError.
     """
     assert sys.platform != "win32"
     try:
@@ -46,7 +46,7 @@ def hold(folder: Path) -> int:
 
 
 def is_left(folder: Path) -> bool:
-    """Return whether a process of this user had marked a folder, and has ended. Raises OSError.
+    """Return whether a process of this user has marked a folder, and has ended since. Raises OSError.
 
     An empty folder counts as in use: its process may be about to mark it.
     """

@@ -69,10 +69,7 @@ def remove_cleanup(cleanup: Callable[[], object]) -> None:
 
 
 def wait_for(dispatcher: Closable, wait: Callable[[], object] | None = None) -> None:
-    """Make the program wait for a dispatcher's tasks when it ends, until `stop_waiting_for` is called.
-
-    wait: a function that waits for them; None: the dispatcher's own `wait`.
-    """
+    """Make the program's end call `wait`, by default the dispatcher's, until `stop_waiting_for`."""
     global _is_hooked  # noqa: PLW0603
     _awaited[dispatcher] = wait or dispatcher.wait
     if not _is_hooked:

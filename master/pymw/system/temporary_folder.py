@@ -31,9 +31,9 @@ class TemporaryFolder:
     """A new folder, which is created on first use."""
 
     def __init__(self, where: Path | None = None, at_once: bool = False) -> None:
-        """where: the parent folder; None for the system's temporary folder.
+        """Choose the parent folder; None for the system's temporary folder.
 
-        at_once: remove it as soon as this program is killed, which takes a process: it may hold large data.
+        With `at_once`, an extra process removes it as soon as this program is killed. That is for large data.
         """
         self._where = where
         self._at_once = at_once
@@ -88,10 +88,7 @@ def _prefix() -> str:
 
 @functools.cache
 def _remove_left(where: str, start: str) -> None:
-    """Remove folders that killed programs of this user left, and short links to missing ones.
-
-    Looks once in a process. where: the parent folder. start: how the names begin.
-    """
+    """Remove this user's folders of killed programs, and broken short links, once in a process."""
     for folder in Path(where).glob(f"{start}*"):
         with contextlib.suppress(OSError):  # it belongs to another user, or is gone already
             if locks.is_left(folder):

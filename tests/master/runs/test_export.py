@@ -249,7 +249,7 @@ def test_an_export_has_all_facts_of_each_task(master: MakeMaster, run: Path) -> 
         "message": "not 2",
         "traceback": "Traceback: of the worker",
     }
-    assert [json.loads(line)["task"] for line in Export(run, failed_alone=True).lines()] == [2]
+    assert [json.loads(line)["task"] for line in Export(run, only_failed=True).lines()] == [2]
     assert export.unreadable == 0
 
 

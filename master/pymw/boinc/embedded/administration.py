@@ -20,9 +20,11 @@ class Administration(Project):
     def change_task_key(self, public: Path | None = None) -> Path | None:
         """Change the key that programs sign tasks with, from their next start.
 
-        public: file of its public half; None makes a key in the folder. The files of the earlier key stay, as
-        task-ID.pub and task-ID.pem; returns the first, None if there was none. Raises ProjectError,
-        KeyFileError.
+        The earlier key stays as task-ID.pub and task-ID.pem. Returns the first, or None if there was no key.
+        Raises ProjectError, KeyFileError.
+
+        Args:
+            public: The file of the new key's public half; None makes a key in the folder.
         """
         if self.settings.unsigned:
             raise ProjectError("this project's volunteers run unsigned tasks: it has no task key")
@@ -42,7 +44,7 @@ class Administration(Project):
             return bans.every_account(db)
 
     def ban(self, *, account: str = "", computer: int = 0, lift: bool = False) -> None:
-        """Stop sending work to a computer, or to an account (e-mail address or number). lift: undo that.
+        """Stop sending work to a computer or an account (e-mail address or number); `lift` undoes that.
 
         Their unfinished tasks go to other computers. Raises ProjectError.
         """

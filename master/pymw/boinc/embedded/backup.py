@@ -66,8 +66,10 @@ def write(layout: Layout, archive: Path) -> None:
 def restore(archive: Path, folder: Path, url: str = "", *, is_copy: bool = False) -> None:
     """Restore a project from a backup, in a new or empty folder. Raises ProjectError.
 
-    url: where clients will reach it; "" for the URL that it had. is_copy: the original project keeps running,
-    so its computers are left out, and their tasks go to others.
+    Args:
+        url: Where clients will reach it; "" for the URL that it had.
+        is_copy: The original project keeps running, so its computers are left out, and their tasks go to
+            others.
     """
     url = url and settings.normal_url(url)
     layout = Layout(folder)

@@ -118,10 +118,12 @@ class Project:
 
     @classmethod
     def create(cls, folder: Path | str, task_key: Path | None = None, **options: object) -> Self:
-        """Create a project in a new or empty folder, and open it.
+        """Create a project in a new or empty folder, and open it. Raises ProjectError.
 
-        task_key: public key file, if tasks are signed elsewhere; None makes a key in the folder, unless
-        `unsigned` is set. options: see Settings; name and url are needed. Raises ProjectError if it can't be.
+        Args:
+            task_key: A public key's file, if tasks are signed elsewhere. None makes a key, unless `unsigned`
+                is set.
+            options: See Settings; name and url are required.
         """
         folder = user_path(folder)
         try:
@@ -190,7 +192,7 @@ class Project:
         return self._layout.read_key("volunteer_key")
 
     def problems(self) -> list[str]:
-        """Return the problems that stop the project until the owner fixes them, a sentence or two each."""
+        """Return the problems that stop the project until its owner fixes them."""
         with self._reading() as db:
             sentences = problems.notices(db, time.time())
         try:
@@ -253,10 +255,9 @@ class Project:
         return app_versions.send_files(self._layout, versions)
 
     def stage(self, data: bytes | Path, kind: str) -> str:
-        """Store an input file for clients; return its name, which depends on its content.
+        """Store bytes or a file for clients; return its name, which is `kind` and a hash of the content.
 
-        data: its content, or its path. kind: the beginning of the name, such as "bundle". Equal files are
-        stored once, for an hour at least and as long as a workunit uses them. Raises ProjectError.
+        Equal files are stored once, for at least an hour and while a workunit uses them. Raises ProjectError.
         """
         return self.stage_all([data], kind)[0]
 
@@ -316,7 +317,7 @@ class Project:
             return job_queries.last_sequence(db)
 
     def wait_for_news(self, sequence: int, seconds: float) -> bool:
-        """Wait until something has ended after this sequence number; False if nothing has in that time."""
+        """Wait at most `seconds` for a workunit to end after this sequence number; return whether one has."""
         until = time.monotonic() + seconds
         while self.newest() <= sequence:
             if (left := until - time.monotonic()) <= 0:

@@ -89,7 +89,7 @@ def _refusal(number: int, line: str, error: Exception) -> str:
 
 
 class WrongSetting(ProjectError):
-    """A setting has an invalid value. name: of the setting."""
+    """The setting `name` has an invalid value."""
 
     def __init__(self, name: str, message: str) -> None:
         super().__init__(message)

@@ -39,10 +39,9 @@ SystemCallErrorNumber=EPERM"""
 
 
 def text(folder: Path, settings: Settings, port: int, options: Sequence[str] = ()) -> str:
-    """Return a unit that starts the project's server at boot, as the current user.
+    """Return a unit that runs `pymw project serve` with these options at boot, as the current user.
 
-    The server may write only to the project's folder and a cache. port: at which it listens. options: of
-    `pymw project serve`. Its log goes to the journal, which removes what is old.
+    The server may write only to the project's folder and a cache.
     """
     capability = "CAP_NET_BIND_SERVICE" if port < _FIRST_FREE_PORT else ""
     command = [sys.executable, "-m", "pymw.project", "serve", str(folder), *options]

@@ -34,8 +34,11 @@ class Volunteer(ClientProcess):
     ) -> None:
         """Make the client's folder. Raises MissingToolError, OSError.
 
-        url: of the project. key: of an account there; "" to attach to nothing. ncpus: tasks at once. prefix,
-        gpus: as in ClientProcess.
+        Args:
+            url: Of the project.
+            key: Of an account there; "" to attach to nothing.
+            ncpus: Tasks at once.
+            prefix, gpus: As in ClientProcess.
         """
         super().__init__(folder, _RETRY_DELAYS, prefix, gpus)
         self.url = url

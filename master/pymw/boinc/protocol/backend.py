@@ -63,7 +63,7 @@ class Job:
     layers_disk: int = 0
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
-        """Return the job as BOINC's workunit. arguments: name of its staged arguments file."""
+        """Return the job as BOINC's workunit, given the name of its staged arguments file."""
         demand, operations = self.demand, UNKNOWN_FPOPS
         outputs, disk = RESULT_AND_LOG, demand.disk + _COPIES * demand.max_nbytes
         if demand.sends_files:
@@ -111,13 +111,13 @@ def data_name(number: int) -> str:
 
 
 def batch_of(job: str) -> str:
-    """Return the name of the batch that a job belongs to. job: the job's name."""
+    """Return the name of the batch, given that of one of its jobs."""
     return job.rpartition("_")[0]
 
 
 @dataclass(frozen=True)
 class Replica:
-    """The result of one of several computers. computer: its number. result: the file."""
+    """The result file of one of several computers, with that computer's number."""
 
     computer: str
     result: Path
@@ -234,10 +234,7 @@ class Backend(ABC):
 
     @abstractmethod
     def poll(self, seconds: float) -> list[FinishedJob]:
-        """Wait for jobs to end, and return those that ended since the last call.
-
-        These may include jobs of other programs. seconds: the longest wait.
-        """
+        """Wait at most `seconds`; return the jobs of any program that ended since the last call."""
 
     def messages(self, batch: str) -> Iterable[tuple[str, TaskMessages]]:
         """Return the new messages of a batch's running tasks, with the jobs' names."""

@@ -43,7 +43,7 @@ class PublicKey:
 
 @dataclass(frozen=True)
 class PrivateKey:
-    """A key that signs. rsa: the same key, as the cryptography package has it."""
+    """A key that signs."""
 
     rsa: rsa.RSAPrivateKey
 
@@ -117,7 +117,7 @@ def certificate(name: str, max_nbytes: int, secret: bytes) -> str:
 
 
 def is_certified(name: str, max_nbytes: int, shown: str, secret: bytes) -> bool:
-    """Return whether a client presents this file's certificate. shown: any text."""
+    """Return whether `shown`, untrusted text from a client, is this file's certificate."""
     return hmac.compare_digest(unhex(shown), _hmac(name, max_nbytes, secret))
 
 

@@ -44,7 +44,7 @@ _MARKS = re.compile(
 # A message of the launcher or the worker: YYYY-mm-dd HH:MM:SS (pid): text.
 MESSAGE = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+\): (.+)$", re.MULTILINE)
 _LONGEST_CAUSE = 300  # characters
-_MOST_STDERR = 4000  # characters of an attempt's stderr, from its end
+_MAX_STDERR = 4000  # characters of an attempt's stderr, from its end
 
 # By the exit codes after which PyMW's worker has sent no result.
 _STATUSES = {code: status for status, code in exit_codes.OF_STATUS.items() if code != exit_codes.OK}
@@ -118,12 +118,12 @@ def failed(job: str, mask: int, attempts: Sequence[Attempt]) -> FinishedJob:
 
 
 def lost(job: str, reason: str, attempts: Sequence[Attempt]) -> FinishedJob:
-    """Describe a job that succeeded, but whose result is lost. reason: why, in words."""
+    """Describe a job that succeeded, but whose result is lost for this reason."""
     return _without_result(job, _no_result(job, reason), attempts)
 
 
 def failure_reason(job: str, mask: int) -> str:
-    """Return a sentence that says why a job has failed. mask: its error_mask."""
+    """Return a sentence that says why a job with this error_mask has failed."""
     reasons = [reason for bit, reason in _REASONS.items() if mask & bit] or ["it failed"]
     return _no_result(job, " and ".join(reasons))
 
@@ -142,7 +142,7 @@ def facts(attempt: Attempt) -> dict[str, str]:
 def describe(result: str, host: int, outcome: str, exit_status: int | None, stderr: str) -> str:
     """Describe one attempt: a line with the result's name, its computer and its outcome, then its stderr."""
     return (
-        f"{result} on computer {host}: {outcome}, exit status {exit_status}\n{stderr.strip()[-_MOST_STDERR:]}"
+        f"{result} on computer {host}: {outcome}, exit status {exit_status}\n{stderr.strip()[-_MAX_STDERR:]}"
     )
 
 
@@ -193,7 +193,10 @@ def ending_of(
 ) -> Ending:
     """Return how the task of a job ended.
 
-    limit: maximum bytes of a result. read: reads an untrusted value. files: whether it has output files.
+    Args:
+        limit: The maximum bytes of a result.
+        read: Reads an untrusted value.
+        files: Where its output files go; None without any.
     """
     if _disagree(job.disagreeing):
         end = _disagreement(job, limit, read)

@@ -32,7 +32,7 @@ def is_name(name: str) -> bool:
 
 
 def remote_file(kind: str, data: bytes) -> str:
-    """Return the name of a file, which depends only on its content. kind: "bundle" or "arguments"."""
+    """Return the name of a "bundle" or "arguments" file, which depends only on its content."""
     return f"{REMOTE_PREFIX}{kind}_{hashlib.sha256(data).hexdigest()[:32]}"
 
 
@@ -47,8 +47,11 @@ def plan_class(cores: int) -> str:
 def card_class(kind: str, card: str, cores: int, megabytes: int = 0) -> str:
     """Return the plan class of tasks with a graphics card.
 
-    kind: the option gpu; clients check that the card has the "opencl" or "cuda" of a class's name
-    (client/client_types.cpp). card: the client's type of it. megabytes: that it must have, if the class says.
+    Args:
+        kind: The option gpu. Clients check that the card supports the "opencl" or "cuda" in a class's name
+            (client/client_types.cpp).
+        card: The client's name for the type of card.
+        megabytes: The memory that it must have, if the class requires any.
     """
     vendor = VENDORS.get(card) or hashlib.sha256(card.encode()).hexdigest()[:8]
     return f"{GRAPHICS}_{kind}_{vendor}" + f"_{megabytes}mb" * (megabytes > 0) + f"_mt{cores}" * (cores > 1)

@@ -77,9 +77,9 @@ RESULT_AND_LOG: tuple[Output, ...] = (Output(names.RESULT), Output(names.LOG, va
 
 
 def output_files(nbytes: int) -> Output:
-    """Return the output for the files that a task leaves in its folder. nbytes: their maximum total size.
+    """Return the output that holds a task's own files, up to `nbytes` in all.
 
-    The result lists these files, so the output itself is not compared.
+    The result lists their hashes, so this output is not compared.
     """
     overhead = nbytes // 1000 + manifest.max_head("files")
     return Output(names.FILES, validated=False, max_nbytes=nbytes + overhead)
@@ -225,5 +225,5 @@ def new_nonce() -> int:
 
 
 def output_name(result: str, nonce: int, position: int) -> str:
-    """Return the name of an output file. nonce: see new_nonce."""
+    """Return the name of an output file, with the result's nonce from `new_nonce`."""
     return f"{result}_r{nonce}_{position}"

@@ -132,7 +132,7 @@ def _inputs(text: str, template: str) -> Iterable[Input]:
 
 
 def _outputs(template: str, default: int) -> Iterable[Output]:
-    """Read the outputs. default: the size of the first one, if the template does not have it."""
+    """Read the outputs; those without a size may have `default` bytes."""
     infos = [Fields(content) for tag, content in elements(template) if tag == "file_info"]
     sizes = [info.integer("max_nbytes", default, 1, 2**53) for info in infos]
     for position, content in enumerate(_FILE_REF.findall(template)):

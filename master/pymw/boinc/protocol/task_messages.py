@@ -56,7 +56,7 @@ def joined(earlier: TaskMessages, later: TaskMessages) -> TaskMessages:
 
 
 def read(message: str, most_reported: int = live.MOST_REPORTED) -> TaskMessages:
-    """Read a message. most_reported: maximum bytes of its records."""
+    """Read a message. Its records are dropped if they exceed `most_reported` bytes."""
     fields = Fields(message)
     return TaskMessages(
         fields.number("progress", high=1.0),

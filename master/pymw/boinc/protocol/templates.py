@@ -72,9 +72,9 @@ def output_template(workunit: Workunit) -> str:
 
 
 def write_templates(project: Path, workunit: Workunit) -> tuple[str, str]:
-    """Write both templates for workunits of this kind, unless they exist. Raises ProjectError.
+    """Write the input and output templates of such workunits, unless they exist.
 
-    project: its folder. Returns the paths of the input and the output template in it.
+    Returns their paths within the project's folder. Raises ProjectError.
     """
     return (
         _write(project, input_template(workunit), "in"),

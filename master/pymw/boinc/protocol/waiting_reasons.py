@@ -111,7 +111,7 @@ class JobFacts:
 
 
 def no_computer(url: str) -> str:
-    """Return that no computer has attached. url: of the project; "" if that is not known."""
+    """Return the message that no computer has attached to the project at `url`, which may be ""."""
     return f"no computer has attached to the project yet; one that has tried without a server {_waits(url)}"
 
 
@@ -124,7 +124,7 @@ def _waits(url: str) -> str:
 
 
 def no_folder(folder: object) -> str:
-    """Return that the project's folder is gone."""
+    """Return the message that the project's folder is gone."""
     return f"the project's folder {folder} is gone"
 
 
@@ -166,7 +166,7 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
 
 
 def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
-    """Return why a job has not ended. job: None if the project does not have it yet."""
+    """Return why a job has not ended. `job` is None if the project does not have it yet."""
     general = of_project(project, now)
     if general is not None and (general.kind == "stopped" or job is None):
         return general
@@ -220,9 +220,9 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
 
 
 def summary(reasons: Iterable[Reason], total: int = 0) -> str:
-    """Return why tasks wait, a line for each kind of reason, the most frequent first.
+    """Return why tasks wait, a line for each kind of reason: fixable ones first, then frequent ones.
 
-    total: how many tasks there are, if these are reasons of some.
+    If the reasons are a sample, `total` is the number of all tasks.
     """
     kinds: dict[str, list[Reason]] = {}
     for reason in reasons:
@@ -250,13 +250,14 @@ def moment(then: float, now: float) -> str:
 
 
 class Delays:
-    """The reasons why a program's jobs are waiting.
+    """Finds out why a program's jobs are waiting, and warns once of each fixable reason.
 
-    summary: the reasons in words, as of the last check; "" if the jobs are waiting for nothing special.
+    Attributes:
+        summary: The fixable reasons as of the last check; "" if there are none.
     """
 
     def __init__(self, ask: Callable[[Sequence[str]], dict[str, Reason]]) -> None:
-        """ask: returns the project's reasons for the jobs with these names."""
+        """Use `ask` to get the project's reasons for jobs by name."""
         self._ask = ask
         self._warned = set[str]()
         self._next = time.monotonic() + _CHECK_PERIOD

@@ -66,8 +66,7 @@ class RemoteBackend(DescribedBackend):
     def __init__(self, url: str, account_file: Path | None = None) -> None:
         """Ask the project for its features. Raises ProjectError, KeyFileError.
 
-        account_file: file with the account key; None: use the key in the environment, or else the one saved
-        by `pymw account add`.
+        Without `account_file`, the key comes from the environment, or else from `pymw account add`.
         """
         self._http = HttpClient(url)
         try:

@@ -41,7 +41,7 @@ class Collection:
     """Fetches the outcomes of jobs. Any thread may use it."""
 
     def __init__(self, rpc: Rpc, jobs: JobStates, folder: Path, executor: Executor) -> None:
-        """Fetch by `rpc` into `folder`. executor: for simultaneous downloads."""
+        """Download into `folder`, several files at once through `executor`."""
         self._rpc = rpc
         self._jobs = jobs
         self._folder = folder

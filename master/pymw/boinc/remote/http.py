@@ -39,7 +39,7 @@ class ReplyTooLarge(ProjectError):
 
 @dataclass(frozen=True)
 class Reply:
-    """A project's answer. type: the media type, without parameters."""
+    """A project's answer; `type` is its media type without parameters."""
 
     status: int
     type: str
@@ -80,9 +80,9 @@ class HttpClient:
     def ask(
         self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None
     ) -> Reply:
-        """Send one request, once, and return the reply. Raises Unreachable, ProjectError.
+        """Send one request to a path below the master URL, without retries.
 
-        path: below the master URL.
+        Raises Unreachable, ProjectError.
         """
         with self._request(method, path, body, headers) as response:
             return Reply(response.status_code, _media_type(response), b"".join(_read(response, _LARGEST)))

@@ -46,7 +46,7 @@ class JobStates:
         self._unreported: dict[str, None] = {}  # finished jobs, in order
 
     def add(self, batch: RemoteBatch, statuses: Mapping[str, str]) -> None:
-        """Add a batch and its jobs. statuses: of its jobs; missing ones are UNSENT."""
+        """Add a batch and its jobs. Those that `statuses` lacks are UNSENT."""
         with self._lock:
             self._batches[batch.name] = batch
             running = self._running.setdefault(batch.name, set())
@@ -135,7 +135,7 @@ class JobStates:
             self._running[self._batch_of[job].name].add(job)
 
     def take_lost(self, jobs: Iterable[str]) -> set[str]:
-        """Return the lost ones of these jobs, each only once."""
+        """Return those of these jobs that were lost since the last call."""
         with self._lock:
             lost, self._lost = self._lost, set()
         return lost.intersection(jobs)

@@ -24,7 +24,7 @@ _STDERR = re.compile(r"<pre>(.*)</pre>", re.DOTALL)
 
 
 class Rejected(ProjectError):
-    """The project has rejected a request. reason: in its own words."""
+    """The project has rejected a request; `reason` has its own words."""
 
     def __init__(self, message: str, reason: str) -> None:
         super().__init__(message)
@@ -33,7 +33,7 @@ class Rejected(ProjectError):
 
 @dataclass(frozen=True)
 class ResultPage:
-    """The content of a result's web page. host, exit_status: None if the page does not show them."""
+    """The content of a result's web page; None for what it does not show."""
 
     host: int | None
     exit_status: int | None
@@ -76,7 +76,7 @@ def elements_named(text: str, tag: str) -> list[Fields]:
 
 
 def stderr(fields: Fields) -> str:
-    """Return a task's output. fields: the reply of query_completed_job about its job."""
+    """Return a task's stderr from the reply to query_completed_job."""
     text = fields.get("stderr_out", "")
     match = _CDATA.fullmatch(text)
     return endings.unwrap_stderr(html.unescape(match[1] if match else text))

@@ -38,7 +38,7 @@ _PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)  # seconds before a call is repeated; 
 
 @dataclass(frozen=True)
 class BatchStatus:
-    """A batch at the project. state: INIT to RETIRED."""
+    """A batch at the project, in a state from INIT to RETIRED."""
 
     id: int
     name: str
@@ -79,7 +79,7 @@ class Rpc:
         retry_seconds: float,
         renew: Callable[[], AccountKey] | None = None,
     ) -> None:
-        """renew: returns the user's current key, if the project has accepted the previous one."""
+        """Use `key` until the project rejects it; then `renew` returns the user's current one."""
         self._renew = renew
         self._http = http
         self._key = key
@@ -87,7 +87,7 @@ class Rpc:
         self._retry_seconds = retry_seconds
 
     def create_batch(self, name: str, expires: float) -> int:
-        """Create a batch and return its id. Never repeated. expires: unix time."""
+        """Create a batch that expires at a unix time, and return its id. Never repeated."""
         content = self._call(
             "create_batch",
             element("app_name", APP),
@@ -143,7 +143,7 @@ class Rpc:
         return Fields(replies.first_element(self.again(ask), "completed_job"))
 
     def results(self, job: int) -> list[JobResult]:
-        """Return the results of a job. job: its id."""
+        """Return the results of the job with this id."""
         content = self._query("query_job", element("job_id", job))
         results = [(Fields(text), text) for tag, text in elements(content) if tag == "instance"]
         return [
@@ -227,7 +227,7 @@ class Rpc:
             raise Rejected(f"{self._http.url} does not send the output of {result}: {reason}", reason)
 
     def result_page(self, result: int) -> ResultPage:
-        """Return the content of a result's web page, if there is one. result: its id."""
+        """Return the content of the web page of the result with this id, if there is one."""
         # Like a browser that is logged in to the account: most projects show the page to no other visitors.
         cookie = {"Cookie": f"auth={self._key.text}"}
         path = f"result.php?resultid={result}"

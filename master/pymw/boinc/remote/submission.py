@@ -29,7 +29,7 @@ class Submission:
     """Uploads input files and submits jobs. Any thread may use it."""
 
     def __init__(self, rpc: Rpc, executor: Executor, closing: threading.Event) -> None:
-        """Submit by `rpc`. executor: for simultaneous uploads. closing: ends all waiting."""
+        """Upload several files at once through `executor`. Setting `closing` ends all waits."""
         self._rpc = rpc
         self._executor = executor
         self._closing = closing
@@ -37,7 +37,7 @@ class Submission:
     def upload(self, files: Mapping[str, bytes]) -> None:
         """Upload the input files that the project lacks, and extend the lifetime of the others.
 
-        files: contents by name. The same name must always mean the same content. Raises ProjectError.
+        A name must always mean the same content. Raises ProjectError.
         """
         absent = {name: files[name] for name in self._absent(list(files))}
         uploads = [self._executor.submit(self._upload, group) for group in _groups(absent)]
@@ -53,6 +53,7 @@ class Submission:
         try:
             return self._create(name, workunits)
         except Unreachable:
+            # Only the reply may have been lost, and create_batch is not idempotent: ask what the project has.
             if self._closing.wait(_PAUSE):
                 raise
         return self._rpc.again(lambda: self._complete(name, workunits), (Unreachable, Rejected), _BUSY)

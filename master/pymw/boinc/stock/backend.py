@@ -305,6 +305,7 @@ class ServerBackend(DescribedBackend):
         gone = jobs - self._table.unfinished(sorted(jobs))
         if not gone:
             return []
+        # The assimilator writes the journal before the database, so a job that is in neither now is lost.
         finished = self._read_journal(batch)
         lost = sorted(gone - batch.seen)
         batch.seen.update(lost)

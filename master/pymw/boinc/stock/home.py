@@ -75,7 +75,7 @@ def _span(command: str, option: re.Pattern[str]) -> tuple[int, int]:
 
 @dataclass(frozen=True)
 class DatabaseAccess:
-    """The parameters of a connection to the project's database. host: "" and localhost mean this computer."""
+    """How to connect to the project's database. The hosts "" and localhost mean this computer."""
 
     name: str
     user: str

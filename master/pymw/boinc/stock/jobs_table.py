@@ -73,7 +73,7 @@ class JobsTable:
         return rows[0][0] if rows else None
 
     def app_versions(self, app: int) -> list[tuple[str, int]]:
-        """Return each platform of an application, and its newest version number there. app: its id."""
+        """Return each platform of the application with this id, and its newest version number."""
         return self._rows(
             "SELECT p.name, MAX(v.version_num) FROM app_version v JOIN platform p ON p.id = v.platformid"
             " WHERE v.appid = %s AND v.deprecated = 0 GROUP BY p.name ORDER BY p.name",
@@ -106,9 +106,12 @@ class JobsTable:
         return hosts
 
     def reasons(self, names: Sequence[str], app: int, stopped: str, gpu: str = "") -> dict[str, Reason]:
-        """Return why jobs have not ended. app: its id. stopped: a sentence about the stopped daemons.
+        """Return why jobs have not ended.
 
-        gpu: what each task's graphics card is for; "" if tasks have none.
+        Args:
+            app: The application's id.
+            stopped: A sentence about the stopped daemons; "" if all run.
+            gpu: The option gpu of all tasks; "" if they use no card.
         """
         if stopped:
             return dict.fromkeys(names, Reason("stopped", stopped, True))
@@ -148,9 +151,9 @@ class JobsTable:
         return {"unsent": unsent, "in_progress": in_progress, "done": done, "failed": failed}
 
     def disagreeing(self, batch: str, seconds: float) -> dict[str, bool]:
-        """Return the jobs of a batch whose results disagree, and for which no other computer was found.
+        """Return a batch's jobs whose results disagree, and that have waited `seconds` for another computer.
 
-        seconds: minimum seconds to wait for one. The values tell whether it is certain that none will come.
+        The values say whether it is certain that none will come.
         """
         condition, arguments = _in_batch(batch)
         rows = self._rows(_DISAGREEING.format(jobs=condition), [*arguments, seconds])
@@ -211,10 +214,9 @@ class JobsTable:
 
 
 def ending(jobs: str, mask: ErrorMask) -> tuple[str, str]:
-    """Return the statements that end the unfinished jobs among some jobs.
+    """Return the statements that end the unfinished workunits `w` that meet the condition `jobs`.
 
     The order is BOINC's: first stop sending results, then let the transitioner end the workunit.
-    jobs: a condition on workunits `w`.
     """
     condition = f"{jobs} AND w.canonical_resultid = 0 AND w.error_mask = 0"
     return (
@@ -238,7 +240,7 @@ def _in_batch(batch: str) -> Condition:
 
 
 def waiting_reasons_of(rows: Rows, names: Sequence[str], versions: Sequence[str]) -> dict[str, Reason]:
-    """Return why these jobs have not ended. rows: asks the database. versions: platforms that have one."""
+    """Return why these jobs have not ended. `versions` are the platforms that have an app version."""
     if not names:
         return {}
     now = time.time()

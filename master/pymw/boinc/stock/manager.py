@@ -34,7 +34,7 @@ class Manager:
     def zero_batch(self, batch: str, cancel_workunits: bool = False) -> None:
         """Remove a batch, its results, and the code bundles that no other batch needs.
 
-        cancel_workunits: whether to cancel unfinished jobs. If it is False, unfinished jobs raise an error.
+        Unfinished jobs raise an error, unless `cancel_workunits` is set.
         """
         counts = self._backend.counts(batch)
         running = counts["unsent"] + counts["in_progress"]

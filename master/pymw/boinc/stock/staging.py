@@ -81,10 +81,7 @@ class Staging:
                 files.sync(self._home.download_dir)
 
     def created(self, batch: str, missing: Sequence[str] = ()) -> None:
-        """Record that the jobs that were staged last are in the database.
-
-        missing: the jobs that are not; their files are removed.
-        """
+        """Record that the last staged jobs are in the database; remove the files of `missing` ones."""
         for job in missing:
             path = self._arguments_path(job)
             path.unlink(missing_ok=True)

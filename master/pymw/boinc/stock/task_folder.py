@@ -77,7 +77,7 @@ class BatchFolder:
         return True
 
     def file(self, job: str, suffix: str) -> Path:
-        """Return the path of a job's output file. suffix: RESULT, LOG or FILES."""
+        """Return the path of a job's RESULT, LOG, FILES or REPLICAS."""
         return self.folder / (job + suffix)
 
     def replicas(self, job: str) -> tuple[Replica, ...]:
@@ -163,7 +163,7 @@ def line_of(job: FinishedJob) -> bytes:
 
 @dataclass(frozen=True)
 class TaskFolder:
-    """A TASK_DIR. path: the folder."""
+    """A TASK_DIR."""
 
     path: Path
 
@@ -211,7 +211,7 @@ class TaskFolder:
     def remove(self, name: str, drop: Callable[[str], None]) -> None:
         """Remove the folder of a batch, if it exists. Call it while `locked`. Raises OSError.
 
-        drop: called with the name of each code bundle that no other batch needs.
+        Calls `drop` with the name of each code bundle that no other batch needs.
         """
         # It is renamed first, so that no process sees part of it, or writes into it.
         with contextlib.suppress(FileNotFoundError):
@@ -261,7 +261,7 @@ def _read(path: Path) -> TaskMessages | None:
 
 
 class MessageFiles:
-    """The files of a batch, from the program's view."""
+    """Reads the messages of a batch's running tasks, for its program."""
 
     def __init__(self, batch: Path) -> None:
         self._folder = batch / MESSAGES

@@ -131,5 +131,5 @@ def create_work(project: Path, lines: Iterable[bytes]) -> str:
 
 
 def may_work_later(output: str) -> bool:
-    """Return whether create_work failed because the database was unavailable or busy. output: its text."""
+    """Return whether create_work's output says that the database was unavailable or busy."""
     return _PASSING.search(output) is not None

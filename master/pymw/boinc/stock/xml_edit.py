@@ -84,7 +84,7 @@ class XmlText:
     """
 
     def __init__(self, data: bytes, name: str) -> None:
-        """Parse a file. name: for messages. Raises ProjectError if BOINC cannot read it as XML."""
+        """Parse a file, called `name` in messages. Raises ProjectError if BOINC cannot read it as XML."""
         self._name = name
         if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
             raise ProjectError(f"{name} is in UTF-16, which BOINC does not read: write it in UTF-8")
@@ -174,7 +174,7 @@ class XmlText:
         return None if blanks.strip(b" \t") or line == 0 else blanks
 
     def _change(self, begin: int, end: int, text: bytes, change: Callable[[Tree], None]) -> None:
-        """Replace bytes. change: makes the same change to the file's tree, to compare the result with."""
+        """Replace bytes, if the result parses to what `change` makes of the file's tree."""
         intended, data = _tree(self.data), self.data[:begin] + text + self.data[end:]
         change(intended)
         try:

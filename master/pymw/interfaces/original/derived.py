@@ -39,7 +39,7 @@ class DerivedInterface(OriginalInterface):
     """Calls such a subclass through the original's methods."""
 
     def __init__(self, given: Interface) -> None:
-        """given: the instance of the subclass."""
+        """Wrap an instance of such a subclass."""
         super().__init__(given)
         self.any_python, self.allow = given.any_python, given.allow
         self.on_volunteers = given.on_volunteers

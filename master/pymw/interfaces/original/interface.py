@@ -20,7 +20,7 @@ from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-_MOST_THREADS = 100  # as in the original; an interface that reports its workers has one for each of them
+_MAX_THREADS = 100  # as in the original; an interface that reports its workers has one for each of them
 
 
 class OriginalInterface(Interface):
@@ -30,7 +30,7 @@ class OriginalInterface(Interface):
     any_python = True  # it starts the programs of tasks with any Python
 
     def __init__(self, given: Any) -> None:
-        """given: the object. Raises InterfaceError if it has no execute_task."""
+        """Wrap the object. Raises InterfaceError if it has no execute_task."""
         if not hasattr(given, "execute_task"):
             raise InterfaceError(
                 f'{given!r} is not an interface: give a name such as "multicore", a number of processes, an '
@@ -64,7 +64,7 @@ class OriginalInterface(Interface):
         """Return the number of available workers; of remaining threads, if it does not report workers."""
         with self._lock:
             workers = self._workers()
-            return _MOST_THREADS - len(self._busy) if workers == [None] else len(workers)
+            return _MAX_THREADS - len(self._busy) if workers == [None] else len(workers)
 
     def start(self, tasks: list[Task]) -> None:
         """Execute each task in a separate thread."""

@@ -29,7 +29,7 @@ class OriginalMethods:
         """Do nothing, for the same reason."""
 
     def try_avail_check_again(self) -> bool:
-        """Return whether to ask for available workers again at once: no."""
+        """Return False: asking for workers again at once would not help."""
         return False
 
     def _cleanup(self) -> None:
@@ -57,51 +57,51 @@ class Executions:
     """Listens to an interface for threads that each run one task on it."""
 
     def __init__(self, room_again: Callable[[], None] = lambda: None) -> None:
-        """room_again: called when the interface may have room."""
+        """Call `room_again` whenever the interface may have room."""
         self._room_again = room_again
-        self._news = threading.Condition()
+        self._change = threading.Condition()
         self._ends: dict[Any, list[Ending]] = {}
         self._is_over = False
 
     def execute(self, interface: Any, task: Any, worker: Any) -> Ending | None:
         """Start a task as soon as there is room, and wait until it ends; return None after `give_up`."""
         ends: list[Ending] = task._ends if task._ends is not None else []
-        with self._news:
-            self._news.wait_for(lambda: ends or self._is_over or interface.room() > 0)
+        with self._change:
+            self._change.wait_for(lambda: ends or self._is_over or interface.room() > 0)
             if not ends and not self._is_over:
                 self._ends[task] = ends
                 task.worker = worker
                 interface.start([task])
-            self._news.wait_for(lambda: ends or self._is_over)
+            self._change.wait_for(lambda: ends or self._is_over)
             return ends[0] if ends and ends[0] is not _STOPPED else None
 
     def give_up(self, task: Any = None) -> None:
         """Stop waiting for a task; None: for all tasks, permanently."""
-        with self._news:
+        with self._change:
             if task is None:
                 self._is_over = True
             elif task._ends is not None:
                 task._ends.append(_STOPPED)
-            self._news.notify_all()
+            self._change.notify_all()
 
     # Called by the interface.
 
     def started(self, task: Any, worker: Any = None) -> bool:
-        """Return the answer that the master already got."""
+        """Return whether the task is still needed. The master knows of its start already."""
         return not task.done()
 
     def ended(self, reports: Iterable[tuple[Any, Ending]]) -> None:
         """Wake the threads that are waiting for these tasks."""
-        with self._news:
+        with self._change:
             for task, end in reports:
                 self._ends.pop(task, []).append(end)
-            self._news.notify_all()
+            self._change.notify_all()
         self._room_again()
 
     def room_again(self) -> None:
         """Wake the threads that are waiting for room."""
-        with self._news:
-            self._news.notify_all()
+        with self._change:
+            self._change.notify_all()
         self._room_again()
 
     def note(self, handles: list[tuple[Any, str]]) -> None:

@@ -106,9 +106,12 @@ def _program(bundle: CodeBundle) -> bytes:
 class PyMW_Task(Future[Any]):
     """A task of the original API.
 
-    executable: the function or the script's path. input_data: its original arguments. _stdout, _stderr: its
-    output. _times: unix times of submission, start and end, 0 for events that have not happened. _read: turns
-    the bytes of a script's output into its value. _refused: why its source could not be sent.
+    Attributes:
+        executable: The function, or the script's path.
+        input_data: Its arguments, as they were given.
+        _times: The unix times of submission, start and end; 0 before they happen.
+        _read: Turns a script's output into its value.
+        _refused: Why its source could not be sent.
     """
 
     TASK_SUBMITTED = "submitted"
@@ -239,8 +242,10 @@ class PyMW_Task(Future[Any]):
     def task_finished(self, task_err: Any = None, result: Any = None) -> None:
         """Report that the task has ended. User-written interfaces call this.
 
-        task_err: the exception if it failed. result: its value, or a list of pairs whose first items name
-        files with pickled values; None if the program has written its output file.
+        Args:
+            task_err: The exception if it failed.
+            result: Its value, or a list of pairs whose first items name files with pickled values; None if
+                the program has written its output file.
         """
         if self._report is not None:
             self._report(self, self._ending(task_err, result))

@@ -30,13 +30,11 @@ class _Events:
 
 
 def read_traces(source: TraceSource, most: int | None = None) -> dict[str, Intervals]:
-    """Return each node's availability in an event_trace.tab: intervals' lengths in seconds, and fractions.
+    """Return the intervals' lengths and fractions for the first `most` nodes of an event_trace.tab.
 
-    source: the path of a file, or its lines: a header, then one event per line, in columns separated by tabs
-    (or blanks): node in the third, type in the sixth (1 for available; all others are gaps), start and stop
-    in the next ones, in seconds. most: maximum number of nodes, in the order of the file. All nodes begin and
-    end together, with the first and the last event of them all. Raises ValueError, which names the line;
-    OSError.
+    After a header, each line is an event, in columns separated by tabs or blanks: the node in the third, the
+    type in the sixth (1 for available), then start and stop in seconds. All nodes begin with the first event
+    and end with the last. Raises ValueError, which names the line; OSError.
     """
     if isinstance(source, str | PathLike):
         with user_path(source).open(encoding="utf-8-sig", errors="replace") as file:
@@ -109,10 +107,9 @@ class Availability:
     __slots__ = ("_gaps", "_sums", "_times", "period", "steady", "wrap")
 
     def __init__(self, lengths: Sequence[float], fractions: Sequence[float], wrap: bool = True) -> None:
-        """lengths: of the intervals, in seconds. fractions: from 0 (switched off) to 1.
+        """Take the intervals' lengths in seconds, and their fractions from 0 to 1. Raises ValueError.
 
-        wrap: whether to start again after the last interval; otherwise the worker is gone after it. Raises
-        ValueError for invalid values.
+        With `wrap` they repeat; otherwise the worker is gone after the last.
         """
         if len(lengths) != len(fractions):
             raise ValueError(f"there are {len(lengths)} intervals, but {len(fractions)} fractions")
@@ -134,10 +131,7 @@ class Availability:
         return self._times[bisect_left(self._sums, self._sums[-1])]
 
     def finish(self, start: float, need: float) -> float:
-        """Return when a task that starts at `start` has used `need` seconds of the whole processor.
-
-        Inf: never.
-        """
+        """Return when a task that begins at `start` has had `need` CPU seconds; inf for never."""
         if self.steady:
             return start + need / self.steady
         if need <= 0:

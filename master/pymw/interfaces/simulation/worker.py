@@ -19,8 +19,11 @@ from pymw.tasks.ending import Ending
 class Execution(NamedTuple):
     """The value of a simulated task: its worker and its times. All times are simulated seconds.
 
-    worker: its name. start, finish: since the start of the simulation. wall: from start to finish. cpu: the
-    return value of the task's function.
+    Attributes:
+        worker: Its name.
+        start, finish: Since the start of the simulation.
+        wall: From start to finish.
+        cpu: The return value of the task's function.
     """
 
     worker: str
@@ -31,10 +34,7 @@ class Execution(NamedTuple):
 
 
 class Loss(NamedTuple):
-    """The reason why a worker did not finish a task.
-
-    moment: when, in simulated seconds. status: an Ending's status. words: one sentence.
-    """
+    """When and why a worker lost a task: the simulated time, an Ending's status, and a sentence."""
 
     moment: float
     status: str
@@ -98,14 +98,16 @@ class SimWorker:
         failure_rate: float = 0.0,
         gaps_fail: bool = False,
     ) -> None:
-        """Create a worker that is not part of a grid yet.
+        """Create a worker that is not part of a grid yet. Raises ValueError.
 
-        worker_speed: CPU seconds that it completes in one second, if a task has it to itself; 0: it never
-        finishes a task. worker_avail_lens, worker_avail_fracs: for how many seconds a task gets which
-        fraction of it, 0 to 1.
-        wrap: start again after the last of these intervals, instead of being gone forever. failure_rate:
-        average number of lost tasks per second of work. gaps_fail: whether an interval with fraction 0 loses
-        the task, instead of making it wait. Raises ValueError.
+        Args:
+            worker_speed: CPU seconds that it completes in one second, if a task has it to itself; 0: it never
+                finishes a task.
+            worker_avail_lens, worker_avail_fracs: For how many seconds a task gets which fraction of it, 0 to
+                1.
+            wrap: Start again after the last of these intervals, instead of being gone forever.
+            failure_rate: Average number of lost tasks per second of work.
+            gaps_fail: Whether an interval with fraction 0 loses the task, instead of making it wait.
         """
         if not 0 <= checks.number("worker_speed", worker_speed) < inf:
             raise ValueError(f"the speed of worker {worker_name} is {worker_speed}: it must be 0 or more")
@@ -148,10 +150,7 @@ class SimWorker:
         return self._cur_time - start
 
     def perform(self, cpu_secs: float, limit: float | None = None) -> Loss | None:
-        """Work on a task until it is finished, or lost: then return the reason.
-
-        limit: seconds after which it is stopped.
-        """
+        """Work on a task for at most `limit` seconds; return the loss if it does not finish."""
         start = self._cur_time
         end = self._availability.finish(start, cpu_secs / self._speed) if self._speed else inf
         if not cpu_secs:

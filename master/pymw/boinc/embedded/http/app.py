@@ -59,7 +59,7 @@ class Application:
     """Serves a project's clients."""
 
     def __init__(self, layout: Layout, settings: Settings, browsers: bool = True) -> None:
-        """Open the project. browsers: whether they may take part. Raises ProjectError."""
+        """Open the project; without `browsers`, they get no tasks. Raises ProjectError."""
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
@@ -113,7 +113,7 @@ class Application:
             self.close()
 
     async def note(self, kind: str, text: str) -> None:
-        """Tell the owner about a problem of this kind; "" if it is fixed."""
+        """Show the owner a problem of this kind; an empty text clears it."""
         try:
             if text:
                 await self._writer.run(partial(problems.put_notice, kind=kind, text=text, now=time.time()))

@@ -38,9 +38,9 @@ class Admission:
     one.
     """
 
-    def __init__(self, per_address: int, most: int, is_proxy: Callable[[str], bool]) -> None:
-        """per_address, most: connections of one and of all. is_proxy: whether one may have any number."""
-        self._per_address, self._most = per_address, most
+    def __init__(self, per_address: int, max_total: int, is_proxy: Callable[[str], bool]) -> None:
+        """Limit the connections of each address, except proxies, and their total."""
+        self._per_address, self._max_total = per_address, max_total
         self._is_proxy = is_proxy
         self._open = dict[str, set[Any]]()
         self._count = 0
@@ -53,7 +53,7 @@ class Admission:
         if len(same) >= self._per_address and not self._make_room(same):
             log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
             return False
-        if self._count >= self._most:
+        if self._count >= self._max_total:
             self._make_room(chain.from_iterable(self._open.values()))
         self._open.setdefault(address, set()).add(connection)
         self._count += 1
@@ -79,10 +79,9 @@ class Admission:
 
 
 class Arriving:
-    """The requests that are not answered yet, and the memory that they take, at most.
+    """Limits the memory of unanswered requests.
 
-    If all together take too much, the one that began first is dropped: an honest request arrives within a
-    moment, or is sent again.
+    Above the limit, the oldest is dropped: an honest request arrives within a moment, or is sent again.
     """
 
     def __init__(self) -> None:
@@ -90,7 +89,7 @@ class Arriving:
         self._total = 0
 
     def hold(self, connection: Any, nbytes: int) -> None:
-        """Note how much a connection's request takes now."""
+        """Record how many bytes a connection's request takes now."""
         self._total += nbytes - self._sizes.get(connection, 0)
         self._sizes[connection] = nbytes
         while self._total > ALL_BYTES:
@@ -100,13 +99,13 @@ class Arriving:
             self.release(oldest)
 
     def release(self, connection: Any) -> None:
-        """Note that a connection's request is answered, or that it has ended."""
+        """Forget a request that is answered, or whose connection has ended."""
         self._total -= self._sizes.pop(connection, 0)
 
 
 @dataclass
 class _Limits:
-    """The limits that all connections of a server share. streams: paths whose bodies go to the disk."""
+    """The limits that all connections of a server share."""
 
     admission: Admission
     streams: Container[str]

@@ -47,7 +47,7 @@ class Broken(Exception):
 async def pieces(request: Request, most: int, slowest: float = BYTES_PER_SECOND) -> AsyncIterator[bytes]:
     """Yield the pieces of a body of at most `most` bytes. Raises TooLarge, Broken.
 
-    slowest: the least average speed after the first minute, in bytes a second.
+    After the first minute, they must average `slowest` bytes a second.
     """
     started, size, more = time.monotonic(), 0, True
     while more:
@@ -92,10 +92,10 @@ class _Bucket:
 
 
 class Rate:
-    """Limits the requests of each address to a number a minute, which may come in one burst."""
+    """A token bucket for each address: a minute's requests may come in one burst."""
 
     def __init__(self, per_minute: float) -> None:
-        self._most = float(per_minute)
+        self._per_minute = float(per_minute)
         self._buckets: dict[str, _Bucket] = {}
 
     def allows(self, address: str, count: int = 1) -> bool:
@@ -105,11 +105,11 @@ class Rate:
             self._buckets = {
                 key: bucket
                 for key, bucket in self._buckets.items()
-                if self._refilled(bucket, now) < self._most
+                if self._refilled(bucket, now) < self._per_minute
             }
         if len(self._buckets) >= 2 * _ADDRESSES:  # this many addresses at once: an attack, not clients
             return address in self._buckets
-        bucket = self._buckets.setdefault(address, _Bucket(self._most, now))
+        bucket = self._buckets.setdefault(address, _Bucket(self._per_minute, now))
         bucket.tokens, bucket.at = self._refilled(bucket, now), now
         if bucket.tokens < 1:
             return False
@@ -117,7 +117,7 @@ class Rate:
         return True
 
     def _refilled(self, bucket: _Bucket, now: float) -> float:
-        return min(self._most, bucket.tokens + (now - bucket.at) * self._most / 60)
+        return min(self._per_minute, bucket.tokens + (now - bucket.at) * self._per_minute / 60)
 
 
 class RateLimiter:
@@ -135,7 +135,7 @@ class RateLimiter:
         self._open = Counter[str]()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer a request, as a web server asks for it."""
+        """Answer a request (ASGI)."""
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
@@ -178,5 +178,5 @@ def address_of(request: Request) -> str:
 
 
 def busy() -> Response:
-    """Return the answer that lets a client try again later."""
+    """Return the answer that makes a client try again later."""
     return PlainTextResponse("busy, try again later\n", 503, {"Retry-After": "60"})

@@ -25,7 +25,7 @@ class SystemClock:
     """Watches the system's time while a server runs."""
 
     def __init__(self, last_sign: float) -> None:
-        """last_sign: unix time of the last request from any computer; 0 if there was none."""
+        """Start watching. `last_sign` is the unix time of the last request from any computer, or 0."""
         now, running = time.time(), _running()
         self._offset = now - running
         self._steady_since = running
@@ -75,10 +75,7 @@ def log_error(problem: str, error: Exception) -> None:
 
 
 async def regularly(problem: str, pause: Callable[[], float], work: Callable[[], Awaitable[None]]) -> None:
-    """Run `work` periodically. An error of any kind ends only the current round.
-
-    problem: what an error means. pause: returns the seconds between two rounds.
-    """
+    """Run `work` every `pause()` seconds. An error is logged with `problem`, and ends only its round."""
     while True:
         await asyncio.sleep(pause())
         try:

@@ -56,7 +56,7 @@ _LARGEST_BODY = 10_000_000_000  # bytes of a body, which clients send before the
 
 @dataclass(frozen=True, slots=True)
 class Listening:
-    """Where a server listens. certificate, key: files for TLS; None for http."""
+    """The address of a server, and its files for TLS (None for http)."""
 
     host: str
     port: int
@@ -65,9 +65,9 @@ class Listening:
 
 
 class Server(uvicorn.Server):
-    """A server that ends with success after a signal. Uvicorn's own sends itself the signal once more.
+    """A server that exits with status 0 after a signal; uvicorn's would raise the signal again.
 
-    SIGHUP does not end it: then, and once a minute, it checks whether its certificate was renewed.
+    SIGHUP does not end it, but reloads the certificate, which is also checked once a minute.
     """
 
     certificate: Certificate | None = None
@@ -142,7 +142,7 @@ class Server(uvicorn.Server):
 
 
 def serve(layout: Layout, listening: Listening, browsers: bool = True) -> None:
-    """Serve a project until SIGTERM or Ctrl-C. browsers: see Application. Raises ProjectError."""
+    """Serve a project until SIGTERM or Ctrl-C. Raises ProjectError."""
     settings = settings_file.read(layout.settings)
     with only_server(layout), _all_bound(listening) as listeners:
         # A request switches threads about ten times, and each switch could wait the default 5 ms.
@@ -209,7 +209,7 @@ def _server(application: ASGIApp, settings: Settings, listening: Listening) -> S
 
 
 def _allow_connections() -> None:
-    """Let this process have enough connections and files. The usual limit is 1024."""
+    """Raise the limit on open files, usually 1024, to fit all connections."""
     if sys.platform == "win32":
         return
     needed = 2 * CONNECTIONS
@@ -237,10 +237,10 @@ def default_port(url: str) -> int:
 
 
 def default_host(url: str, port: int) -> str:
-    """Return the address at which to listen for a project of this URL: "" for all of this computer's.
+    """Return the address to listen on for a project's URL; "" for all of this computer's.
 
-    It is the URL's address. "" if the URL has a name, which may stand for several addresses, or the address
-    of a router; or if another port shows that a proxy serves the URL.
+    That is the URL's own, unless it is a name (which may stand for several addresses), a router's address, or
+    has another port, which means that a proxy serves it.
     """
     host = urlsplit(url).hostname or ""
     if is_loopback(url) or (port == default_port(url) and _is_of_this_computer(host)):
@@ -311,7 +311,7 @@ class Redirect:
         self._new = new
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer a request, as a web server asks for it."""
+        """Answer a request (ASGI)."""
         if scope["type"] == "http":
             response = await self._answer(Request(scope, receive))
             await response(scope, receive, send)

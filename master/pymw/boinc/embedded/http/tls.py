@@ -29,16 +29,16 @@ class Certificate:
     """The files of a certificate chain and its private key."""
 
     def __init__(self, chain: Path, key: Path) -> None:
-        """Raises ProjectError, which names the bad file, if they cannot be used."""
+        """Check the files. Raises ProjectError, which names the bad one."""
         self._chain = chain
         self._key = key
         self._seen = self._marks()
         self._load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
 
     def renew(self, context: ssl.SSLContext, *, always: bool = False) -> None:
-        """Use the files for new connections if they have changed. If they cannot be used, the old ones stay.
+        """Reload the files if they have changed, or with `always`.
 
-        always: also if they look as before.
+        If they are unusable, keep the old ones.
         """
         marks = self._marks()
         if marks == self._seen and not always:
@@ -111,7 +111,7 @@ class SecureListener:
         protocol: Callable[[], asyncio.Protocol],
         admission: Admission,
     ) -> None:
-        """Begin to accept. context: None for plain http. protocol: makes one for each connection."""
+        """Begin to accept connections, without TLS if `context` is None."""
         listener.setblocking(False)
         self._listener, self._context = listener, context
         self._protocol, self._admission = protocol, admission
@@ -154,5 +154,5 @@ class SecureListener:
             task.cancel()
 
     async def wait_closed(self) -> None:
-        """Return when that is done."""
+        """Wait until the handshakes have ended."""
         await asyncio.gather(*self._tasks, return_exceptions=True)

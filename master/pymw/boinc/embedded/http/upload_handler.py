@@ -92,7 +92,7 @@ class UploadHandler:
 
 
 async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:
-    """Return what comes before the data, what has arrived of the data, and whether there is any."""
+    """Read up to `<data>`; return the head, the first bytes of the file, and whether the tag was found."""
     head = b""
     async for piece in body:
         start = max(0, len(head) - len(_DATA))
@@ -125,10 +125,10 @@ async def _receive(upload: Upload, rest: bytes, body: AsyncIterator[bytes], disk
 
 
 async def _drain(body: AsyncIterator[bytes], longest: int) -> None:
-    """Read the rest of a body. Raises Broken, TooLarge.
+    """Read and discard the rest of a body. Raises Broken, TooLarge.
 
-    A client reads the answer when it has sent everything. Without an answer, or with any status of HTTP but
-    200, it sends the file again, for 90 days.
+    A client reads the answer only after it has sent everything. Without one, or with any HTTP status but 200,
+    it keeps sending the file again for 90 days.
     """
     size = 0
     async for piece in body:

@@ -43,7 +43,7 @@ LONGEST_HEAD = 16_384
 
 
 class UploadRefused(Exception):
-    """An upload is rejected. status: LATER or NEVER; the message is for the client."""
+    """An upload is rejected with the status LATER or NEVER, and a message for the client."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -52,11 +52,12 @@ class UploadRefused(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Digest:
-    """Size and hashes of a file.
+    """An uploaded file's size and hashes, and what its manifest states.
 
-    has_agreement: whether it is a result that states its agreement. memory: the most bytes that the task has
-    used, if it is a log that says so. problem: what the task raised, or why it has no value, in a line, if it
-    is a result that says so.
+    Attributes:
+        has_agreement: Whether it is a result that may agree with unequal ones.
+        memory: For a log, the task's peak bytes.
+        problem: For a result without a value, the exception or the reason, in a line.
     """
 
     nbytes: int
@@ -132,7 +133,7 @@ class Uploads:
     """The uploaded files of a project."""
 
     def __init__(self, layout: Layout, reserve: float = 0.0) -> None:
-        """reserve: megabytes of free disk that uploads leave."""
+        """Accept uploads while `reserve` megabytes of the disk stay free."""
         self._layout = layout
         self._reserve = reserve
         self._is_full = False
@@ -142,8 +143,8 @@ class Uploads:
     def size(self, name: str) -> int:
         """Return how many bytes of a file a client need not send again.
 
-        A client takes the file's full size for the end of the upload. So the last byte is asked for again if
-        the file has not been renamed yet, as when the server died just before that.
+        A client that hears the full size considers the upload done. So if the server died just before the
+        rename, it asks for the last byte again.
         """
         path = self._layout.upload(name)
         if size := _size(path):
@@ -173,9 +174,10 @@ class Uploads:
         self._is_full = False
 
     def digest(self, name: str) -> Digest | None:
-        """Return the size and hashes of a whole file; None if it has not arrived. May read all of it.
+        """Return the digest of a complete file; None if it has not arrived. May read all of it.
 
-        Raises OSError if that cannot be known now, as with too many open files.
+        Digests are cached, or a client could make us hash a large file with each request. Raises OSError for
+        a temporary failure, such as too many open files.
         """
         if not job_names.is_name(name):
             return None
@@ -189,7 +191,7 @@ class Uploads:
         return digest
 
     def is_copied(self) -> bool:
-        """Return whether a backup of them is being written."""
+        """Return whether a backup is being written, during which no file may be removed."""
         return self._layout.is_copied()
 
     def forget(self, name: str) -> None:
@@ -200,7 +202,7 @@ class Uploads:
         _part_of(path).unlink(missing_ok=True)
 
     def ended(self, name: str, digest: Digest | None) -> None:
-        """Note that an upload has ended. digest: of the file, if it is whole."""
+        """Let a file be uploaded again. `digest` is None unless it is complete."""
         self._open.discard(name)
         if digest is not None:
             self._remember(name, digest)
@@ -273,6 +275,7 @@ class Upload:
         # With an offset of 0, the client sends everything again.
         self._file = os.open(self._part, _WRITE | (0 if self.head.offset else os.O_TRUNC), files.PRIVATE)
         if self.head.offset:
+            # We may have more than the client knows of, if its connection broke after it had asked.
             os.ftruncate(self._file, self.head.offset)
             os.lseek(self._file, self.head.offset, os.SEEK_SET)
 

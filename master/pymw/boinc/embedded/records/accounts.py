@@ -36,7 +36,7 @@ JOIN account ON account.id = authenticator.account WHERE authenticator.hash = ?"
 
 
 class AccountError(Exception):
-    """An account cannot be made or looked up. number: BOINC's error number."""
+    """An account cannot be made or looked up; `number` is BOINC's error code."""
 
     def __init__(self, number: int) -> None:
         super().__init__(_MESSAGES[number])

@@ -43,7 +43,7 @@ class AppFile:
 
 @dataclass(frozen=True, slots=True)
 class AppVersion:
-    """An app version. files: the first is the main program. runtime: what tasks run in; "" for a Python."""
+    """An app version. Its first file is the main program; `runtime` is "" for a normal Python."""
 
     id: int
     platform: str
@@ -62,10 +62,9 @@ class AppVersion:
 
 @dataclass(frozen=True, slots=True)
 class Prepared:
-    """An app version whose files are ready for download, and which is not in the database yet.
+    """An app version whose files are ready for download, but which is not in the database yet.
 
-    platform: as in the database, followed by the runtime: PLATFORM__wasi. So servers of an earlier PyMW never
-    hand out such a version.
+    Its platform includes the runtime (PLATFORM__wasi), so that older servers never hand it out.
     """
 
     platform: str
@@ -101,7 +100,7 @@ def require_trust(folder: Path) -> None:
         raise ProjectError(str(error).rstrip(".")) from error
     if not config.trust:
         raise ProjectError(
-            f"the app version in {folder} trusts no task key: a thief of the server could run anything on "
+            f"the app version in {folder} trusts no task key: a compromised server could run anything on "
             "volunteers' computers. Remove this folder, and build it with pymw-package --key "
             "PROJECT/keys/task.pub, or set unsigned = true in pymw_project.toml"
         )
@@ -175,11 +174,9 @@ def for_workunit(chosen: Mapping[str, AppVersion], workunit: Workunit) -> AppVer
 
 
 def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
-    """Return the Pythons of the newest version for each platform. versions: the newest first.
+    """Return the Pythons that run tasks in each platform's newest version.
 
-    Those of versions with a runtime run no tasks.
-
-    Empty if a configuration cannot be read, as it is then unknown what volunteers can run.
+    Empty if a configuration is unreadable: what volunteers can run is then unknown.
     """
     available = set[Pythons]()
     for version in newest([version for version in versions if not version.runtime]):
@@ -208,10 +205,7 @@ def targets(db: sqlite3.Connection, layout: Layout) -> tuple[described.Target, .
 
 
 def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
-    """Return whether one of the newest versions supports output files; True without any version.
-
-    Computers with other versions refuse tasks with output files. versions: newest first.
-    """
+    """Return whether any platform's newest version supports output files; True without versions."""
     return _any_has(layout, versions, "outputs.")
 
 
@@ -226,10 +220,7 @@ def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> boo
 
 
 def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -> list[AppVersion]:
-    """Return the newest version for each platform, if it does not run what this task key has signed.
-
-    versions: the newest first. Raises ProjectError.
-    """
+    """Return each platform's newest version that refuses this task key. Raises ProjectError."""
     affected = []
     for version in newest(versions):
         launcher = version.files[0].name
@@ -246,7 +237,7 @@ def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -
 
 
 def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
-    """Return the first version for each platform and runtime."""
+    """Return each platform's and runtime's newest version. `versions` is ordered as by all_versions."""
     newest: dict[tuple[str, str], AppVersion] = {}
     for version in versions:
         newest.setdefault((version.platform, version.runtime), version)

@@ -37,7 +37,7 @@ def is_banned(db: sqlite3.Connection, account: int, computer: int) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class AccountSummary:
-    """An account. created, last_rpc: unix times; None if no computer of it has asked yet."""
+    """An account. Times are unix times; `last_rpc` is None if none of its computers has asked yet."""
 
     id: int
     email: str

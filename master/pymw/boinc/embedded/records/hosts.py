@@ -42,7 +42,9 @@ class TooManyHosts(Exception):
 class Host:
     """A computer.
 
-    assigned: whether the client has not seen its host id yet. errors: in a row.
+    Attributes:
+        assigned: Whether its host id is new to the client.
+        errors: The number of consecutive failures.
     """
 
     id: int
@@ -112,7 +114,7 @@ def _claimed(
 
 
 def knows_itself(db: sqlite3.Connection, request: SchedulerRequest, account: int, address: str) -> bool:
-    """Return whether a request comes from the computer whose host id it has."""
+    """Return whether a request really comes from the computer whose host id it has."""
     row = _claimed(db, request, account, address)
     return row is not None and row["rpc_seqno"] <= request.rpc_seqno
 
@@ -163,7 +165,7 @@ def allowance(host: Host, settings: Settings, now: float) -> int:
 
 
 def _wait(excess: int) -> float:
-    """Return the seconds until the next task. excess: errors beyond the tolerated ones."""
+    """Return the seconds until the next task, after `excess` errors beyond the tolerated ones."""
     return float(min(_LONGEST_WAIT, 10.0 * 2 ** min(excess, 20)))
 
 

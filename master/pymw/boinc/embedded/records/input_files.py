@@ -34,7 +34,7 @@ class Staged:
 
 
 def store(layout: Layout, data: bytes | Path, kind: str) -> Staged:
-    """Put a file where clients can get it. kind: the first part of its name. Raises ProjectError."""
+    """Put a file where clients can get it, under a name that begins with `kind`. Raises ProjectError."""
     if not re.fullmatch(r"[a-z][a-z_]{0,31}", kind):
         raise ProjectError(f"{kind!r} is not a kind of file: it has at most 32 lower-case letters and _")
     with files.error_context(layout.folder, "staged"):

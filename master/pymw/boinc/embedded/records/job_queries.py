@@ -18,7 +18,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 
 @dataclass(frozen=True, slots=True)
 class Success:
-    """A workunit has succeeded. files: of the canonical result, by logical name. by: its attempt."""
+    """The canonical result of a workunit: its files by logical name, and its attempt."""
 
     files: dict[str, Path]
     by: Attempt
@@ -26,7 +26,7 @@ class Success:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A workunit has failed. mask: why. attempts: all of them."""
+    """Why a workunit has failed, and all its attempts."""
 
     mask: ErrorMask
     attempts: tuple[Attempt, ...]
@@ -34,7 +34,7 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """A workunit that has ended. sequence: grows with each."""
+    """A workunit that has ended. Later ones have a higher `sequence`."""
 
     sequence: int
     name: str
@@ -46,8 +46,10 @@ class Finished:
 class Progress:
     """The progress of a workunit.
 
-    state: "unsent", "in progress", "success" or "failure". sent: unix time at which the first of its running
-    results was sent; None if none runs. hosts: that have it now.
+    Attributes:
+        state: "unsent", "in progress", "success" or "failure".
+        sent: The unix time at which its oldest running result was sent; None if none runs.
+        hosts: The computers that have it now.
     """
 
     state: str
@@ -73,7 +75,11 @@ class Counts:
 class HostSummary:
     """A volunteer's computer.
 
-    last_rpc: unix time. errors: in a row. in_progress: results. problem: the cause of its last failure.
+    Attributes:
+        last_rpc: The unix time of its last request.
+        errors: The number of consecutive failures.
+        in_progress: The number of results that it has.
+        problem: The cause of its last failure.
     """
 
     id: int

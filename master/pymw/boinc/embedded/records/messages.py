@@ -34,10 +34,7 @@ def suspended_since(db: sqlite3.Connection, result: int) -> float | None:
 
 
 def take(db: sqlite3.Connection, host: int, messages: Iterable[tuple[str, TaskMessages]], now: float) -> None:
-    """Store a computer's messages about its own results in progress; others are dropped.
-
-    messages: each with the name of its result, in the order in which they were written.
-    """
+    """Store a computer's messages, each with its result's name, if it has these results in progress."""
     for name, message in messages:
         row = db.execute(_FIND, (name, host, State.IN_PROGRESS)).fetchone()
         if row is None:
@@ -46,6 +43,7 @@ def take(db: sqlite3.Connection, host: int, messages: Iterable[tuple[str, TaskMe
         if message.suspended:
             db.execute("INSERT INTO suspension VALUES (?, ?)", (row["id"], now - message.suspended))
         count, size, again = db.execute(_KNOWN, (message.records, row["id"])).fetchone()
+        # A client repeats messages until a reply arrives, and a hostile one could fill the disk with them.
         is_too_much = count >= _MAX_MESSAGES or size + len(message.records) > reports.MOST
         records = b"" if again or is_too_much else message.records
         for statement in _REPLACE:
@@ -61,10 +59,9 @@ def forget(db: sqlite3.Connection, result: int) -> None:
 
 
 def since(db: sqlite3.Connection, last: int, prefix: str) -> tuple[int, list[tuple[str, TaskMessages]]]:
-    """Return the messages after a given one, for a program whose workunits' names have a prefix.
+    """Return the number for the next call, and the messages after number `last` with their jobs' names.
 
-    last: number of that message. Returns the number for the next call, and the messages with their workunits'
-    names.
+    Only jobs whose names begin with `prefix` count.
     """
     newest = db.execute("SELECT coalesce(max(id), 0) FROM message").fetchone()[0]
     if newest <= last:

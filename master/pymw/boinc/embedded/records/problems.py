@@ -28,7 +28,7 @@ _AGAIN_SECONDS = 3600.0  # for which it is not written again: any client may cau
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """A problem that attempts have had. count: how many. workunit: the latest of their workunits."""
+    """A problem, the number of attempts that had it, and the latest of their workunits."""
 
     text: str
     count: int
@@ -36,7 +36,7 @@ class Cause:
 
 
 def causes(db: sqlite3.Connection, batch: str | None = None) -> list[Cause]:
-    """Return the causes of the latest problems, the most frequent first. batch: None for all."""
+    """Return the causes of the latest problems of a batch, or of all, the most frequent first."""
     rows = db.execute(_LATEST) if batch is None else db.execute(_OF_BATCH, (batch,))
     counts, latest = Counter[str](), dict[str, sqlite3.Row]()
     for row in rows:
@@ -47,7 +47,7 @@ def causes(db: sqlite3.Connection, batch: str | None = None) -> list[Cause]:
 
 
 def put_notice(db: sqlite3.Connection, kind: str, text: str, now: float) -> None:
-    """Record a notice for the owner. kind: a later notice of the same kind replaces it."""
+    """Record a notice for the owner, in place of an earlier one of the same kind."""
     row = db.execute("SELECT text, at FROM notice WHERE kind = ?", (kind,)).fetchone()
     if row is None or not 0 <= now - row["at"] < _AGAIN_SECONDS:
         db.execute("INSERT OR REPLACE INTO notice VALUES (?, ?, ?)", (kind, text, now))

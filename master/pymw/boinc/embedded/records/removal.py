@@ -42,7 +42,7 @@ _IS_INPUT = "SELECT 1 FROM input_file WHERE name = :name UNION ALL SELECT 1 FROM
 
 @dataclass(frozen=True)
 class Leftovers:
-    """Files to remove after a transaction. workunits: how many were forgotten; 0 if none is left."""
+    """The number of workunits that a transaction has removed, and their files, still to be deleted."""
 
     workunits: int = 0
     outputs: Sequence[str] = ()

@@ -76,10 +76,9 @@ def cancel(db: sqlite3.Connection, names: Iterable[str]) -> int:
 
 
 def cancel_some(db: sqlite3.Connection, batch: str, after: int) -> tuple[int, int]:
-    """Cancel the next workunits of a batch; return the last that was looked at, and how many were open.
+    """Cancel a batch's next workunits after an id; return the last id, and how many were unfinished.
 
-    Call it in a transaction for each portion, so that clients are answered in between, until it returns 0.
-    after: the last one of the portion before, 0 at first.
+    Call it until it returns (0, 0), each time in a new transaction, so that clients are answered in between.
     """
     rows = db.execute(_PORTION, (batch, after)).fetchall()
     if not rows:

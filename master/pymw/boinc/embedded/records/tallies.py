@@ -25,7 +25,7 @@ class Tally:
 
 @dataclass(frozen=True, slots=True)
 class Period:
-    """Results received in some minutes or an hour: successes and errors. start: unix time."""
+    """The numbers of successes and errors in a period that begins at the unix time `start`."""
 
     start: int
     good: int

@@ -31,7 +31,11 @@ def of_project(db: sqlite3.Connection, settings: Settings, now: float) -> Reason
 
 
 def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> list[Reason]:
-    """Return all reasons why no tasks are being sent, in the order to fix them. stopped: as above."""
+    """Return all reasons why no tasks are being sent, in the order to fix them.
+
+    Args:
+        stopped: Why the server does not run; "" if it does.
+    """
     return list(waiting_reasons.obstacles(_situation(db, settings, now, stopped), now))
 
 
@@ -63,7 +67,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
 
 
 def _platforms(db: sqlite3.Connection, runtime: str | None = None) -> list[str]:
-    """Return for which platforms there are app versions. runtime: which they must have; None for any."""
+    """Return the platforms that have app versions with this runtime, or with any."""
     platforms = [row["platform"] for row in db.execute("SELECT DISTINCT platform FROM app_version")]
     return [names.platform_of(each) for each in platforms if runtime in (None, names.runtime_of(each))]
 

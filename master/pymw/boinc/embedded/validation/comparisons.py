@@ -31,7 +31,7 @@ _AT_ONCE = 50
 
 @dataclass(frozen=True, slots=True)
 class Returned:
-    """A result. name: its own. file: of its first output, the only one that is validated."""
+    """A result's name, and that of its first output, the only one that is validated."""
 
     name: str
     file: str
@@ -39,10 +39,7 @@ class Returned:
 
 @dataclass(frozen=True, slots=True)
 class PendingComparison:
-    """A result that must be compared with others. job: name of its workunit.
-
-    earlier: one result of each group that agrees, the first that came.
-    """
+    """A result of the workunit `job`, and the first earlier result of each group that agrees."""
 
     job: str
     result: Returned
@@ -50,10 +47,7 @@ class PendingComparison:
 
 
 def wait(db: sqlite3.Connection, result: int, workunit: int, digest: bytes, by_program: bool) -> None:
-    """Queue a returned result for comparison, if it differs from another one.
-
-    by_program: whether the program that submitted the workunit compares it, and not the server.
-    """
+    """Queue a returned result for comparison, by its program or the server, if it differs from another."""
     values = {"result": result, "workunit": workunit, "digest": digest, "by_program": by_program}
     db.execute(_WAIT, values)
 
@@ -76,9 +70,9 @@ def waiting(db: sqlite3.Connection, by_program: bool = False, prefix: str = "") 
 
 
 def end(db: sqlite3.Connection, result: str, agrees_with: str, now: float) -> None:
-    """Note that a result has been compared, and settle its workunit. Doing it twice is harmless.
+    """Record the name of the earlier result that one agrees with, or "", and settle its workunit.
 
-    result: its name. agrees_with: the name of the earlier one; "" if it agrees with none.
+    Idempotent.
     """
     row = db.execute(
         "SELECT id, workunit FROM result JOIN comparison ON result = id WHERE name = ?", (result,)

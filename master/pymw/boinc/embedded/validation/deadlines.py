@@ -72,7 +72,8 @@ _SUCCEEDED = f"SELECT validity FROM result WHERE workunit = ? AND outcome = {Out
 def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) -> bool:
     """Give up overdue results, and workunits that no computer takes; return whether there may be more.
 
-    Call it in a transaction. uptime: seconds since the server's start, before which no client could ask.
+    Call it in a transaction. Clients could report only during the last `uptime` seconds, so nothing counts as
+    late for longer than that.
     """
     # Just after the start, no computer has had the time to show that it is active.
     active = pauses.silence(settings.next_rpc_delay)

@@ -49,10 +49,11 @@ INSERT INTO result (workunit, name, retry, created, state, nonce) VALUES (?, ?, 
 
 @dataclass(frozen=True, slots=True)
 class ResultFacts:
-    """The facts that count about a result.
+    """The facts about a result that `decide` needs.
 
-    id: grows with each result made. state, outcome, validity, fault: as in `statuses`. digest: of its
-    validated outputs; equal digests are equal outputs, bit by bit. None if it has none.
+    Attributes:
+        id: Higher for later results.
+        digest: The hash of its validated outputs, equal for results that agree; None without outputs.
     """
 
     id: int
@@ -65,11 +66,11 @@ class ResultFacts:
 
 @dataclass(frozen=True, slots=True)
 class WorkunitFacts:
-    """The facts that count about a workunit.
+    """The facts about a workunit that `decide` needs. The limits are those of jobs.Workunit.
 
-    target_nresults: results that are made at first. min_quorum: how many must agree. max_error_results: task
-    errors that are tolerated. max_total_results: results that are ever made, besides UNFIT_EXCUSED.
-    canonical: id of the canonical result. error_mask: why it failed.
+    Attributes:
+        canonical: The id of the canonical result.
+        error_mask: Why it has failed.
     """
 
     target_nresults: int = 1
@@ -89,8 +90,12 @@ class WorkunitFacts:
 class Decision:
     """The next steps for a workunit.
 
-    create: how many new results. error_mask: it has failed. canonical: it has succeeded, with this result.
-    validity: what is now known about which results. not_needed: unsent results to drop.
+    Attributes:
+        create: The number of new results.
+        error_mask: Why it fails now.
+        canonical: The id of the result with which it succeeds now.
+        validity: New verdicts, by result.
+        not_needed: Unsent results to drop.
     """
 
     create: int = 0
@@ -164,13 +169,13 @@ def _after_the_end(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> D
 
 
 def _counts(result: ResultFacts) -> bool:
-    """Whether it is a success about which nothing is decided yet."""
+    """Return whether a result is a success without a final verdict."""
     undecided = result.validity in (Validity.INIT, Validity.INCONCLUSIVE)
     return result.outcome == Outcome.SUCCESS and undecided
 
 
 def _largest_group(successes: Sequence[ResultFacts]) -> list[ResultFacts]:
-    """Those that agree, of the largest group; of equally large groups, the earliest."""
+    """Return the largest group of results that agree; of equally large ones, the earliest."""
     if not successes:
         return []
     sizes = Counter(each.digest for each in successes)
@@ -237,7 +242,7 @@ def settle(db: sqlite3.Connection, workunit: int, now: float) -> None:
 def make_results(
     db: sqlite3.Connection, workunit: int, name: str, first: int, count: int, target: int, now: float
 ) -> None:
-    """Make results that wait to be sent. first: the number of the first. Those beyond target come first."""
+    """Create `count` unsent results, numbered from `first`. Those beyond `target` count as retries."""
     rows = [
         (workunit, f"{name}_{number}", number >= target, now, State.UNSENT, jobs.new_nonce())
         for number in range(first, first + count)
@@ -297,7 +302,7 @@ def _count_task_errors(db: sqlite3.Connection, workunit: int, now: float) -> Non
 
 
 def count_errors(db: sqlite3.Connection, hosts: Iterable[int], now: float) -> None:
-    """Note that these computers were wrong once more, and halve their quotas."""
+    """Count an error for each of these computers, and halve their quotas."""
     db.executemany(
         "UPDATE host SET errors = errors + 1, last_error = ?, "
         f"quota = max(quota / 2, {LEAST_QUOTA}) WHERE id = ?",

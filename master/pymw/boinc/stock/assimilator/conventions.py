@@ -71,10 +71,10 @@ class Log:
 
 
 class Stop:
-    """Tells the daemon between two steps whether to stop. reason: why, once it must."""
+    """Tells the daemon between two steps whether to stop; `reason` then says why."""
 
     def __init__(self, file: Path) -> None:
-        """file: PROJECT/stop_daemons."""
+        """Watch for signals, and for the file PROJECT/stop_daemons."""
         self._file = file
         self.reason = ""
 
@@ -93,7 +93,7 @@ class Stop:
                 signal.signal(number, handler)
 
     def requested(self, seconds: float = 0) -> bool:
-        """Return whether to stop. seconds: how long to wait for a reason."""
+        """Return whether to stop, after waiting at most `seconds` for a request."""
         deadline = time.monotonic() + seconds
         while not self.reason:
             left = max(0.0, deadline - time.monotonic())

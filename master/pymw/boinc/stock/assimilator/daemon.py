@@ -88,7 +88,7 @@ class Daemon:
     def _sweep(self, completed: bool) -> bool:
         """Process the finished workunits; return whether all were completed.
 
-        completed: whether the last sweep reached its end.
+        Unless the last sweep `completed`, the journals are checked for work that was done already.
         """
         finished, handover = self._open()
         if not finished.lock(_LOCK_SECONDS):

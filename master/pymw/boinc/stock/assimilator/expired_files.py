@@ -54,7 +54,7 @@ class ExpiredFiles:
     """Removes expired files in small steps, so that other work is never delayed for long."""
 
     def __init__(self, home: ServerHome, app: str, log: Log, stop: Stop) -> None:
-        """app: the application whose workunits use such files."""
+        """Look after the files that the workunits of `app` use."""
         self._home = home
         self._app = app
         self._log = log

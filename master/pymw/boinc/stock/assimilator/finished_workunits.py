@@ -46,7 +46,7 @@ _MARK = f"""
 
 @dataclass(frozen=True)
 class FinishedWorkunit:
-    """A workunit that is ready for assimilation. canonical: id of its canonical result; 0 for none."""
+    """A workunit that is ready for assimilation; `canonical` is its canonical result's id, or 0."""
 
     id: int
     name: str
@@ -56,7 +56,7 @@ class FinishedWorkunit:
 
 @dataclass(frozen=True)
 class ReturnedResult:
-    """A successful result. expected, reported: the server's and the client's XML about its output files."""
+    """A successful result, with the server's (`expected`) and the client's XML about its outputs."""
 
     attempt: Attempt
     expected: bytes
@@ -81,9 +81,9 @@ class FinishedWorkunits:
         self._lock = f"pymw_assimilator {access.name} {app} {modulus} {remainder}"
 
     def lock(self, seconds: int) -> bool:
-        """Exclude other assimilators from the same workunits as long as the connection is open.
+        """Exclude other assimilators from the same workunits while the connection is open.
 
-        seconds: to wait until another one has ended. Returns whether this one has the lock.
+        Waits at most `seconds` for another one to end. Returns whether this one has the lock.
         """
         is_held = "SELECT IS_USED_LOCK(%s) = CONNECTION_ID()"
         if self._database.rows(is_held, (self._lock,)) == [(1,)]:
@@ -92,7 +92,7 @@ class FinishedWorkunits:
         return self._database.rows("SELECT GET_LOCK(%s, %s)", (self._lock, seconds)) == [(1,)]
 
     def after(self, last_id: int) -> list[FinishedWorkunit]:
-        """Return the next finished workunits by id, at most ROUND. last_id: the last id to skip."""
+        """Return at most ROUND finished workunits with higher ids, in order."""
         while True:
             rows = self._database.rows(_FINISHED, (self._app, last_id, *self._share))
             failures = [FinishedWorkunit(*row[:-1]) for row in rows if row[-1]]

@@ -80,7 +80,7 @@ class Handover:
         self._blocked = set[str]()  # batches whose folders cannot be written in this sweep
 
     def begin_sweep(self, completed: bool) -> None:
-        """Begin a sweep through all workunits. completed: whether the last one reached its end."""
+        """Begin a sweep through all workunits. `completed` says whether the last one reached its end."""
         self._is_certain = completed
         self._uncertain, self._blocked = self._blocked, set()
         self._journaled.clear()

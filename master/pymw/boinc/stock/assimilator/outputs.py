@@ -45,7 +45,7 @@ class ReportedOutput:
 
 
 def find(expected: bytes, reported: bytes) -> dict[str, ReportedOutput]:
-    """Return the output files by logical name. expected, reported: a result's xml_doc_in and xml_doc_out."""
+    """Return the output files by logical name, from a result's xml_doc_in and xml_doc_out."""
     reports: dict[bytes, dict[bytes, bytes]] = {}
     for fields in _elements(reported, b"file_info"):
         reports.setdefault(fields.get(b"name", b""), fields)

@@ -14,71 +14,34 @@ from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import input_files
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
-from pymw.boinc.remote import account_key
 from pymw.cli.main import main
-from pymw.tasks.options import HERE
-from pymw_packager import task_keys
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
 from tests.embedded.conftest import Lab, http, opened, play, project  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import wait_for
-from tests.layers.index import BALLAST, Index, as_only_index
+from tests.layers import two_programs
+from tests.layers.index import Index
+from tests.layers.two_programs import SOON, add_python
 
 pytestmark = pytest.mark.slow
 
 LINUX, WINDOWS = "x86_64-pc-linux-gnu", "windows_x86_64"
-OTHER = "3.12" if HERE != "3.12" else "3.13"
-SOON = 300.0
 
 
 def versions():  # type: ignore[no-untyped-def]
-    import sys
-
     import iniconfig
 
-    shared = __import__("".join(["sha", "red"]))
-    return iniconfig.VERSION, shared.VERSION, "{}.{}".format(*sys.version_info[:2])
+    return iniconfig.VERSION, __import__("".join(["sha", "red"])).VERSION
 
 
-def with_python(lab: Lab, packages: Packages) -> None:
-    """Give a signed project an app version that has a Python."""
-    trust = (task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub")),)
-    lab.project.add_version(packages.get(LINUX, trust=trust, version="2.00"))
-
-
-def test_two_programs_get_their_own_versions_and_a_common_layer_is_downloaded_once(
-    boinc_client: None,
-    packages: Packages,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    caplog: pytest.LogCaptureFixture,
+def test_two_programs_share_a_client_that_is_killed_and_gets_an_altered_layer(
+    boinc_client: None, packages: Packages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    own = metadata.version("iniconfig")
     with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
-        with_python(lab, packages)
-        index = as_only_index(tmp_path, monkeypatch)
-        index.add("shared", files=BALLAST)
-        for version in (own, "0.1", "99"):
-            index.add("iniconfig", version, needs=["shared"])
-        (tmp_path / "old.txt").write_text("iniconfig==0.1\n")
-        monkeypatch.setenv(account_key.VARIABLE, lab.project.owner_key())
-        key = Layout(lab.project.folder).task_key
-        remote = pymw.interfaces.boinc.BOINCInterface(lab.project.settings.url, key=key)
-        with (
-            pymw.Master("boinc", project=lab.project.folder) as first,
-            pymw.Master(remote, environment=tmp_path / "old.txt", portable=True, python=OTHER) as second,
-        ):
-            futures = [first.submit(versions), second.submit(versions)]
-            wait_for(lambda: lab.project.counts().results_unsent == 2, SOON, "the jobs", str)
-            assert [line for line in caplog.messages if not line.startswith("tasks are waiting")] == []
-            client = lab.add_client(ncpus=2)
-            assert [future.result(SOON) for future in futures] == [(own, "1.0", HERE), ("0.1", "1.0", OTHER)]
-        assert futures[0].log["packages"] == f"iniconfig=={own} shared==1.0"
-        assert futures[1].log["python"].startswith(f"{OTHER}.")
-        assert futures[0].log["sandbox"] == futures[1].log["sandbox"]
-        assert client.log().count("Finished download of large_") == 4  # a Python, `shared`, two versions
+        add_python(lab, packages, LINUX)
+        first, second = two_programs.play(lab, LINUX, lab.add_client(ncpus=2), monkeypatch)
+        assert first["sandbox"] == second["sandbox"]
 
 
 def total(numbers):  # type: ignore[no-untyped-def]
@@ -94,7 +57,7 @@ class TestRealPackages:
         import numpy
 
         with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
-            with_python(lab, packages)
+            add_python(lab, packages, LINUX)
             lab.add_client()
             with pymw.Master("boinc", project=lab.project.folder) as master:
                 assert list(master.map(total, [numpy.array([3, 4])])) == [(5.0, metadata.version("scipy"))]

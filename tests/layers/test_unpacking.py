@@ -1,7 +1,6 @@
 """The worker verifies, unpacks and compiles layers once, whatever happens meanwhile."""
 
 import shutil
-import signal
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -17,7 +16,6 @@ from pymw_worker import bundle, outcome
 from pymw_worker.boinc.on_posix import Lock
 from pymw_worker.layers import folders, relocation
 
-from tests.bench.fake_client import wait_for
 from tests.bench.packages import log_facts, value_in
 from tests.layers.index import Index
 from tests.worker.job import Job
@@ -148,19 +146,6 @@ def test_after_a_restart_of_the_computer_all_bytes_are_read(
     (tmp_path / "layer/module.py").write_bytes(bytes(5))  # as a power failure leaves it, with its time
     folder.write_note([folders.describe(folder.path)[0], contents])
     assert not folder.verify()
-
-
-def test_a_worker_that_is_killed_while_it_unpacks_recovers(tmp_path: Path, index: Index) -> None:
-    computer = Computer(tmp_path, index, {f"fitter/m{number}.py": "x = 1\n" * 200 for number in range(300)})
-    job = computer.job()
-    process = job.start(*TRUST)
-    wait_for(lambda: bool(list(computer.archive.parent.glob("*.tmp/lib/fitter/m0.py"))), 60, "unpacking")
-    process.send_signal(signal.SIGKILL)
-    job.wait()
-    assert not computer.unpacked.exists()
-    assert job.run(*TRUST) == 0, job.stderr()
-    assert value_in(job.path("pymw_result")) == "1.0"
-    assert list(computer.archive.parent.glob("*.tmp")) == []
 
 
 def test_a_worker_that_waits_for_another_obeys_the_client_and_has_its_whole_time_limit(

@@ -7,6 +7,7 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.programs import code_bundle
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey
@@ -19,10 +20,15 @@ from pymw_worker import bundle, names
 from tests.bench.packages import Packages, value_in
 from tests.bench.soak import only_soaking
 from tests.bench.wine import Wine
+from tests.embedded.conftest import opened
+from tests.layers import two_programs
 from tests.layers.index import as_only_index
+from tests.reach.roots import Foreign
 from tests.windows.volunteer import Windows
 
 PLATFORM = pymw_platforms.load("windows_intelx86")
+# Under Wine, Python does not start if a standard stream is a file that Linux has opened, as the client's are.
+WITH_PIPES = '#!/bin/bash\nexec wine "$@" < <(:) > >(cat >&2) 2>&1\n'
 COMMAND = {
     "fitter/tool.py": "import fitter\ndef main(): print(fitter.VERSION)\n",
     "fitter-1.0.dist-info/entry_points.txt": "[console_scripts]\nfit = fitter.tool:main\n",
@@ -51,6 +57,27 @@ def job_with(plan: Plan, function: Callable[[], object] = fit) -> Job:
     inputs = {names.BUNDLE: data, names.ARGUMENTS: code.arguments("test")}
     inputs |= {layer.name: layer.path.read_bytes() for layer in plan.users}
     return Job(inputs, (names.RESULT, names.LOG), f"--python {plan.launchers_python(code.python)}")
+
+
+def test_two_programs_share_a_client_that_is_killed_and_gets_an_altered_layer(
+    boinc_client: None, wine: Wine, packages: Packages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """BOINC's client for Windows is in no package index, so Debian's asks for Windows programs."""
+    folder = wine.c / "BOINC"
+    # For the client's processes only, the kernel hands programs that begin with MZ to Wine.
+    system = Foreign(wine.chroot.path, f":windows:M::MZ::{wine.chroot.inside(wine.prefix / 'run')}:")
+    (wine.prefix / "run").write_text(WITH_PIPES)
+    (wine.prefix / "run").chmod(0o755)
+    prefix = [*system.prefix(folder, wine.environment()), "setarch", "i686"]
+    with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
+        two_programs.add_python(lab, packages, PLATFORM.name)
+        client = Volunteer(folder, lab.project.settings.url, lab.project.volunteer_key(), 2, prefix)
+        config = folder / "cc_config.xml"
+        options = f"<options><alt_platform>{PLATFORM.name}</alt_platform>"
+        config.write_text(config.read_text().replace("<options>", options))
+        lab.clients.append(client)
+        client.start()
+        two_programs.play(lab, PLATFORM.name, client, monkeypatch)
 
 
 def test_a_layer_is_unpacked_once_and_again_if_the_server_has_changed_it(

@@ -1,0 +1,96 @@
+"""Two programs with different Pythons and packages share one real client: a scenario for several systems."""
+
+from collections.abc import Callable
+from importlib import metadata
+from pathlib import Path
+
+import pymw
+import pymw_platforms
+import pytest
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.volunteer import Volunteer
+from pymw.boinc.remote import account_key
+from pymw.tasks.options import HERE
+from pymw_packager import task_keys
+from pymw_packager.layers import making, store
+from pymw_packager.layers.wanted import Wanted
+from pymw_worker.layers import folders
+
+from tests.bench.packages import Packages
+from tests.embedded.conftest import Lab
+from tests.embedded.server import wait_for
+from tests.layers.index import BALLAST, as_only_index
+
+OTHER = "3.12" if HERE != "3.12" else "3.13"
+SOON = 300.0
+COMMAND = {
+    "shared/tool.py": "import iniconfig\ndef main(): print(iniconfig.VERSION)\n",
+    "shared-1.0.dist-info/entry_points.txt": "[console_scripts]\nshow = shared.tool:main\n",
+}
+
+
+def versions():  # type: ignore[no-untyped-def]
+    import subprocess
+    import sys
+
+    import iniconfig
+
+    printed = subprocess.check_output(["show"]).decode().strip()
+    return iniconfig.VERSION, printed, "{}.{}".format(*sys.version_info[:2]), sys.platform
+
+
+def add_python(lab: Lab, packages: Packages, platform: str) -> None:
+    """Give a signed project an app version that has a Python."""
+    trust = (task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub")),)
+    lab.project.add_version(packages.get(platform, trust=trust, version="2.00"))
+
+
+def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyPatch) -> list[dict[str, str]]:
+    """Run the programs on a client that has attached, and return the logs of their first tasks.
+
+    The client is killed while it unpacks, and in the end one of its layers is altered.
+    """
+    own, downloads = metadata.version("iniconfig"), client.folder / "projects"
+    monkeypatch.setattr(store, "folder", lambda: lab.folder / "cache")
+    making.python(Wanted(), pymw_platforms.load(platform), OTHER, print)  # while the real index is known
+    index = as_only_index(lab.folder, monkeypatch)
+    index.add("shared", files=BALLAST | COMMAND)
+    for version in (own, "0.1", "99"):
+        index.add("iniconfig", version, needs=["shared"])
+    (lab.folder / "old.txt").write_text("iniconfig==0.1\n")
+    monkeypatch.setenv(account_key.VARIABLE, lab.project.owner_key())
+    wait_for(lambda: bool(lab.project.hosts()), SOON, "the client's first request", str)
+    remote = pymw.BOINCInterface(lab.project.settings.url, key=Layout(lab.project.folder).task_key)
+    with (
+        pymw.Master("boinc", project=lab.project.folder) as first,
+        pymw.Master(remote, environment=lab.folder / "old.txt", portable=True, python=OTHER) as second,
+    ):
+        futures = [first.submit(versions), second.submit(versions)]
+        # A Python takes seconds to unpack and compile.
+        unpacking = _matches(downloads, f"*/*.layer*{folders.TEMPORARY}/python*")
+        wait_for(lambda: bool(unpacking() or lab.project.hosts()[0].errors), SOON, "unpacking", str)
+        client.kill()
+        assert unpacking()
+        client.start()
+        system = "win32" if platform.startswith("windows") else "linux"
+        values = [future.result(SOON) for future in futures]
+        assert values == [(own, own, HERE, system), ("0.1", "0.1", OTHER, system)]
+        assert not _matches(downloads, f"*/*.layer*{folders.TEMPORARY}")()
+        assert futures[0].log["packages"] == f"iniconfig=={own} shared==1.0"
+        assert client.log().count("Finished download of large_") == 4  # a Python, `shared`, two versions
+
+        (package,) = downloads.glob(f"*/*.layer*/lib/iniconfig-{own}.dist-info")
+        (package.parent / "iniconfig/__init__.py").write_text("VERSION = 'altered'\n")
+        archive = package.parents[1].with_suffix("")
+        archive.write_bytes(archive.read_bytes()[::-1])
+        refused = first.submit(versions)
+        wait_for(lambda: refused.done() or "failed" in refused.state, SOON, "the refusal", str)
+        state = refused.state
+        reason = repr(refused.exception()) if state == "failed" else state
+        assert "is not the one that the code bundle names" in reason, reason
+        refused.cancel()
+    return [future.log for future in futures]
+
+
+def _matches(folder: Path, pattern: str) -> Callable[[], list[Path]]:
+    return lambda: list(folder.glob(pattern))

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from pymw.interfaces import environments
 from pymw.programs import code_bundle
+from pymw.programs.own_modules import module_origin
 from pymw_packager.errors import UsageError
 from pymw_packager.layers import installed
 from pymw_packager.layers.plan import Plan
@@ -163,3 +164,13 @@ def test_imports_count_in_functions_and_in_own_modules_and_editable_projects_kee
     assert environments.installed_imports(from_a_run) >= {"idna", "iniconfig"}
     sent = bundle.read(environments.completed(code, Plan()).data)
     assert b"Version: 1.0" in sent.module("model-1.0.dist-info/METADATA")
+
+
+def test_a_function_may_import_a_part_of_a_namespace_package(
+    index: Index, site: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install(site, *(index.add(name, files={f"realm/{name}/__init__.py": ""}) for name in ("near", "far")))
+    monkeypatch.setattr(module_origin, "is_installed", lambda name, file: file.startswith(str(site)))
+    names: dict[str, types.FunctionType] = {"__name__": "__main__"}  # type: ignore[dict-item]
+    exec("def task():\n    from realm import near\n", names)
+    assert environments.installed_imports(code_bundle.pickled(names["task"])) == {"realm.near"}

@@ -6,6 +6,7 @@ from contextlib import closing
 from importlib import metadata
 from pathlib import Path
 
+import httpx
 import pymw
 import pytest
 from pymw.boinc.embedded.backend import EmbeddedBackend
@@ -14,12 +15,15 @@ from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import input_files
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
+from pymw.boinc.remote import account_key
 from pymw.cli.main import main
+from pymw.interfaces import environments
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
 from tests.embedded.conftest import Lab, http, opened, play, project  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.embedded.server import wait_for
 from tests.layers import two_programs
 from tests.layers.index import Index
 from tests.layers.two_programs import SOON, add_python
@@ -120,6 +124,30 @@ def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_l
         assert [task.workunit for task in reply.tasks()] == ["both"]
         assert files[LINUX] in reply.text and files[WINDOWS] not in reply.text
     assert f"and {len(LINUX)} bytes of packages" in linux.http.get("/pymw/").text.replace("\xa0", " ")
+
+
+def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later(
+    project: Project,  # noqa: F811
+    packages: Packages,
+    http: httpx.Client,  # noqa: F811
+    play: Callable[..., FakeVolunteer],  # noqa: F811
+    index: Index,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Layout, "is_served", lambda self: True)
+    monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
+    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
+    project.add_version(packages.get(WINDOWS, "none"))
+    index.add("shared")
+    linux, windows = play(), play(platforms=[WINDOWS])
+    linux.ask()
+    with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
+        future = master.submit(abs, -1)
+        wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
+        wait_for(lambda: windows.ask().tasks(), SOON, "the job for Windows", str)
+        wait_for(lambda: not project.counts().results_unsent, SOON, "the end of the first job", str)
+        assert linux.ask().tasks() == [] and not future.done()
+        future.cancel()
 
 
 def test_a_server_from_before_layers_gets_no_jobs_with_them(project: Project, packages: Packages) -> None:  # noqa: F811

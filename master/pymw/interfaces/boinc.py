@@ -110,7 +110,7 @@ class BOINCInterface(Interface):
         self._batches = {self._batch}
         self._last_number = 0
         self._told = (0, 0)  # ended and submitted tasks, as the project knows them
-        self._making = threading.Lock()
+        self._making = threading.RLock()
         self._submitting: Collection[str] = frozenset()  # jobs that the project is about to receive
         self._error: PyMWError | None = None  # once set, the project is unusable
         self._closing = threading.Event()
@@ -211,6 +211,10 @@ class BOINCInterface(Interface):
         """Stage new code bundles, and submit a job for each task."""
         if self._error is not None:
             raise self._error
+        with self._making:
+            self._start(tasks)
+
+    def _start(self, tasks: list[Task]) -> None:
         tasks_by_name: dict[str, Task] = {}
         jobs: dict[str, Job] = {}
         for task in tasks:
@@ -261,6 +265,25 @@ class BOINCInterface(Interface):
         for batch in {batch_of(name) for name in lost}:
             jobs = {name: self._make(name, tasks[name]) for name in lost if batch_of(name) == batch}
             self._submit({name: job for name, job in jobs.items() if job is not None}, tasks, batch)
+
+    def _submit_for_new_platforms(self) -> None:
+        """Replace waiting jobs that lack the layers of a new platform: their signed list cannot grow."""
+        if not self._making.acquire(blocking=False):  # making layers takes long, and results must not wait
+            return
+        outdated = []
+        try:
+            with self._lock:
+                waiting = [task for task in self._tasks.values() if not task.running()]
+            outdated = self._jobs.environments.update(waiting)
+            for task in outdated:
+                self.cancel(task)
+            if outdated:
+                self._start(outdated)
+        except PyMWError as error:
+            self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in outdated])
+            raise
+        finally:
+            self._making.release()
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Take over the jobs of an earlier program; report those that have ended at once."""
@@ -369,6 +392,7 @@ class BOINCInterface(Interface):
                 if time.monotonic() >= next_status:
                     self._submit_lost()
                     self._report_started()
+                    self._submit_for_new_platforms()
                     self._read_messages()
                     with self._lock:
                         names = list(self._tasks)

@@ -194,6 +194,7 @@ class JobMaker:
     Attributes:
         demand: requirements of tasks whose options do not set them.
         agreement: when their results agree, unless options set it.
+        environments: the layers of its tasks.
         run_times: those of finished tasks.
         key: signs the files; None if the project accepts unsigned ones.
     """
@@ -208,7 +209,7 @@ class JobMaker:
         self._arguments = arguments
         self._refusals = Refusals(backend)
         remedy = "pymw-package" if backend.learns else "pymw_setup --upgrade"
-        self._environments = environments.Environments(backend.targets, remedy)
+        self.environments = environments.Environments(backend.targets, remedy)
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
         # files' names in the project.
         self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
@@ -225,7 +226,7 @@ class JobMaker:
         if no_card := self._refusals.of_card(options):
             return no_card
         try:
-            plan = self._environments.plan(bundle, options)
+            plan = self.environments.plan(bundle, options)
         except InterfaceError as error:
             return error
         if refusal := self._refusals.of(
@@ -254,7 +255,7 @@ class JobMaker:
     ) -> Job:
         """Return the job of a task, and stage its code bundle if it is new. Raises PyMWError."""
         agreement = task.options.agreement or self.agreement
-        plan = self._environments.plan(bundle, task.options)
+        plan = self.environments.plan(bundle, task.options)
         if (bundle.digest, plan.fact) not in self._staged:
             self._staged[bundle.digest, plan.fact] = self._stage(bundle, plan, batch_of(name))
         packed, staged, data = self._staged[bundle.digest, plan.fact]

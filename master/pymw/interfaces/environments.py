@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -18,13 +19,14 @@ from pymw_packager.layers.targets import Target
 from pymw_worker import bundle
 
 from pymw.errors import InterfaceError
+from pymw.interfaces.base import Task
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin, shipped_modules, source_imports
 from pymw.programs.own_modules.module_origin import Owner
 from pymw.tasks.options import HERE, Options
 
 _TEXT = re.compile(rb"\x8c(.)([A-Za-z_][\w.]*)", re.DOTALL)  # a pickle's SHORT_BINUNICODE: length, name
-_LOOK_SECONDS = 60.0  # between two looks for new app versions and new kinds of computers
+_LOOK_SECONDS = 10.0  # between two looks for new app versions and new kinds of computers
 
 
 class Environments:
@@ -38,7 +40,7 @@ class Environments:
         self._targets = targets
         self._remedy = remedy
         self._said: set[str] = set()
-        self._known: Sequence[Target] = ()
+        self._known: Sequence[Target] | None = None
         self._next_look = 0.0
         self._imports: dict[str, frozenset[str]] = {}  # by the digest of a bundle
         self._plans: dict[tuple[Any, ...], Plan] = {}
@@ -47,10 +49,8 @@ class Environments:
         """Return what each platform gets for a task; the first time, make it. Raises InterfaceError."""
         if options.environment is False or options.runtime:
             return Plan()
-        if time.monotonic() >= self._next_look:
-            known, self._next_look = self._targets(), time.monotonic() + _LOOK_SECONDS
-            if known != self._known:
-                self._known, self._plans = known, {}
+        if self._known is None:
+            self._known, self._next_look = self._targets(), time.monotonic() + _LOOK_SECONDS
         if code.digest not in self._imports:
             self._imports[code.digest] = installed_imports(code)
         packages = (*options.packages, *_for_card(code, options))
@@ -63,6 +63,23 @@ class Environments:
             except PackagerError as error:
                 raise InterfaceError(f"the task's environment cannot be used: {error}".rstrip(".")) from error
         return self._plans[key]
+
+    def update(self, tasks: Sequence[Task]) -> list[Task]:
+        """Look for changes of the project, and return which of these tasks can now go to more platforms."""
+        if self._known is None or time.monotonic() < self._next_look:
+            return []
+        known, self._next_look = self._targets(), time.monotonic() + _LOOK_SECONDS
+        if known == self._known:
+            return []
+        before = [self._platforms(task) for task in tasks]
+        self._known, self._plans = known, {}
+        return [task for task, old in zip(tasks, before, strict=True) if self._platforms(task) - old]
+
+    def _platforms(self, task: Task) -> set[str]:
+        with suppress(InterfaceError):  # its file of packages has been removed: the job stays as it is
+            if (code := task.bundle) is not None:
+                return set(self.plan(code, task.options).platforms)
+        return set()
 
 
 def _for_card(code: CodeBundle, options: Options) -> list[str]:
@@ -96,6 +113,8 @@ def installed_imports(code: CodeBundle) -> frozenset[str]:
         sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
         names |= {name[: length[0]].decode() for length, name in _TEXT.findall(box.function())}
     imports = [one for source in sources for one in source_imports.of_text(source, "")]
+    if code.program:  # `speaks_of` has only the first name, which says little of a namespace package
+        imports += [one for one in code.program.imports if module_origin.top_of(one.module) in code.speaks_of]
     for name in filter(shipped_modules.can_travel, code.modules):
         imports += shipped_modules.imports_of(name)
     names.update(name for one in imports for name in (one.module, *one.taken()))

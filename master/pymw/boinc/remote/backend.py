@@ -12,10 +12,13 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import job_names, project_facts
@@ -207,6 +210,13 @@ class RemoteBackend(DescribedBackend):
         }
         states = {name: self._jobs.status(name) for name in names}
         return {name: known[state] for name, state in states.items() if state in known}
+
+    def targets(self) -> Sequence[Target]:
+        """Ask an embedded project again: its app versions and its computers change while a program runs."""
+        if self.learns:
+            with suppress(ProjectError):
+                self._facts = replace(self._facts, targets=_read_facts(self._http).targets)
+        return self._facts.targets
 
     def lost(self, names: Sequence[str]) -> set[str]:
         """Return the jobs that earlier answers of the project have shown to be missing."""

@@ -307,6 +307,11 @@ def test_computed_names_of_variables_give_a_warning(names: Any, line: str, is_sa
         ("given[0] += 1; return ARRAY", "(ARRAY[1],)", "ARRAY and the arguments"),
         ("given[0].fill(1)", "(ARRAY.T, [{'a': ARRAY[1]}])", "the arguments"),
         ("return numpy.add(1, 1, out=ROW), OPTIONS", "()", "OPTIONS and ROW"),
+        (
+            "given[0]()[0] = 1; return ARRAY",
+            "((lambda row: lambda: row)(ARRAY[1]),)",
+            "ARRAY and the arguments",
+        ),
         ("return ROW.sum(), ARRAY.sum()", "(ARRAY[1],)", None),
         ("ARRAY[0] = 1", "(ARRAY, ARRAY[1].copy())", None),
         ("given[0][0] = 1", "(*ARRAY.T,)", None),

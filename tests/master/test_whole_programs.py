@@ -153,9 +153,14 @@ PROGRAMS = {
         db.execute("PRAGMA case_sensitive_like=ON")
         def ask(): return db.execute("select 'a' like 'A'").fetchone()
         assert "opens db again" in said(lambda: master.submit(ask).result())
+        assert "that it computes" in said(lambda: master.submit(lambda name: globals().get(name), "db"))
+        warnings.simplefilter("error")
+        check(lambda: (globals()["is_local"], globals().get("is_local", 0), "is_local" in globals()))
+        check(lambda: sys.modules[__name__].is_local)
         if is_local:
             params = {"a": 1}
             with warnings.catch_warnings(record=True) as found:
+                warnings.simplefilter("always")
                 values = master.map(lambda p, _: p["a"], itertools.repeat(params), range(12), buffersize=2)
                 params["a"] = 2
                 list(values)

@@ -56,6 +56,9 @@ class _Built(NamedTuple):
     size: int
     wider: dict[frozenset[str], CodeBundle]
 
+    def covers(self, roots: Roots) -> bool:
+        return self.reach is None or self.reach.covers(roots)
+
 
 class PackedCall(NamedTuple):
     """The arguments of one of several calls, as they were when they were packed.
@@ -114,9 +117,8 @@ class UserFunction:
             return self._pack_several(self.function.stops, *args)
         if are_atoms(args) and (not kwargs or are_atoms(kwargs.values())):
             bundle = self._current(_NO_ROOTS).bundle
-            return bundle, bundle.pack(args, kwargs).pickle if self._is_source else pickle.dumps(
-                (args, kwargs), 5
-            )
+            data = bundle.pack(args, kwargs).pickle if self._is_source else pickle.dumps((args, kwargs), 5)
+            return bundle, data
         built, call = self._pack(args, kwargs)
         return self._wider(built, call.modules), call.item
 
@@ -124,26 +126,18 @@ class UserFunction:
         if self._is_source:
             built = self._current(_NO_ROOTS)
             return built, PackedCall(*built.bundle.pack(args, kwargs), _NO_ROOTS)
-        call, as_text, before = (args, dict(kwargs)), self._python != HERE, mapped_data.count_met()
+        call, as_text = (args, dict(kwargs)), self._python != HERE
         first = self._built.get(_NO_ROOTS) or self._current(_NO_ROOTS)  # its own errors come first
         try:
             data, pickler, needed = program.dumps_call(call, as_text)
         except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
             raise call_arguments.explained(self.name, args, kwargs, False, as_text, error) from error
-        roots = _NO_ROOTS if first.reach is None or first.reach.covers(needed) else needed
-        stored = mapped_data.met(before)
+        roots = _NO_ROOTS if first.covers(needed) else needed
         built = self._current(roots)
-        if (
-            roots is _NO_ROOTS
-            and built is not first
-            and built.reach is not None
-            and not built.reach.covers(needed)
-        ):
+        if roots is _NO_ROOTS and built is not first and not built.covers(needed):  # the program has changed
             built = self._current(roots := needed)
         assert built.bundle.program is not None
-        before = mapped_data.count_met()
         data = built.bundle.program.carrying(call, data, pickler)
-        data = mapped_data.pickled(data, [*stored, *mapped_data.met(before)])
         return built, PackedCall(data, call_arguments.missing(pickler.met, built.bundle.modules), roots)
 
     def pack_one(self, args: tuple[Any, ...]) -> PackedCall:
@@ -195,9 +189,8 @@ class UserFunction:
         bundle, reach = self._build(roots, settings)
         if before is not None and before.bundle.digest == bundle.digest:
             if before.bundle.program is not None and bundle.program is not None:
-                vars(before.bundle.program).update(
-                    vars(bundle.program)
-                )  # equal objects may have replaced its own
+                # Equal objects may have replaced those that it knows by identity.
+                vars(before.bundle.program).update(vars(bundle.program))
             built = before._replace(reach=reach, settings=settings, files=files)
         else:
             size = sum(member.size for member in container.read(bundle.data, KIND).members.values())
@@ -244,9 +237,9 @@ class UserFunction:
             )
             assert bundle.program is not None
             reach = bundle.program.reach
-        return several_calls.making_calls(bundle) if isinstance(
-            self.function, SeveralCalls
-        ) else bundle, reach
+        if isinstance(self.function, SeveralCalls):
+            bundle = several_calls.making_calls(bundle)
+        return bundle, reach
 
 
 def _refuse_unusable(function: Callable[..., Any]) -> None:

@@ -7,21 +7,21 @@ import sys
 from collections import deque
 from collections.abc import Iterable
 from functools import partial
-from types import MethodType, SimpleNamespace
+from types import CellType, FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.large_data.stored_data import bounds_of, owner_of
 from pymw.programs.own_modules.module_origin import is_own
 
-_OPEN = (list, tuple, dict, set, frozenset, deque, SimpleNamespace, partial, MethodType)
+_OPEN = (list, tuple, dict, set, frozenset, deque, SimpleNamespace, partial, MethodType, CellType)
 _MAX_PAIRS = 10_000  # of arrays with interleaved elements; with more, they count as overlapping
 _MAX_WORK = 1000  # steps for one pair, after which numpy answers "maybe"
 
 Named = tuple[str, Any]  # what the program calls a variable or argument, and an object in it
 
 
-def of(value: Any) -> list[Any]:
+def of(value: Any, with_closures: bool = False) -> list[Any]:
     """Return a value and all objects in its containers and in instances of the program's classes.
 
     Numbers and texts are left out, and so is the inside of libraries' objects: two tables of pandas share
@@ -36,6 +36,9 @@ def of(value: Any) -> list[Any]:
         opened = {key for key, kind in kinds.items() if _is_open(kind)}
         # The garbage collector lists the parts without running any of the object's own code.
         level = gc.get_referents(*(one for one in new.values() if id(type(one)) in opened))
+        if with_closures and id(FunctionType) in kinds:
+            functions = [one for one in new.values() if type(one) is FunctionType and is_own(one.__module__)]
+            level += [part for one in functions for part in (one.__closure__, one.__defaults__)]
     return list(found.values())
 
 
@@ -48,7 +51,7 @@ def arrays_in(values: Iterable[Named]) -> dict[int, list[Named]]:
     array = getattr(sys.modules.get("numpy"), "ndarray", ())
     found: dict[int, list[Named]] = {}
     for name, value in values:
-        for part in of(value):
+        for part in of(value, with_closures=True):
             if issubclass(type(part), array) and part.size:
                 found.setdefault(id(owner_of(part)), []).append((name, part))
     return found

@@ -9,7 +9,7 @@ import os
 import sys
 from collections.abc import Iterable
 from functools import partial
-from types import CellType, FunctionType, SimpleNamespace
+from types import CellType, FunctionType
 from typing import Any, NamedTuple
 
 from pymw_worker.task_process import program_state
@@ -20,19 +20,21 @@ from pymw.programs import notices
 from pymw.programs.changes import immutable, versions
 from pymw.programs.graph import call_arguments, references
 from pymw.programs.graph.parts import arrays_in, overlapping
+from pymw.programs.graph.parts import of as parts_of
 from pymw.programs.graph.reach import Reach, Reading, Roots
 from pymw.programs.graph.references import Pickler, Variable
 from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
-from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import cloudpickle_layout, pickling
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import handles
 
 _MOST_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments
+_PLAIN = (list, dict, set)
 
 
 class Group(NamedTuple):
@@ -144,9 +146,8 @@ class Program:
         if len(readings) == 1 and not moved:
             (reading,) = readings.values()
             return Group(tuple(readings), values, reading.data, parts, moved, reading.pickler.met.stored)
-        before = mapped_data.count_met()
-        data, _ = references.dumps(partial(Pickler, as_text=self.reach.as_text), values, replaced=moved)
-        return Group(tuple(readings), values, data, parts, moved, mapped_data.met(before))
+        data, pickler = references.dumps(partial(Pickler, as_text=self.reach.as_text), values, replaced=moved)
+        return Group(tuple(readings), values, data, parts, moved, pickler.met.stored)
 
     def dumps(self, function: Any, settings: list[tuple[str, bytes]]) -> tuple[bytes, tuple[Any, ...]]:
         """Return the function's pickle, and the stored data that it refers to. settings: pickled."""
@@ -170,29 +171,32 @@ class Program:
         modules = sorted(reach.modules), self.versions.of_modules, self.versions.of_others
         imports = reach.imports, sorted(reach.views)
         arguments = names, homes, reach.named, modules, imports, groups, reach.is_anew, settings
-        before = mapped_data.count_met()
         data, pickler = references.dumps(make, PickledCall(program_state.State, *arguments))
         self.imports += [*(Import(name, (), False) for name in pickler.met.modules), *pickler.met.imports()]
         self.packages |= pickler.met.packages()
-        return data, (*mapped_data.met(before), *(one for group in self._groups for one in group.stored))
+        return data, (*pickler.met.stored, *(one for group in self._groups for one in group.stored))
 
     def carrying(self, call: Any, data: bytes, pickler: Pickler) -> bytes:
-        """Return the pickle of a call's arguments with the variables that share an object with them.
+        """Return the pickle of a call's arguments, with the variables that share an object with them.
 
-        data, pickler: of the arguments alone.
+        Args:
+            call: The pair (args, kwargs).
+            data: Its pickle without any variables.
+            pickler: The one that has written that.
         """
+        data = mapped_data.pickled(data, pickler.met.stored)
         if self.reach.may_write and _has_arrays(pickler):
             given_arrays = arrays_in([("the arguments", call)]).items()
             self._say_of_views(arrays + self._arrays.get(owner, []) for owner, arrays in given_arrays)
-        shared = self._group_of.keys() & pickler.memo.copy().keys() if self._group_of else ()
+        shared = self._group_of.keys() & pickler.memo.copy().keys() if self._group_of else set()
         groups = {id(group): group for group in map(self._group_of.__getitem__, shared)}.values()
         if not groups:
             return data
         variables = [variable for group in groups for variable in group.variables]
         if sum(len(group.data) for group in groups) > len(data) + _MOST_CARRIED:
-            given = set(map(id, (*call[0], *call[1].values())))
+            given = set(map(id, parts_of(call, with_closures=True)))
             # Not for parts that a library shares between its objects, such as the columns of two tables.
-            if any(key in given or _is_visible(self._group_of[key].parts[key]) for key in shared):
+            if any(key in given or type(self._group_of[key].parts[key]) in _PLAIN for key in shared):
                 self._audience.say(
                     f"an argument is also a part of {_name(variables[0])}, "
                     "which is too large to send with each call. The task gets a copy, and changing one "
@@ -207,9 +211,9 @@ class Program:
             carrier.remakes_locks = True  # those of the arguments were refused before
             return carrier
 
-        return references.dumps(
-            make, PickledCall(program_state.carry, variables, values), call, replaced=moved
-        )[0]
+        carry = PickledCall(program_state.carry, variables, values)
+        data, carrier = references.dumps(make, carry, call, replaced=moved)
+        return mapped_data.pickled(data, carrier.met.stored)
 
 
 def dumps_call(call: Any, as_text: bool) -> tuple[bytes, Pickler, Roots]:
@@ -337,9 +341,3 @@ def _has_arrays(pickler: Pickler) -> bool:
 
 def _name(variable: Variable) -> str:
     return str(describe(variable)).removeprefix("__main__.")
-
-
-def _is_visible(obj: Any) -> bool:
-    return type(obj) in (list, dict, set, object, FunctionType, SimpleNamespace) or is_own(
-        type(obj).__module__
-    )

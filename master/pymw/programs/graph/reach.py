@@ -22,7 +22,6 @@ from pymw.programs.changes.watch import Watch
 from pymw.programs.graph import references
 from pymw.programs.graph.names import NAME, OF_GLOBALS, OF_MODULES, OF_OBJECTS, names_of
 from pymw.programs.graph.references import Pickler, Variable
-from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules import imported, module_origin, source_imports
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
@@ -86,14 +85,12 @@ def read(value: Any, as_text: bool) -> Reading:
         picklers.append(Pickler(file, as_text))
         return picklers[0]
 
-    before = mapped_data.count_met()
     try:
         data, pickler = references.dumps(make, [value])
     except (Exception, SystemExit) as error:
         if handles.find(one for one in picklers[0].met.functions if references.home_of(one) is None):
             return read(value, as_text)
         return Reading(value, b"", picklers[0], {}, error.with_traceback(None))
-    pickler.met.stored = mapped_data.met(before)
     return Reading(value, data, pickler, pickler.finish())
 
 

@@ -27,36 +27,25 @@ _mappings: WeakSet[mmap.mmap] = WeakSet()
 
 
 class storing:
-    """Stores the large data of what this thread pickles for one task; they are looked at once.
+    """Stores the large data of what this thread pickles for one task; they are compared only once.
 
     A class, because a generator's context is slow for each `submit`.
     """
 
     def __init__(self, store: Store) -> None:
-        self._now = {"store": store, "task": Submission(), "met": []}
+        self.store, self.task = store, Submission()
 
     def __enter__(self) -> None:
-        self._before = vars(_here).copy()
-        vars(_here).update(self._now)
+        self._outer, _here.storing = getattr(_here, "storing", None), self
 
     def __exit__(self, *error: object) -> None:
-        vars(_here).clear()
-        vars(_here).update(self._before)
+        _here.storing = self._outer
 
 
-def is_storing() -> bool:
-    """Return whether this thread pickles for processes of this computer."""
-    return hasattr(_here, "store")
-
-
-def count_met() -> int:
-    """Return how many stored data this thread's pickles refer to so far."""
-    return len(getattr(_here, "met", ()))
-
-
-def met(before: int) -> list[Stored]:
-    """Return what this thread's pickles refer to and must keep alive since `count_met` returned `before`."""
-    return list(getattr(_here, "met", ())[before:])
+def reducer(stored: list[Any]) -> Reducer | None:
+    """Return the Reducer for a new pickle; None unless this thread is storing."""
+    current: storing | None = getattr(_here, "storing", None)
+    return Reducer(current.store, current.task, stored) if current else None
 
 
 class Pickled(bytes):
@@ -78,19 +67,20 @@ def pickled(data: bytes, stored: Sequence[Stored]) -> bytes:
 
 
 class Reducer:
-    """Puts references into one pickle, while this thread is storing."""
+    """Puts references into one pickle, and adds what must live as long as the pickle to `met`."""
 
-    def __init__(self) -> None:
+    def __init__(self, store: Store, task: Submission, met: list[Any]) -> None:
+        self._store, self._task, self._met = store, task, met
         self._size = 0  # bytes of the arrays so far
         self._mappings: dict[File, PickledCall] = {}
         self._used: set[Stored] = set()
 
-    def reduced(self, obj: Any, protocol: int, reducer: Callable[[Any], Any] | None) -> Any:
-        """Return how to pickle an object. reducer: pickle's own for it; None for `__reduce_ex__`."""
-        reduction = reducer(obj) if reducer else self._of_array(obj) or obj.__reduce_ex__(protocol)
+    def reduced(self, obj: Any, protocol: int, own: Callable[[Any], Any] | None) -> Any:
+        """Return how to pickle an object. own: pickle's reducer for it; None for `__reduce_ex__`."""
+        reduction = own(obj) if own else self._of_array(obj) or obj.__reduce_ex__(protocol)
         # A manager of multiprocessing deletes an object with its last proxy, and does not count pickled ones.
         if isinstance(obj, getattr(sys.modules.get("multiprocessing.managers"), "BaseProxy", ())):
-            _here.met.append(obj)
+            self._met.append(obj)
         if type(reduction) is not tuple:
             return reduction
         return reduction[0], *map(self._referring, reduction[1:3]), *reduction[3:]
@@ -100,10 +90,10 @@ class Reducer:
         kind = type(part)
         if kind is PickleBuffer:
             with part.raw() as data:
-                stored = _here.store.stored(data, _here.task) if self._is_large(len(data)) else None
+                stored = self._store.stored(data, self._task) if self._is_large(len(data)) else None
                 return part if stored is None else self._reference(stored, data.readonly)
         if kind is bytes and len(part) >= LEAST:  # only the task copies them, such as a table of polars
-            stored = _here.store.stored_bytes(part, _here.task)
+            stored = self._store.stored_bytes(part, self._task)
             return part if stored is None else PickledCall(bytes, self._reference(stored, True))
         if kind is tuple and depth < 2 and len(part) < 10:
             parts = tuple(self._referring(one, depth + 1) for one in part)
@@ -116,7 +106,7 @@ class Reducer:
 
     def _reference(self, stored: Stored, is_fixed: bool) -> PickledCall:
         """is_fixed: whether the program may not write to the data."""
-        _here.met.append(stored)
+        self._met.append(stored)
         file = stored.file
         mapping = PickledCall(opened, file.place, file.number)
         if stored not in self._used:  # else it is another array of the same data, and pickle makes two copies
@@ -138,7 +128,7 @@ class Reducer:
             return _masked, (array.data, numpy.ma.getmask(array), array.fill_value)
         if any(getattr(kind, name) is not getattr(numpy.ndarray, name) for name in _PICKLING):
             return None
-        if _here.store.shares_files and (named := _of_memmap(array)) is not None:
+        if self._store.shares_files and (named := _of_memmap(array)) is not None:
             return named
         plain = numpy.asarray(array)
         if plain.nbytes < _LEAST_PART or (kind is numpy.ndarray and _is_one_buffer(plain)):
@@ -147,9 +137,9 @@ class Reducer:
             return None
         order = "F" if plain.flags.fnc else "C"
         if plain.flags.forc:
-            stored = _here.store.stored(bytes_of(plain, order), _here.task)
+            stored = self._store.stored(bytes_of(plain, order), self._task)
         else:
-            stored = _here.store.stored_slice(plain, _here.task)
+            stored = self._store.stored_slice(plain, self._task)
         return stored and (_array, (kind, plain.shape, plain.dtype, self._reference(stored, False), order))
 
 

@@ -96,13 +96,14 @@ class References:
 class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
     """cloudpickle, but it sends by value everything that belongs to the program, not only __main__.
 
-    met: the references of everything pickled so far. remakes_locks: whether each process gets new ones in the
-    place of locks. hints: whether to send what a function may use without naming it in its code. has_hints:
-    whether there was any. The keys in users' runs depend on what this class writes.
+    The keys in users' runs depend on what this class writes.
+
+    Attributes:
+        met: The references of everything pickled so far.
+        remakes_locks: Whether each process gets new ones in the place of locks.
     """
 
-    remakes_locks = hints = True
-    has_hints = False
+    remakes_locks = True
 
     dispatch_table: ClassVar[Any] = ChainMap(
         {
@@ -119,7 +120,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         self.met = References()
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}
-        self._mapping = mapped_data.Reducer() if mapped_data.is_storing() else None
+        self._mapping = mapped_data.reducer(self.met.stored)
         self._own: set[int] = set()  # ids of the locks that functions and classes name
 
     def reducer_override(self, obj: Any) -> Any:
@@ -191,8 +192,7 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         self.note_locks(obj)
         if isinstance(obj, FunctionType):
             self.met.functions.append(obj)
-            if self.hints:
-                self._add_names_in_texts(obj, cloudpickle_layout.function_attributes(reduced)["__globals__"])
+            self._add_names_in_texts(obj, cloudpickle_layout.function_attributes(reduced)["__globals__"])
             if parameters := getattr(obj, "__type_params__", ()):  # since Python 3.12; cloudpickle drops them
                 cloudpickle_layout.function_attributes(reduced)["__type_params__"] = parameters
         elif "." in obj.__qualname__ and "<" not in obj.__qualname__ and not issubclass(obj, Enum):
@@ -205,7 +205,6 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         for name in sorted(names_of(function.__code__).globals - sent.keys()):
             if name in function.__globals__ and not name.startswith("__"):
                 sent[name] = function.__globals__[name]
-                self.has_hints = True
 
     def _dynamic_function_reduce(self, function: FunctionType) -> Any:
         """Return how cloudpickle sends a function by value."""
@@ -260,23 +259,22 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
 
 
 class Complete(ByValue):
-    """Sends all that a task needs. known: ids of the named classes that the worker has already."""
+    """Sends all that a task needs, including what the keys of runs leave out."""
 
-    known: Container[int] = ()
     _FOR_OTHER_PYTHON: ClassVar[Any] = ChainMap(
         {CodeType: for_other_python.reduce_code, ForwardRef: own_annotations.reduce_hint},
         ByValue.dispatch_table,
     )
 
-    def __init__(self, file: Any, as_text: bool = False, remakes_locks: bool = True) -> None:
-        """as_text: send the text of functions, for another version of Python."""
+    def __init__(self, file: Any, as_text: bool, remakes_locks: bool, known: Container[int] = ()) -> None:
+        """Write to a file. See `dumps` for the arguments."""
         if as_text:
             self.dispatch_table = self._FOR_OTHER_PYTHON  # type: ignore[misc]
         super().__init__(file)
-        self._as_text, self.remakes_locks = as_text, remakes_locks
+        self._as_text, self.remakes_locks, self._known = as_text, remakes_locks, known
 
     def _definition(self, obj: Any) -> Any:
-        if id(obj) in self.known:
+        if id(obj) in self._known:
             return program_state.find_named, (obj.__module__, obj.__qualname__)
         return super()._definition(obj)
 
@@ -394,30 +392,23 @@ def dumps(
     shares_locks: bool = False,
     known: Container[int] = (),
 ) -> tuple[bytes, References]:
-    """Pickle a value with cloudpickle, or with plain pickle for any Python; return its references, too.
+    """Pickle a value outside of a program's graph; return its references, too.
 
-    as_text: send the text of functions, for another version of Python. shares_locks: refuse locks, which the
-    program wants to share with its tasks. known: see Complete.
+    Args:
+        value: What to pickle.
+        plain: Use only what Python 2 reads.
+        as_text: Send the text of functions, for another version of Python.
+        shares_locks: Refuse locks, which the program wants to share with its tasks.
+        known: The ids of the named classes that the worker already has.
 
     Raises FunctionError for an object of PyMW's that cannot be pickled, otherwise whatever the value's own
     code raises.
     """
-    before = mapped_data.count_met()
-    hints = True
-    while True:
-        stream = io.BytesIO()
-        pickler = _PlainPickler(stream) if plain else Complete(stream, as_text, not shares_locks)
-        if isinstance(pickler, Complete):
-            pickler.hints, pickler.known = hints, known
-        try:
-            pickler.dump(value)
-            break
-        except Exception:
-            if not plain and handles.find(pickler.met.functions):
-                continue
-            if not (hints and getattr(pickler, "has_hints", False)):
-                pickler.met.explain()  # more helpful than an error about some lock
-                raise
-            hints = False  # a name in a text may mean an object that cannot be sent
-    pickler.met.stored = mapped_data.met(before)  # including those of nested pickles
+    stream = io.BytesIO()
+    pickler = _PlainPickler(stream) if plain else Complete(stream, as_text, not shares_locks, known)
+    try:
+        pickler.dump(value)
+    except Exception:
+        pickler.met.explain()  # more helpful than an error about some lock
+        raise
     return mapped_data.pickled(stream.getvalue(), pickler.met.stored), pickler.met

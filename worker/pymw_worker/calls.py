@@ -178,14 +178,9 @@ def fixed(value):
 
 
 def _traceback(kind, error, frames):
-    frames = frames.tb_next
-    while frames and frames.tb_frame.f_globals.get("__name__", "").startswith("pymw_worker."):
-        frames = frames.tb_next
-    try:
-        lines = traceback.format_exception(kind, error, frames)
-    except:  # the exception's own methods may raise anything
-        lines = traceback.format_tb(frames) + [kind.__name__ + "\n"]
-    return text.to_text("").join([text.to_text(line) for line in lines])
+    if hasattr(text, "traceback_of"):
+        return text.traceback_of(kind, error, frames.tb_next)
+    return text.to_text("".join(traceback.format_exception(kind, error, frames.tb_next)))  # an older worker
 
 
 def load(call):

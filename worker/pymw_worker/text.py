@@ -52,3 +52,16 @@ def message_of(error):
             return to_text("(the message cannot be shown)")
     except:  # __str__ may be the user's code and raise anything
         return to_text("(the message cannot be shown)")
+
+
+def traceback_of(kind, error, frames, ours=("pymw_worker.",)):
+    """Return a traceback as text, without its first frames in modules whose names begin with `ours`."""
+    import traceback  # few tasks fail
+
+    while frames is not None and frames.tb_frame.f_globals.get("__name__", "").startswith(ours):
+        frames = frames.tb_next
+    try:
+        lines = traceback.format_exception(kind, error, frames)
+    except:  # the exception's own methods may raise anything
+        lines = traceback.format_tb(frames) + [kind.__name__ + "\n"]
+    return to_text("").join([to_text(line) for line in lines])

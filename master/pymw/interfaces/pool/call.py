@@ -8,8 +8,8 @@ import platform
 import sys
 import threading
 import time
-import traceback
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from pymw_worker import durable, outcome, text, values
@@ -181,15 +181,9 @@ def _traceback(error: BaseException | None) -> str:
     """Return the traceback of an exception, without our own frames."""
     if error is None:
         return ""
-    frames = _frames.__get__(error)
-    while frames is not None and frames.tb_frame.f_globals.get("__name__", "").startswith(_OURS):
-        frames = frames.tb_next
-    try:
+    with suppress(BaseException):  # its class may override the attributes
         output_files.hide(error)
-        lines = traceback.format_exception(type(error), error, frames)
-    except BaseException:  # an exception whose own methods raise
-        lines = [*traceback.format_tb(frames), f"{type(error).__name__}\n"]
-    return "".join(lines)[-_MAX_TRACEBACK:]
+    return str(text.traceback_of(type(error), error, _frames.__get__(error), _OURS))[-_MAX_TRACEBACK:]
 
 
 _streams: list[Streams] = []

@@ -70,7 +70,7 @@ def test_a_call_of_atoms_is_the_same_as_any_other() -> None:
 
 
 @pytest.mark.parametrize("make", [code_bundle.pickled, code_bundle.from_source])
-def test_what_arguments_refer_to_is_named_and_can_be_added(
+def test_modules_that_arguments_need_can_be_added_to_a_bundle(
     make: Callable[..., code_bundle.CodeBundle], boxes: Any, tmp_path: Path
 ) -> None:
     code = make(name_of)

@@ -35,7 +35,7 @@ SWEEP = """
 """
 
 
-def test_instances_and_exceptions_of_such_a_module_come_back_as_what_they_are(tmp_path: Path) -> None:
+def test_instances_and_exceptions_come_back_with_their_own_classes(tmp_path: Path) -> None:
     folder = tmp_path / "study"
     folder.mkdir()
     (folder / "__init__.py").touch()

@@ -95,9 +95,7 @@ ASSIGNS = """
 
 
 @pytest.mark.parametrize("imports", ["import pymw, conf", "import conf, pymw"])
-def test_what_the_program_assigns_to_its_modules_travels_and_so_does_what_they_compute(
-    tmp_path: Path, imports: str
-) -> None:
+def test_assigned_and_computed_variables_of_modules_are_sent(tmp_path: Path, imports: str) -> None:
     run(tmp_path, ASSIGNS.replace("IMPORTS", imports))
 
 

@@ -341,7 +341,7 @@ def test_a_changed_class_changes_the_key_of_its_instances() -> None:
     assert fingerprint.of_call((instance(source),), {}) != fingerprint.of_call((changed,), {})
 
 
-def test_what_shares_so_much_that_it_would_explode_has_a_key() -> None:
+def test_deeply_shared_tuples_have_a_key() -> None:
     assert fingerprint.of_call((EXPLODING,), {}) != fingerprint.of_call((EXPLODING[0],), {})
 
 

@@ -50,7 +50,7 @@ def noted(numbers, taken):
         yield number
 
 
-def test_an_endless_iterable_is_read_a_bit_at_a_time_by_the_reader_s_thread_alone(interface):
+def test_an_endless_iterable_is_read_lazily_in_the_reader_s_thread(interface):
     taken = []
     with pymw.Master(interface) as master:
         values = master.map(operator.neg, noted(itertools.count(), taken))
@@ -83,12 +83,12 @@ def test_a_buffersize_says_how_many_tasks_are_ahead(interface):
 @pytest.mark.parametrize(
     "wrong", [{"buffersize": 2.0}, {"buffersize": "2"}, {"chunksize": 1.5}, {"timeout": "5"}]
 )
-def test_what_makes_no_sense_is_refused_at_once(wrong):
+def test_invalid_options_of_a_map_are_refused_at_once(wrong):
     with pymw.Master(Inline()) as master, pytest.raises(TypeError, match=next(iter(wrong))):
         master.map(abs, [1], **wrong)
 
 
-def test_large_values_that_nobody_has_read_are_few():
+def test_unread_large_values_limit_how_far_a_map_runs_ahead():
     interface = Inline(chunk_width=2)
     with pymw.Master(interface) as master:
         values = master.map(bytes, itertools.repeat(10_000_000, 100))
@@ -103,7 +103,7 @@ def test_large_values_that_nobody_has_read_are_few():
         values.close()
 
 
-def test_large_arguments_that_no_worker_has_are_few():
+def test_large_arguments_limit_how_far_a_map_runs_ahead():
     class Remote(Inline):
         in_process = False
 
@@ -114,7 +114,7 @@ def test_large_arguments_that_no_worker_has_are_few():
     master.shutdown(cancel_futures=True)
 
 
-def test_a_value_that_was_handed_out_is_kept_by_nobody(interface):
+def test_a_map_does_not_keep_values_that_it_has_yielded(interface):
     with pymw.Master(interface) as master:
         for value in master.map(thing, range(20)):
             watched = weakref.ref(value)
@@ -153,7 +153,7 @@ def test_values_may_be_read_after_the_master_was_closed(interface):
     assert list(values) == list(range(1, 1000))
 
 
-def test_a_master_that_takes_no_more_has_taken_all_calls():
+def test_shutdown_without_waiting_submits_all_calls():
     interface = Inline(chunk_width=2, room=1, hold=True)
     master = pymw.Master(interface)
     values = master.map(abs, range(1000))
@@ -175,7 +175,7 @@ def test_cancelling_a_master_stops_its_maps(interface):
             list(values)
 
 
-def test_what_an_iterable_raises_comes_in_its_place(interface):
+def test_an_exception_of_the_iterable_follows_the_earlier_values(interface):
     def numbers(good):
         yield from range(good)
         raise LookupError("no more")

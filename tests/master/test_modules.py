@@ -237,7 +237,7 @@ def test_a_class_that_names_no_module_travels_by_value(tmp_path: Path) -> None:
         "from pymw import errors\ndef task(): return 42 if errors.PyMWError('x') else 0",
     ],
 )
-def test_what_the_function_may_never_use_does_not_keep_it_here(source: str, tmp_path: Path) -> None:
+def test_a_missing_optional_module_does_not_prevent_sending(source: str, tmp_path: Path) -> None:
     files = {
         "half.py": "try:\n    import nowhere\nexcept ImportError: 0\ndef f():\n    import nowhere\nN = 42\n"
     }
@@ -278,9 +278,7 @@ def test_hidden_files_and_bytecode_stay_here(tmp_path: Path) -> None:
     assert sent(code) == {"box/__init__.py", "box/t.csv"}
 
 
-def test_files_that_cannot_travel_do_not_keep_the_function_here(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_unsendable_files_of_a_package_are_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     names = [
         "aux.py",
         "a:b.txt",

@@ -123,11 +123,11 @@ def task(calls=CALLS):
 '''
 
 
-def test_what_a_program_defines_does_there_what_it_does_here(tmp_path: Path) -> None:
+def test_definitions_behave_in_a_task_as_in_the_program(tmp_path: Path) -> None:
     assert call(tmp_path, PROGRAM) == ([], 33)
 
 
-def test_what_annotations_name_does_not_keep_a_function_here(tmp_path: Path) -> None:
+def test_undefined_annotations_do_not_prevent_sending(tmp_path: Path) -> None:
     source = (
         "class Stays:\n    stream = (one for one in ())\n"
         "def task(x: 'Stays' = 42, y: 'nowhere.Thing' = None): return x\n"

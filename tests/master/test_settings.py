@@ -151,7 +151,9 @@ def test_a_cell_of_a_notebook_uses_what_earlier_ones_have_imported(
     assert in_text.places() == (("painter", "volume", "attribute"),)
 
 
-def test_what_is_called_may_have_the_name_of_a_module(package: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_setter_is_found_although_a_submodule_has_its_name(
+    package: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """As dask.delayed, and tqdm after `import tqdm; tqdm = tqdm.tqdm`."""
     monkeypatch.setitem(sys.modules, "painter.set_volume", ModuleType("painter.set_volume"))
     text = "import painter\nfrom painter import set_volume\nset_volume(5)\npainter()\n"
@@ -251,7 +253,7 @@ def test_settings_of_the_last_function_end_when_another_one_comes() -> None:
     assert json.JSONEncoder.item_separator == before
 
 
-def test_what_a_program_adds_to_a_library_is_there_and_goes_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_attribute_added_to_a_library_is_set_and_later_removed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(json, "added", 5, raising=False)
     monkeypatch.setattr(json.JSONEncoder, "doubled", lambda self: self.item_separator * 2, raising=False)
     found = places("import json\njson.added = 5\njson.JSONEncoder.doubled = None", monkeypatch)

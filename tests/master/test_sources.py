@@ -56,7 +56,7 @@ def task(): return fib(20)
     ("source", "dep_funcs", "value"),
     [(NAMES, "", [1, "a", "b", 5, 13, 6.28, "x", 1]), (DECORATED, "more, fib", 6766)],
 )
-def test_names_mean_there_what_they_mean_here(
+def test_names_resolve_in_a_task_as_in_the_program(
     source: str, dep_funcs: str, value: object, tmp_path: Path
 ) -> None:
     write(tmp_path, FILES)

@@ -36,7 +36,7 @@ def master():
 
 
 @pytest.mark.parametrize("interface", ["multicore", "generic"])
-def test_what_the_program_itself_defines_starts_anew_as_well(interface):
+def test_objects_of_the_main_program_start_anew_with_each_call(interface):
     command = [sys.executable, "-m", "tests.master.interfaces.apart", interface, "3"]
     assert subprocess.run(command, check=True, cwd=ROOT, capture_output=True, text=True).stdout == "[]\n"
 
@@ -60,7 +60,7 @@ def test_two_modules_of_one_name_are_told_apart(master, tmp_path, monkeypatch):
     assert [master.submit(call).result(SOON) for call in calls] == ["a", "b", ("a", "b")]
 
 
-def test_what_a_module_was_given_and_cannot_be_sent_is_named(master, tmp_path, monkeypatch):
+def test_an_unsendable_variable_of_a_module_gives_a_warning(master, tmp_path, monkeypatch):
     text = "STATE = {'n': 1}\ndef read():\n    return STATE['n']\ndef other():\n    return 3\n"
     (tmp_path / "pymw_test_state.py").write_text(text, encoding="utf-8")
     monkeypatch.syspath_prepend(tmp_path)

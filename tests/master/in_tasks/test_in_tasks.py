@@ -78,9 +78,7 @@ def test_each_process_opens_the_program_s_databases_and_has_locks_of_its_own(
         "written = opened('a', mode='r')\nif now > 0:\n    written = opened('b', 'r')",
     ],
 )
-def test_what_the_program_writes_or_may_have_opened_in_two_ways_is_not_opened_again(
-    tmp_path: Path, statements: str
-) -> None:
+def test_written_or_ambiguous_handles_are_not_reopened(tmp_path: Path, statements: str) -> None:
     (tmp_path / "main.py").write_text(
         "import pymw, sqlite3, time\n"
         "now = time.time()\n"
@@ -134,9 +132,7 @@ def test_files_in_the_current_folder_are_not_taken_for_modules(tmp_path: Path, i
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
-def test_a_program_whose_parent_ignores_its_children_s_ends_has_its_values(
-    tmp_path: Path, interface: str
-) -> None:
+def test_tasks_work_with_sigchld_ignored(tmp_path: Path, interface: str) -> None:
     before = signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     try:
         run(tmp_path, "own_values.py", interface)

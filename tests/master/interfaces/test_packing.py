@@ -245,7 +245,7 @@ def test_an_interface_gets_no_more_jobs_than_it_has_room_for() -> None:
         assert list(mapped) == [x * x for x in range(1000)]
 
 
-def test_what_waits_fails_with_its_interface() -> None:
+def test_waiting_calls_fail_when_the_interface_does() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(square, range(1000))
@@ -258,7 +258,7 @@ def test_what_waits_fails_with_its_interface() -> None:
         interface.finish(master)
 
 
-def test_leaving_a_map_takes_back_what_nobody_has_begun() -> None:
+def test_leaving_a_map_cancels_unstarted_jobs() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         mapped = master.map(square, range(10_000))

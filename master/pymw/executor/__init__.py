@@ -8,7 +8,7 @@ from typing import Any
 
 
 def register_with_joblib(parallel: ModuleType) -> None:
-    """Register the backend "pymw" without importing it. parallel: the module joblib.parallel."""
+    """Register the backend "pymw" with the module joblib.parallel, without importing the backend."""
     parallel.register_parallel_backend("pymw", _backend)
 
 

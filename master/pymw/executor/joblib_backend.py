@@ -35,7 +35,7 @@ class WorkerDied(broken_pool.WorkerDied, TerminatedWorkerError):  # type: ignore
 
 
 class _Pool(Executor):
-    """variables: for the environment of its processes. options: of Executor."""
+    """An Executor for joblib's batches, whose processes get more environment variables."""
 
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)

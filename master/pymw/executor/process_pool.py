@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_START_PATIENCE = 5.0  # seconds
+_START_TIMEOUT = 5.0  # seconds
 _NOTHING: Any = None  # the work of a task that has ended is not used any more
 
 
@@ -131,7 +131,7 @@ class Executor(Master):
         interface = self._interface
         if not isinstance(interface, MulticoreInterface):
             return {}
-        end = time.monotonic() + _START_PATIENCE  # a ProcessPoolExecutor has started them when submit returns
+        end = time.monotonic() + _START_TIMEOUT  # a ProcessPoolExecutor has started them when submit returns
         while time.monotonic() < end:
             if len(interface.processes()) >= min(self._max_workers, len(self._dispatcher.tasks())):
                 break

@@ -38,13 +38,16 @@ class CallSource:
     without, such as a generator, may be endless, slow, or bound to the thread that created it: the thread
     that reads the values also reads this iterable, a few items at a time.
 
-    left: the most calls that can remain; None if unknown. any_thread: whether any thread may call `take`.
-    endless: whether it is known to have no end. is_over: whether no calls are left. error: the exception that
-    an iterable raised instead of returning its next value.
+    Attributes:
+        left: The most calls that can remain; None if unknown.
+        any_thread: Whether any thread may call `take`.
+        endless: Whether it is known to have no end.
+        is_over: Whether no calls are left.
+        error: The exception that an iterable raised instead of returning its next value.
     """
 
     def __init__(self, iterables: tuple[Iterable[Any], ...], star: bool = False) -> None:
-        """star: whether the only iterable yields the arguments of each call, as for itertools.starmap."""
+        """With `star`, the only iterable yields each call's arguments, as for itertools.starmap."""
         iterables_now = [_as_now(iterable) for iterable in iterables]
         lengths = [len(iterable) for iterable in iterables_now if isinstance(iterable, Sized)]
         others = [iterable for iterable in iterables_now if not isinstance(iterable, Sized)]
@@ -165,17 +168,22 @@ def _is_endless(iterable: Any) -> bool:
 
 
 class Chunking:
-    """The figures of one map. Callers must hold a lock.
+    """Decides the size of a map's tasks, and how many run ahead. Callers must hold a lock.
 
-    in_chunks: whether a task is a chunk of calls. learns: whether the chunk size is measured. buffersize: as
-    given. is_free: set while the program waits for the whole map, and not for the values that it reads.
+    Attributes:
+        in_chunks: Whether a task is a chunk of calls.
+        learns: Whether the chunk size is measured.
+        is_free: Set while the program waits for the whole map, and not for the values that it reads.
     """
 
     def __init__(self, chunksize: int, width: int, buffersize: int | None, eager: bool) -> None:
-        """chunksize: calls in a task; 0: measure the best number while they run.
+        """Start without measurements.
 
-        width: how many tasks run at once, 0 if unknown. buffersize: tasks that may run ahead; None: choose a
-        good number. eager: submit as many as possible at once.
+        Args:
+            chunksize: The calls in a task; 0 to measure the best number.
+            width: How many tasks run at once; 0 if unknown.
+            buffersize: How many tasks may run ahead; None to choose a good number.
+            eager: Whether to submit as many as possible at once.
         """
         self.in_chunks = chunksize != 1
         self.learns = chunksize == 0
@@ -195,7 +203,7 @@ class Chunking:
         return not self._running
 
     def has_room(self, unread: int, has_length: bool) -> bool:
-        """Return whether to submit another task. unread: the number of unread ones."""
+        """Return whether to submit another task while some are unread."""
         if self.buffersize is not None:
             return unread < self.buffersize
         if self._running >= self._most:
@@ -207,7 +215,7 @@ class Chunking:
         return self._unread + self._running * self._pace.size * self._size < _AHEAD
 
     def size(self, left: int | None, taken: int) -> int:
-        """Return the number of calls for the next task. left: remaining calls; None: unknown."""
+        """Return the number of calls for the next task; `left` is None if the rest is unknown."""
         if not self.learns:
             return self._size
         share = taken // 2 if left is None else left // _ROUNDS
@@ -228,7 +236,11 @@ class Chunking:
     def end(self, calls: int, weight: int, size: int, seconds: float | None) -> int:
         """Record the end of a task; return the bytes that it takes until it is read.
 
-        weight: the one given to `begin`. size: bytes of its values. seconds: of work for each call, if known.
+        Args:
+            calls: The number of its calls.
+            weight: As given to `begin`.
+            size: The bytes of its values.
+            seconds: The run time of each call, if known.
         """
         self._running -= 1
         if not self.learns and not self._is_eager:

@@ -136,7 +136,7 @@ class Piece:
     def __init__(self, tasks: Tasks, calls: list[Any], over: Callable[[Piece], None]) -> None:
         """Submit the calls. Raises as Tasks.together, but no ArgumentError.
 
-        over: called when all is known of them, and only after `listen`.
+        `over` is called when all have ended, but not before `listen`.
         """
         self.size = len(calls)
         self.seconds: float | None = None

@@ -69,9 +69,9 @@ class Map:
         self._reader: weakref.ref[Iterator[Any]] | None = None
 
     def start(self, end: float | None, at_once: bool = False) -> Iterator[Any]:
-        """Submit the first calls, and return the values. end: when waiting for them raises TimeoutError.
+        """Submit the first calls, or all that fit into memory, and return the values.
 
-        at_once: whether to submit all that fit into memory. Raises what is wrong with these calls.
+        Waiting for a value raises TimeoutError after `end`. Raises what is wrong with these calls.
         """
         if self._chunking.buffersize is None and not self._source.endless:
             self._unfinished.add(self)
@@ -326,10 +326,7 @@ class Map:
 
 
 class ValuesWithFiles(Iterator[Any]):
-    """The values of a map whose tasks have output files.
-
-    files: those of the call whose value came last, as Future.files.
-    """
+    """The values of a map with output files; `files` has those of the value that came last."""
 
     def __init__(self, calls: Map, values: Iterator[Any]) -> None:
         self._calls = calls

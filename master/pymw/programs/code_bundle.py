@@ -103,7 +103,7 @@ class CodeBundle:
         of_module: Callable[[bytes], bytes] | None = None,
         python: str | None = None,
     ) -> bytes:
-        """Return the key of a function with the files of a bundle. of_module: returns the key of a text."""
+        """Return the key of a function with a bundle's files; `of_module` keys the texts of modules."""
         if python is None:
             # If the source determines the versions, the key already covers them; older runs have this here.
             python = self.python if self.form == bundle.PICKLE else self.asked or "3.6-"
@@ -259,14 +259,23 @@ def pickled(
     roots: Roots = Roots(),  # noqa: B008  it is immutable
     known: dict[Any, Any] | None = None,
 ) -> CodeBundle:
-    """Bundle a function with cloudpickle, for volunteers with one minor version of Python.
+    """Bundle a function with cloudpickle, for workers with one minor version of Python.
 
-    The user's modules that it refers to are sent along; installed ones must exist in the volunteer's Python.
-    modules: names, paths or modules that cannot be found, such as those imported by a computed name.
-    files: data files for the task's current folder: paths, or a mapping from their names there to paths.
-    python: that version; if it is not this program's, the text of functions is sent.
-    sends_installed: see Modules. settings: the program's. roots: what the arguments of its calls need.
-    known: what earlier bundles have read of the program, to use it as it was then. Raises FunctionError.
+    The user's modules that it refers to are sent along; installed ones must exist in the worker's Python.
+
+    Args:
+        function: Any callable.
+        modules: Names, paths or modules that cannot be found, such as those imported by a computed name.
+        files: Data files for the task's folder: paths, or a mapping from their names there to paths.
+        python: The workers' version; if it is not this program's, the text of functions is sent.
+        sends_installed: See Modules.
+        settings: The program's settings.
+        audience: The workers; by default volunteers.
+        roots: What the arguments of its calls need.
+        known: What earlier bundles have read of the program, to use it as it was then.
+
+    Raises:
+        FunctionError: The function cannot be sent.
     """
     needed, audience = Modules(sends_installed), audience or Audience()
     named = frozenset([needed.add(module) for module in modules])
@@ -320,12 +329,18 @@ def from_source(
     files: Files = (),
     python: str = "",
 ) -> CodeBundle:
-    """Bundle a function's source, for volunteers with any Python in a range.
+    """Bundle a function's source, for workers with any Python in a range.
 
-    dep_funcs: other functions and classes of the same program that it calls. modules, files: as in `pickled`;
-    modules that the program has imported and the function uses need not be named. python: the versions under
-    which the source has the same meaning, such as "2.7-3.12" or "3.6-"; "" for all versions that support what
-    the source uses. Raises FunctionError.
+    Args:
+        function: A function that is defined with `def`.
+        dep_funcs: Other functions and classes of the same program that it calls.
+        modules: As in `pickled`; those that the program has imported and the function uses need not be named.
+        files: As in `pickled`.
+        python: The versions under which the source has the same meaning, such as "2.7-3.12" or "3.6-"; "" for
+            all that support what the source uses.
+
+    Raises:
+        FunctionError: The function cannot be sent.
     """
     needed = Modules()
     names = [needed.add(module) for module in modules]

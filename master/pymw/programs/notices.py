@@ -69,7 +69,7 @@ def names_secret(text: str) -> bool:
 
 
 def secrets_in(name: str, value: Any, objects: Iterable[Any]) -> Iterator[str | bytes]:
-    """Yield the texts of a variable that look like secrets. objects: all that its value has."""
+    """Yield the texts that look like secrets, in a variable's value and in the objects inside it."""
     named = [(name, value)]
     for obj in objects:
         if type(obj) is dict:

@@ -1,7 +1,8 @@
 """Parses Python source, one thread at a time.
 
 Some releases of CPython 3.11 and 3.12 count the depth of the tree in a variable that all threads share, and
-raise SystemError if two parse at once (CPython issue 106905). The dispatcher's thread parses, too.
+raise SystemError if two parse at once (CPython issue 106905). The dispatcher's thread parses, too. The lock
+cannot cover the program's own threads: if they parse while it submits, it needs a newer Python.
 """
 
 from __future__ import annotations

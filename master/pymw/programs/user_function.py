@@ -45,8 +45,12 @@ _SHARED = {"_contextvars", "_queue", "_thread", "queue", "threading"}
 class _Built(NamedTuple):
     """A bundle, and how to tell whether it still matches the program.
 
-    settings: the program's. files: the stamps of its data files. size: bytes of the bundle, before
-    compression. wider: the same with installed modules that some calls need.
+    Attributes:
+        reach: What the function referred to; None for a command.
+        settings: The program's settings at that time.
+        files: The stamps of its data files.
+        size: Its bytes before compression.
+        wider: The same bundle with more modules, which some calls need.
     """
 
     bundle: CodeBundle
@@ -63,7 +67,10 @@ class _Built(NamedTuple):
 class PackedCall(NamedTuple):
     """The arguments of one of several calls, as they were when they were packed.
 
-    item: the argument of pymw_worker.calls.load. modules, roots: what they need besides the function.
+    Attributes:
+        item: The argument of pymw_worker.calls.load.
+        modules: The modules that they need and the bundle lacks.
+        roots: The functions and classes that they need and the function does not reach.
     """
 
     item: Any
@@ -74,8 +81,8 @@ class PackedCall(NamedTuple):
 class UserFunction:
     """A function that tasks call. Its code bundle is created for the first task.
 
-    once: whether all tasks use that bundle, even if the program changes. shares_jobs: whether an interface
-    may put several of the tasks into one job.
+    With `once`, all tasks use that bundle, even if the program changes. With `shares_jobs`, an interface may
+    put several of the tasks into one job.
     """
 
     def __init__(
@@ -262,8 +269,6 @@ def _refuse_unusable(function: Callable[..., Any]) -> None:
 
 class UserFunctions:
     """The functions of one master, so that each is bundled only once for all tasks that call it.
-
-    once: whether functions keep the state of their first call. shares_jobs: see UserFunction.
 
     A function that its module does not name, such as a bound method or a partial, may refer to much data: it
     is kept only as long as a task needs it.

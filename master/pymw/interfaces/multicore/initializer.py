@@ -27,10 +27,12 @@ if TYPE_CHECKING:
 
 
 class Initializer:
-    """A function and its arguments, if there is a function, and the program's shared objects.
+    """An Executor's initializer, if it has one, and the program's shared objects.
 
-    setup: for pool.process.main. inherited: the arguments if they cannot be sent. context: starts the
-    processes; None if they inherit nothing.
+    Attributes:
+        setup: Entries for pool.process.main.
+        inherited: The arguments, if they cannot be sent.
+        context: Starts the processes; None if they inherit nothing.
     """
 
     def __init__(
@@ -40,7 +42,7 @@ class Initializer:
         context: BaseContext | None,
         may_fork: bool,
     ) -> None:
-        """may_fork: whether tasks share objects in variables. Raises FunctionError if it cannot be sent."""
+        """Pack the function, and with `may_fork` find shared objects in variables. Raises FunctionError."""
         self.setup: dict[str, Any] = {}
         self._called = function, args
         self.inherited: tuple[Any, ...] = ()

@@ -15,7 +15,7 @@ from pymw.tasks.pace import Pace
 
 # The first jobs have a hundredth of the calls each, and run for this many seconds, if they may then stop.
 TRIAL = 10.0
-_TRIAL_PART, _TRIAL_MOST = 100, 1000
+_TRIAL_PART, _MAX_TRIAL_CALLS = 100, 1000
 
 _LEAST = 15.0  # seconds; shorter jobs cost more than other computers gain from them
 _GROWTH = 16  # the maximum ratio of a job's calls to those of the largest finished one
@@ -32,7 +32,7 @@ _UNTAKEN, _FOR_OTHERS = 3, 4
 # calls takes three jobs: two that measure, and one for the rest.
 _WHILE_LEARNING = 2
 # The first jobs wait until no call has arrived for this time, but not much longer: a map is being submitted.
-FILLING, _FILLING_MOST = 0.1, 2.0  # seconds
+FILLING, _MAX_FILLING = 0.1, 2.0  # seconds
 # Seconds in which computers have jobs and end none, after which the calls are assumed to be long. A client
 # with other projects needs 40 seconds to report even the shortest job.
 _LONG_CALLS = 60.0
@@ -43,12 +43,13 @@ _PIECES = 10  # jobs that replace a failed one
 class Sizes:
     """Learns from the finished jobs of one function. Callers must hold a lock.
 
-    is_learning: whether the next jobs may be larger than the last result of `next`. has_failed: whether a
-    job with several calls has.
+    Attributes:
+        is_learning: Whether the next jobs may be larger than the last result of `next`.
+        has_failed: Whether a job with several calls has failed.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
-        """may_stop: whether a job may return before making all of its calls."""
+        """With `may_stop`, a job may return before making all of its calls."""
         self.is_learning, self.has_failed = True, False
         self._may_stop = may_stop
         self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
@@ -57,12 +58,15 @@ class Sizes:
     def next(self, seconds: float, size_limit: int, waiting: int, processors: int) -> int:
         """Return the number of calls for the next job.
 
-        seconds: its target run time. size_limit: maximum bytes of its value; 0 for unlimited. waiting: calls
-        that are not in a job yet. processors: how many work for this program.
+        Args:
+            seconds: Its target run time.
+            size_limit: The maximum bytes of its value; 0 for unlimited.
+            waiting: The calls that are not in a job yet.
+            processors: How many work for this program.
         """
         pace, each = self.pace, self.pace.seconds
         if not each:
-            return max(1, min(_TRIAL_MOST, waiting // _TRIAL_PART)) if self._may_stop else 1
+            return max(1, min(_MAX_TRIAL_CALLS, waiting // _TRIAL_PART)) if self._may_stop else 1
         share = waiting * each / (_PARTS * max(1, processors))
         # A job with one short call mostly shows how long a busy computer takes to start Python.
         least = _SHORT if pace.largest == 1 and each < _START else _LEAST
@@ -86,12 +90,15 @@ class Sizes:
 class Group:
     """The calls of one function. Callers must hold a lock.
 
-    options: of all calls. waiting: not in a job yet; some may have been cancelled. sent: unfinished jobs.
-    untaken: those that no computer has taken. speed: of the computers, relative to a typical one.
+    Attributes:
+        waiting: The calls that are not in a job yet; some may have been cancelled.
+        sent: The unfinished jobs.
+        untaken: The jobs that no computer has taken.
+        speed: The computers' speed, relative to a typical one.
     """
 
     def __init__(self, bundle: CodeBundle, options: Options, may_stop: bool) -> None:
-        """may_stop: whether a job may return before making all of its calls."""
+        """With `may_stop`, a job may return before making all of its calls."""
         self.options = options
         self.waiting: deque[Task] = deque()
         self.sent: set[Task] = set()
@@ -113,7 +120,7 @@ class Group:
 
     def is_filling(self) -> bool:
         """Return whether more calls will probably arrive before the first job is created."""
-        until = min(self._last_call + FILLING, self._made + _FILLING_MOST)
+        until = min(self._last_call + FILLING, self._made + _MAX_FILLING)
         return not self._has_begun and time.monotonic() < until
 
     def has_more(self) -> bool:
@@ -127,11 +134,7 @@ class Group:
         return self._several
 
     def next(self, seconds: float, size_limit: int, computers: int, processors: int) -> list[Task]:
-        """Take the calls for the next job from the waiting ones; none if there are enough jobs.
-
-        seconds, size_limit, processors: as in Sizes.next. computers: how many computers have these
-        processors.
-        """
+        """Take the calls for the next job, sized as by Sizes.next; none if there are enough jobs."""
         self._has_begun = True
         calls = self.sizes.next(seconds, size_limit, len(self.waiting), processors)
         if self.sizes.is_learning and time.monotonic() < self._long_after:

@@ -26,8 +26,9 @@ _TRACEBACK = re.compile(r"^in call (\d+) of this job:\n", re.MULTILINE)
 class PackedJob(Future[Any]):
     """A task that makes the calls of several others.
 
-    tasks: by the number of their call, without those that are no longer needed. each: seconds of a call on a
-    typical computer; 0 if unknown.
+    Attributes:
+        tasks: Those that are still needed, by the number of their call.
+        each: The seconds of a call on a typical computer; 0 if unknown.
     """
 
     __slots__ = ("each", "tasks")
@@ -45,7 +46,7 @@ class PackedJob(Future[Any]):
         self.each = each
 
     def seconds(self, estimated: float | None) -> float | None:
-        """Return its run time in seconds on a typical computer. estimated: the user's value for one call."""
+        """Return its run time on a typical computer, as measured or from the user's estimate for a call."""
         return (self.each or estimated or 0.0) * len(self.tasks) or None
 
     def endings(
@@ -53,7 +54,10 @@ class PackedJob(Future[Any]):
     ) -> list[tuple[Task, Ending]] | None:
         """Return how the tasks with completed calls ended; None if the job has no value that tells it.
 
-        end: the job's. read: reads its value. to_keep: whether the values are needed as bytes.
+        Args:
+            end: How the job ended.
+            read: Reads its value.
+            to_keep: Whether the values are needed as bytes, for a run.
         """
         value, error = results.value_of(end, read)
         if error is not None or not _is_result(value):
@@ -117,7 +121,7 @@ def _is_result(value: Any) -> bool:
 
 
 def ending_of(common: Ending, failure: Sequence[Any], traceback: str) -> Ending:
-    """Return how a call that raised an exception ended. common: the part that is the same for all calls."""
+    """Return how a call that raised an exception ended, from what all calls have in common."""
     kind, message, pickled = failure
     try:
         data = None if pickled is None else base64.b64decode(pickled)

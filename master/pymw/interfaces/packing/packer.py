@@ -29,7 +29,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _PROCESSORS = 2  # assumed for a computer if the number is unknown
-_MOST_PROCESSORS = 256  # the maximum that a computer can claim
+_MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
 
 log = logging.getLogger("pymw")
@@ -227,9 +227,7 @@ class Packer(Interface):
     def _note_computer(self, worker: Any, processors: int) -> None:
         """Record a computer, whose name may be "7" or "computer 7". processors: 0 if unknown."""
         for name in re.findall(r"\d+", str(worker)):
-            self._computers[name] = min(processors, _MOST_PROCESSORS) or self._computers.get(
-                name, _PROCESSORS
-            )
+            self._computers[name] = min(processors, _MAX_PROCESSORS) or self._computers.get(name, _PROCESSORS)
 
     def _forget(self, job: Task) -> None:
         """Forget a job that has ended, or is no longer needed."""

@@ -63,7 +63,7 @@ class Runner:
     ) -> bool:
         """Call the program's initializer; return False if it fails, after telling the master.
 
-        call: its pickled arguments; None if `initargs` has them.
+        Its arguments are the pickled call, or else the inherited `initargs`.
         """
         try:
             first = code.load(digest, data)

@@ -85,7 +85,7 @@ def run(
 
 
 def ending_of(report: Report, facts: dict[str, str]) -> Ending:
-    """Return the Ending for a report. facts: the process's, shared by all its reports."""
+    """Return the Ending for a report of the process with these facts."""
     if len(report) == 3:
         data, started, finished = report
         return Ending(
@@ -197,8 +197,12 @@ def run_alone(
 ) -> tuple[dict[str, str], Report]:
     """Run one task in another library's process, which is left unchanged.
 
-    heard: path of the files through which the task reports to the master while it runs, if both are on the
-    same computer. wanted: the files to return.
+    Args:
+        digest: The bundle's digest.
+        data: The bundle; None if the process should know it.
+        call: The pickled arguments.
+        heard: The path of files for progress and reports, if the master is on this computer.
+        wanted: The files to return.
     """
     live = TaskFeedback(Files(heard) if heard else None)
     with _alone:

@@ -53,7 +53,7 @@ class Missing(Exception):
 
 
 class Code:
-    """A loaded function. portable: whether to write its values like volunteers' workers."""
+    """A loaded function. If it is portable, its values are written as by volunteers' workers."""
 
     def __init__(self, data: bytes, digest: str, scratch: str | None) -> None:
         self.size = len(data)
@@ -91,11 +91,10 @@ class Code:
             self._loader.state.settings.put_all()
 
     def place(self, own: Path | None = None) -> AbstractContextManager[None]:
-        """Return a context in which the function finds its program.
+        """Return a context in which the function finds its modules, its __main__ and its data files.
 
-        This means its modules, its __main__, and its data files, if any, which are then in the current
-        folder, unchanged. Modules stay until another function is used. own: an empty folder to use as the
-        current one; None if others may have used it.
+        Data files are in the current folder, unchanged: `own` if the task has one, otherwise one that it
+        shares with others. Modules stay until another function is used.
         """
         return self if own is None and not self._has_files else self._in_folder(own)
 
@@ -227,10 +226,16 @@ def _paths_of_large(data: bytes) -> list[str]:
 
 
 def load(digest: str, data: bytes | None, scratch: str | None = None) -> Code:
-    """Return the function of a code bundle. Load it once in a process, and again if it was dropped.
+    """Return the function of a code bundle, which is loaded once in a process, and again if it was dropped.
 
-    data: None if the process should know it. scratch: a folder for unpacking, None to create one.
-    Raises Unloadable, Missing, MemoryError.
+    Args:
+        digest: The bundle's digest.
+        data: The bundle; None if the process should know it.
+        scratch: A folder for unpacking; None to create one.
+
+    Raises:
+        Missing: The process does not know it.
+        Unloadable: It cannot be loaded.
     """
     if _last and _last[0] == digest:
         return _known[digest]

@@ -30,13 +30,15 @@ class Listener(Protocol):
 
 
 class TaskFeedback:
-    """The reports of the task that runs here: its host, in the words of pymw_worker.reports.
+    """The progress and reports of the task that runs here: its host, for pymw_worker.reports.
 
-    progress: from 0 to 1. portable: whether its code is, so that values are written for other Pythons.
+    Attributes:
+        progress: From 0 to 1.
+        portable: Whether values are written for other Pythons.
     """
 
     def __init__(self, listener: Listener | None = None) -> None:
-        """listener: also receives the reports."""
+        """Collect reports, and pass them to the listener at once."""
         self.progress = 0.0
         self.portable = False
         self._listener = listener
@@ -93,7 +95,7 @@ class Files:
     """Files through which a task reports to a master on the same computer. They are not created elsewhere."""
 
     def __init__(self, path: str) -> None:
-        """path: of the files, without their suffixes."""
+        """Use the files with this path and two suffixes."""
         self._progress, self._reports = Path(path + ".progress"), Path(path + ".reports")
         self._next = 0.0
         self._file = reports.File(str(self._reports))

@@ -24,7 +24,7 @@ def levels() -> dict[str, int]:
 
 
 def forward(levels: Mapping[str, int], send: Callable[[bytes], None], keep: Callable[[str], None]) -> None:
-    """In a worker: send log records to the master. keep: receives them as text."""
+    """In a worker: send log records to the master, and pass them to `keep` as text."""
     for name, level in levels.items():
         logging.getLogger(name).setLevel(level)
     logging.root.addHandler(_Sender(send, keep))

@@ -30,7 +30,7 @@ _CREATING = frozenset("wax")
 
 
 class Wanted(NamedTuple):
-    """The output files that a task must return. place: for this attempt. patterns: see outputs.chosen."""
+    """The output files that a task must return: this attempt's folder, and patterns for outputs.chosen."""
 
     place: str
     patterns: tuple[str, ...]
@@ -63,9 +63,9 @@ def make(wanted: Wanted) -> Path:
 
 
 def keep(wanted: Wanted, inputs: Mapping[str, Any]) -> bool:
-    """Move the task's output files to the folder where its master expects them; return whether there are any.
+    """Move the task's output files to where its master expects them; return whether there are any.
 
-    inputs: the files that were sent with the task. Raises FormatError, OSError.
+    Inputs that the task has not changed stay. Raises FormatError, OSError.
     """
     kept = Path(wanted.place) / "files"
     files = outputs.chosen(outputs.left_in(str(Path(wanted.place) / _TASK)), wanted.patterns, inputs)

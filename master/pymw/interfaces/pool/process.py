@@ -41,18 +41,23 @@ def boot(setup: dict[str, Any]) -> None:
 
 
 def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
-    """Run batches until the master closes the line.
+    """Run batches until the master closes the socket.
 
-    setup: path, argv: from the master's sys. shared, crash, line: descriptors of the shared memory, of a file
-    for Python's traceback of a crash, and of the socket to the master. stderr: the terminal's, which until
-    now was the crash file; None if it still is the terminal's. key: multiprocessing's, if the master has
-    loaded that. shown: the levels of the master's loggers, None if it does not show the output and logs of
-    tasks. number: of this process among the program's workers. master: the master's process id.
-    tracker: the pipe to the master's resource tracker, if it uses shared memory.
-    life: a pipe that ends with the master, if stdin does not. initializer: the function to call first, as
-    arguments of `Runner.initialize`. variables: the program's that a fork shares with it.
-    is_single: whether it is the only worker of an Executor.
-    initargs: the initializer's arguments if they are inherited.
+    Args:
+        setup: A dictionary with these entries; files are descriptors.
+            path, argv: The master's sys.path and sys.argv.
+            shared, line: The shared memory, and the socket to the master.
+            crash: A file for Python's traceback of a crash. It has been stderr so far.
+            stderr: The terminal's; None if this process already has that.
+            life: A pipe that ends with the master, if stdin does not.
+            master, number: The master's process id, and the number of this worker.
+            key: multiprocessing's authkey, if the master has loaded that.
+            tracker: The pipe to the master's resource tracker, if it uses shared memory.
+            shown: The levels of the master's loggers; None if it does not show tasks' output and logs.
+            initializer: The arguments of `Runner.initialize`.
+            variables: The program's variables that a fork shares with it.
+            is_single: Whether it is the only worker of an Executor.
+        initargs: The initializer's arguments, if they are inherited.
     """
     import_hook.end()
     sys.argv[:] = setup["argv"]
@@ -145,7 +150,7 @@ def _descriptor(given: int) -> int:
 
 
 def _die_with(life: int) -> None:
-    """End with the master in any case. life: a pipe that then reaches its end, and has no data."""
+    """End with the master in any case, when the pipe `life` closes."""
     if sys.platform == "linux":
         # The kernel kills the whole group, even during C code that does not let our threads run.
         import fcntl  # noqa: PLC0415

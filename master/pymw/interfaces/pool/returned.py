@@ -26,7 +26,7 @@ _NAMED = (type, ABCMeta, EnumMeta)  # other metaclasses may define any __hash__,
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """can_pickle: tells whether an object in an exception can be written; None if everything must be."""
+    """Leaves out the parts of exceptions that `can_pickle` refuses; without it, they raise."""
 
     def __init__(self, stream: io.BytesIO, can_pickle: Callable[[Any], bool] | None) -> None:
         super().__init__(stream)

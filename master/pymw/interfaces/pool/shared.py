@@ -127,7 +127,7 @@ class SharedState:
     # The end of a task's output.
 
     def keep_words(self, stream: int, piece: bytes) -> None:
-        """Save the end of a task's output. stream: 0 for stdout, 1 for stderr."""
+        """Save the end of a task's stdout (stream 0) or stderr (1)."""
         piece = piece[-LAST_WORDS:]
         printed = self._numbers[_PRINTED[stream]]
         start, at = _NUMBERS + stream * LAST_WORDS, printed % LAST_WORDS

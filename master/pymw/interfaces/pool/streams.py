@@ -21,8 +21,8 @@ Show = Callable[[int, bytes], None]  # called with 0 for stdout or 1 for stderr,
 class Tail(io.RawIOBase):
     """Keeps the end of the output to stdout (number 0) or stderr (1).
 
-    shared: memory that also receives it, so that the last output of a crashed task can be read; None for
-    none. show: receives each line immediately, and flushed output; None if the program does not show it.
+    Shared memory also gets it, so that the last output of a crashed task can be read. If the program shows
+    output, `show` gets each line and each flush at once.
     """
 
     def __init__(self, number: int, shared: SharedState | None = None, show: Show | None = None) -> None:

@@ -42,7 +42,7 @@ class UserModules:
         )
 
     def add(self, bundle: Bundle, members: Mapping[str, Any], scratch: str) -> None:
-        """Add the modules of a bundle. scratch: a folder for files that are not on this computer."""
+        """Add the modules of a bundle; unpack those that this computer lacks into a scratch folder."""
         new = {path: member for path, member in members.items() if path not in self._digests}
         if not new:
             return

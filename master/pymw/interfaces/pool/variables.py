@@ -30,10 +30,7 @@ _of_initializer: list[Owner] = []  # objects that it has made still use these
 
 @contextmanager
 def preparing(sent: list[Owner]) -> Iterator[None]:
-    """Keep what an initializer assigns, and the objects that it may have changed.
-
-    sent: what was sent with it by value.
-    """
+    """Keep what an initializer assigns or may have changed, in modules and in what was sent with it."""
     with in_place(sent):
         before = {
             (id(owner), variable): (value, _digest(value))
@@ -62,7 +59,7 @@ def _digest(value: Any) -> bytes | None:
 
 @contextmanager
 def in_place(sent: list[Owner]) -> Iterator[None]:
-    """Give a task the process's variables, and keep what it assigns. sent: what was sent with it by value."""
+    """Give what was sent with a task the process's variables, and keep what the task assigns."""
     loaded = [(name, owner) for name in kept if (owner := _loaded(name)) is not None]
     owners = [(name, owner) for name, owner in (*_of_initializer, *sent, *loaded) if name in kept]
     given = {name: dict(values) for name, values in kept.items()}
@@ -90,7 +87,7 @@ class HandedOn:
     """
 
     def __init__(self, sent: list[Owner]) -> None:
-        """sent: what was sent with the function by value, before its first call."""
+        """Note the variables that were sent with the function, before its first call."""
         self._starts = [
             (module, names, {variable: _start(value) for variable, value in names.items()})
             for (module, path), names in sent

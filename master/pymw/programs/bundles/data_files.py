@@ -28,7 +28,7 @@ _QUICK = 1 << 20  # bytes that are hashed in a few milliseconds
 
 @dataclass(frozen=True)
 class LargeFile:
-    """A file that is not in the bundle. name: its name in the task's folder. sha256: in hexadecimal."""
+    """A file that is sent beside the bundle, with its name in the task's folder."""
 
     name: str
     path: Path

@@ -64,10 +64,7 @@ def adapted(source: str, python: str) -> str:
 
 
 def needs_more(function: bytes, modules: Iterable[bytes]) -> bool:
-    """Return whether a function may call something that older workers lack. function: its pickle or source.
-
-    modules: the files sent with it.
-    """
+    """Return whether a function's pickle or source, or its modules, may call what older workers lack."""
     return any(
         b"pymw_worker" in content and any(name in content for name in _NEWER)
         for content in (function, *modules)

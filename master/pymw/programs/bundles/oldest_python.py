@@ -28,10 +28,7 @@ _OTHER_METHODS = {"__bool__", "__next__"}  # Python 2 does not call them
 
 
 def versions(source: str, modules: Mapping[str, bytes]) -> str:
-    """Return the versions under which a function's text has the same meaning as here, such as "2.5-".
-
-    modules: the files sent along with it, by their names.
-    """
+    """Return the versions under which a text and its modules mean the same as here, such as "2.5-"."""
     oldest = [_oldest(source, is_adapted=True)]
     for name, data in modules.items():
         if name.endswith(".py"):
@@ -50,7 +47,7 @@ def versions_of_script(text: bytes) -> str:
 
 
 def _oldest(source: str, is_adapted: bool) -> Version:
-    """Return the oldest Python for a text. is_adapted: whether it gets the lines of older_workers.py."""
+    """Return the oldest Python for a text, which may have been adapted by older_workers.py."""
     try:
         with syntax.lock():
             minimum: list[Version | None] = vermin.detect(source)

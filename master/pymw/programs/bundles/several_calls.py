@@ -17,10 +17,7 @@ _ENTRY = f"{_MODULE}_of_"  # precedes the function's name in a bundle of source
 
 
 class SeveralCalls:
-    """A function whose tasks make several calls of another one, one after the other.
-
-    stops: whether the remaining calls are skipped after one raises.
-    """
+    """Makes several calls of a function in one task; with `stops`, none after one that raises."""
 
     def __init__(self, function: Callable[..., Any], stops: bool) -> None:
         self.function = function

@@ -25,10 +25,16 @@ _FUTURE = "from __future__ import annotations\n"
 def source_of(
     function: Callable[..., Any], dep_funcs: Iterable[Any], modules: list[str], needed: Modules
 ) -> str:
-    """Return the text of a function after that of its dep_funcs, after imports of the modules that they use.
+    """Return the text of a function, after its imports and its dep_funcs.
 
-    modules: names of modules to import in any case. needed: collects the modules that are found. Raises
-    FunctionError for a function that needs more than its text, and for names that volunteers would not know.
+    Args:
+        function: The function.
+        dep_funcs: The functions and classes that it uses.
+        modules: The names of modules to import in any case.
+        needed: Collects the modules that are found.
+
+    Raises:
+        FunctionError: It needs more than its text, or uses a name that volunteers would not know.
     """
     items = [inspect.unwrap(item) for item in (*dep_funcs, function)]  # the text includes the decorators
     texts = {item: _text(item) for item in items}
@@ -76,7 +82,7 @@ def _namespace(item: Any) -> dict[str, Any]:
 
 
 def _import_lines(name: str, item: Any, text: str, needed: Modules) -> list[str]:
-    """Return the lines that define `name` for volunteers as it is defined here. text: the item's source."""
+    """Return the lines that define a name in an item's text for volunteers as it is defined here."""
     namespace = _namespace(item)
     if name not in namespace:
         raise FunctionError(f"{item.__name__} uses the name {name}, which is not defined")

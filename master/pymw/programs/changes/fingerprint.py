@@ -105,10 +105,10 @@ def of_settings(settings: Any) -> dict[str, str]:
 
 
 def of_program(program: Program, settings: Any, by_source: bool = False) -> bytes | None:
-    """Return the key of a function with the variables that it can read.
+    """Return the key of a function with the variables that it can read, and with the settings.
 
-    by_source: base it on the text of functions, not on their compiled code; None if that is unknown, or may
-    have changed since this program read it.
+    With `by_source` it covers the text of functions instead of their compiled code. It is None then if a text
+    is unknown, or may have changed since this program read it.
     """
     reach = program.reach
     variables = sorted(
@@ -176,7 +176,7 @@ def of_parts(parts: Iterable[str | bytes]) -> bytes:
 
 
 def _hashed(value: Any, make: Callable[..., Any], by_source: bool = False, elements: Any = None) -> bytes:
-    """Return the hash of a value. make: a class of hashers. elements: see _Hashing."""
+    """Return the hash of a value, as written by a subclass of _Hashing."""
     instantiated = frozenset[type]()
     while True:
         digest = hashlib.sha256()
@@ -193,12 +193,14 @@ class _Hashing(ByValue):
     """Writes what distinguishes values, and tokens for some, as persistent ids that are never loaded.
 
     Pickle records the slots of a class, in the class, when it meets an instance. So slots count only for
-    classes with instances in the value, whatever was pickled before. without_slots: classes that were assumed
-    to have none.
+    classes with instances in the value, whatever was pickled before.
+
+    Attributes:
+        without_slots: The classes that were assumed to have no instances.
     """
 
     def begin(self, make: Any, elements: _Elements, instantiated: frozenset[type], by_source: bool) -> None:
-        """Get ready. elements: known hashes of elements of sets. instantiated: classes with instances."""
+        """Prepare a pass, given the known hashes of sets' elements and the classes with instances."""
         self.without_slots: set[type] = set()
         self._make = make
         self._instantiated = instantiated
@@ -399,7 +401,7 @@ def _source(code: CodeType) -> list[Any]:
 
 
 def _code(code: CodeType, by_steps: bool) -> list[Any]:
-    """Return what a code object does, without its location. by_steps: without unused constants, too."""
+    """Return what a code object does, without its location; with `by_steps`, without unused constants."""
     steps = _steps(code) if by_steps else [code.co_code, code.co_consts]
     return [
         code.co_name,

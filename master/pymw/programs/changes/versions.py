@@ -23,11 +23,17 @@ _last = [0]
 class Versions:
     """The versions of some variables.
 
-    of_modules, of_others: differ for each state of the imported modules, and of the other variables.
+    Attributes:
+        of_modules: Differs for each state of the imported modules.
+        of_others: Differs for each state of the other variables.
     """
 
     def __init__(self, pickles: dict[Any, bytes], modules: Container[str], is_counted: bool) -> None:
-        """is_counted: whether workers run several tasks; otherwise equal contents must give equal bundles."""
+        """Note the variables' pickles.
+
+        Versions are counted only for workers that run several tasks. For volunteers, equal contents must give
+        equal bundles, which they then download once.
+        """
         self._keys: list[Any] = []
         self.of_modules: Any = None
         if is_counted:

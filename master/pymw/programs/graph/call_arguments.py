@@ -17,8 +17,9 @@ _NONE: frozenset[str] = frozenset()
 class Call(NamedTuple):
     """The arguments of one call.
 
-    pickle: bytes of the pair (args, kwargs). modules: names of the user's own and of installed modules that
-    they refer to and that the code bundle lacks.
+    Attributes:
+        pickle: The pair (args, kwargs).
+        modules: The modules that they refer to and that the code bundle lacks.
     """
 
     pickle: bytes
@@ -38,11 +39,7 @@ def pack(
     plain: bool,
     as_text: bool = False,
 ) -> Call:
-    """Pickle the arguments of one call.
-
-    entry: the function's name, for messages. bundled_modules: the modules in the bundle. plain: use plain
-    pickle, for any Python, instead of cloudpickle. as_text: see pickling.dumps. Raises ArgumentError.
-    """
+    """Pickle the arguments of a call of `entry`, as pickling.dumps does. Raises ArgumentError."""
     if are_atoms(args) and (not kwargs or (are_atoms(kwargs.values()) and are_atoms(kwargs))):
         return Call(pickle.dumps((args, dict(kwargs)), 2 if plain else 5), _NONE)
     try:

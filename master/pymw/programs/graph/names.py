@@ -104,7 +104,7 @@ def _word(step: dis.Instruction) -> str:
 
 
 def _names_in(texts: list[str], used: set[str], attributes: tuple[str, ...]) -> Iterator[str]:
-    """Yield the names in a function's texts that may be evaluated. used: the global names that it uses."""
+    """Yield the names in a function's texts that the functions which it uses may evaluate."""
     evaluates = bool(_EVALUATES & used or _READS_NAMES.intersection(attributes))
     for text in texts:
         is_formula = "~" in text and "~/" not in text  # such as "y ~ np.log(x)"

@@ -33,12 +33,18 @@ from pymw.programs.pickles import cloudpickle_layout, pickling
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import handles
 
-_MOST_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments
+_MAX_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments
 _PLAIN = (list, dict, set)
 
 
 class Group(NamedTuple):
-    """Variables that share objects. parts: these objects, by id. moved: their paths, see references.dumps."""
+    """Variables that share objects, and are therefore pickled together.
+
+    Attributes:
+        parts: The objects in them that have an identity, by id.
+        moved: Their paths into a module's folder, as references.dumps replaces them.
+        stored: The large data that their pickle refers to.
+    """
 
     variables: tuple[Variable, ...]
     values: list[Any]
@@ -51,11 +57,14 @@ class Group(NamedTuple):
 class Program:
     """What a Reach has found, as it is sent.
 
-    sent: the variables in the groups. imports: what loading them imports. versions: see changes/versions.py.
+    Attributes:
+        sent: The variables in the groups, with their values.
+        imports: What loading them imports.
+        versions: Tell the worker when to replace what its tasks have changed.
     """
 
     def __init__(self, reach: Reach, audience: Audience, known: dict[Any, Any]) -> None:
-        """Raise FunctionError for a variable that cannot be sent. known: groups to use and add to."""
+        """Pickle the groups that are not known yet. Raises FunctionError if a variable cannot be sent."""
         self.reach, self._audience = reach, audience
         readings = self._sendable()
         self.sent = {variable: reading.value for variable, reading in readings.items()}
@@ -150,7 +159,7 @@ class Program:
         return Group(tuple(readings), values, data, parts, moved, pickler.met.stored)
 
     def dumps(self, function: Any, settings: list[tuple[str, bytes]]) -> tuple[bytes, tuple[Any, ...]]:
-        """Return the function's pickle, and the stored data that it refers to. settings: pickled."""
+        """Return the pickle of the function with its settings, and the stored data that it refers to."""
         reach = self.reach
 
         def make(file: Any) -> Pickler:
@@ -193,7 +202,7 @@ class Program:
         if not groups:
             return data
         variables = [variable for group in groups for variable in group.variables]
-        if sum(len(group.data) for group in groups) > len(data) + _MOST_CARRIED:
+        if sum(len(group.data) for group in groups) > len(data) + _MAX_CARRIED:
             given = set(map(id, parts_of(call, with_closures=True)))
             # Not for parts that a library shares between its objects, such as the columns of two tables.
             if any(key in given or type(self._group_of[key].parts[key]) in _PLAIN for key in shared):

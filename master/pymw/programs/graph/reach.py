@@ -41,7 +41,10 @@ _STANDARD = sys.stdlib_module_names  # its decorators keep nothing of the progra
 class Reading(NamedTuple):
     """A variable's value, pickled as a list with one element.
 
-    pickler: knows what it refers to. objects: all that it has, by id. error: why it cannot be pickled.
+    Attributes:
+        pickler: Knows what the pickle refers to.
+        objects: All objects in the value, by id.
+        error: Why it cannot be pickled.
     """
 
     value: Any
@@ -52,7 +55,14 @@ class Reading(NamedTuple):
 
 
 class Roots(NamedTuple):
-    """What pickled values need besides themselves: see references.Pickler. modules: all that they name."""
+    """What pickled values need besides themselves.
+
+    Attributes:
+        named: The program's functions and classes that they refer to by name.
+        codes: The code of their other functions, each with its module.
+        modules: The modules that they name.
+        module_objects: The modules that are themselves among the values.
+    """
 
     named: tuple[Any, ...] = ()
     codes: tuple[tuple[str, CodeType], ...] = ()
@@ -125,8 +135,12 @@ class Reach:
     ) -> None:
         """Visit it all.
 
-        may_guess: whether all of the program's modules count if code computes the name of one. known:
-        readings to use instead of new ones, and to add to.
+        Args:
+            function: What the task calls.
+            roots: What its arguments need.
+            as_text: Whether functions are sent as text, for another version of Python.
+            may_guess: Whether all of the program's modules count if code computes the name of one.
+            known: Readings to use instead of new ones, and to add to.
         """
         self.readings: dict[Variable, Reading] = {}
         self.needed: set[Variable] = {CALLED}
@@ -163,6 +177,7 @@ class Reach:
         self.used = set(self.readings)
         self._covered = set(self._seen)
         self.imports = sorted(self._submodules())
+        # The rest of the program's modules is sent too, but is no reason for an error, a warning or a key.
         self._is_using = False
         while self._members or self._queue:
             (self._queue.popleft() if self._queue else self._members.pop()[1])()
@@ -411,7 +426,7 @@ class Reach:
                 self._global(home, name)
 
     def _import(self, name: str, is_whole: bool) -> None:
-        """Visit a module that code imports when it runs. is_whole: whether it gets the module itself."""
+        """Visit a module that code imports when it runs, as a whole or to take names from it."""
         self.watch.name(sys.modules, name)
         if name in sys.modules and is_own(name) and not is_by_value(name):
             self._objects.add(name)

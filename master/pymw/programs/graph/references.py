@@ -76,9 +76,9 @@ def is_reference(obj: Any) -> bool:
 
 
 def has_identity(obj: Any, is_variable: bool) -> bool:
-    """Return whether a copy of an object would differ from it.
+    """Return whether code could tell an object from its copy.
 
-    is_variable: whether it is the value of one; code may compare even an immutable one by `is`.
+    That is so for the value of a variable even if it is immutable: code may compare it by `is`.
     """
     kind = type(obj)
     if kind in (pickle.PickleBuffer, PickledCall) or is_reference(obj):
@@ -91,11 +91,13 @@ def has_identity(obj: Any, is_variable: bool) -> bool:
 class Pickler(pickling.Complete):
     """Pickles for a worker that has the program's named functions and classes, and its modules' globals.
 
-    named: those that it has met, by id. codes: the other functions that need globals, as (module, code).
+    Attributes:
+        named: The named functions and classes that it has met, by id.
+        codes: The other functions that need globals, as (module, code).
     """
 
     def __init__(self, file: Any, as_text: bool, is_of_call: bool = False) -> None:
-        """is_of_call: whether it pickles arguments. as_text: see pickling.dumps."""
+        """Write a variable to a file, or with `is_of_call` the arguments of a call."""
         super().__init__(file, as_text, remakes_locks=not is_of_call)
         self.named: dict[int, Any] = {}
         self.codes: dict[tuple[str, Any], None] = {}
@@ -183,7 +185,10 @@ def dumps(
 ) -> tuple[bytes, Pickler]:
     """Return one pickle that loads all values and returns the last. Raises what the values' own code raises.
 
-    make: makes the pickler for a file. replaced: by id of an object, itself and what is pickled in its place.
+    Args:
+        make: Makes the pickler for a file.
+        values: What to pickle.
+        replaced: By id of an object, itself and what is pickled in its place.
     """
     stream = io.BytesIO()
     pickler = make(stream)

@@ -20,7 +20,7 @@ from pymw.programs.pickles.pickled_call import PickledCall
 
 _LEAST_PART = 1 << 14  # bytes of an array among many that are large together, such as a table's columns
 _PICKLING = ("__reduce__", "__reduce_ex__", "__setstate__")
-_MOST_MAPPINGS = 128  # in a process: each needs a descriptor, and tasks may keep their arrays
+_MAX_MAPPINGS = 128  # in a process: each needs a descriptor, and tasks may keep their arrays
 
 _here = threading.local()
 _mappings: WeakSet[mmap.mmap] = WeakSet()
@@ -76,7 +76,7 @@ class Reducer:
         self._used: set[Stored] = set()
 
     def reduced(self, obj: Any, protocol: int, own: Callable[[Any], Any] | None) -> Any:
-        """Return how to pickle an object. own: pickle's reducer for it; None for `__reduce_ex__`."""
+        """Return how to pickle an object, starting from its own reducer, or else from `__reduce_ex__`."""
         reduction = own(obj) if own else self._of_array(obj) or obj.__reduce_ex__(protocol)
         # A manager of multiprocessing deletes an object with its last proxy, and does not count pickled ones.
         if isinstance(obj, getattr(sys.modules.get("multiprocessing.managers"), "BaseProxy", ())):
@@ -105,7 +105,7 @@ class Reducer:
         return size >= _LEAST_PART and self._size >= LEAST
 
     def _reference(self, stored: Stored, is_fixed: bool) -> PickledCall:
-        """is_fixed: whether the program may not write to the data."""
+        """Return what loads stored data in a task; read-only if they are fixed in the program."""
         self._met.append(stored)
         file = stored.file
         mapping = PickledCall(opened, file.place, file.number)
@@ -170,12 +170,12 @@ def _of_memmap(array: Any) -> Any:
 
 
 def opened(place: str, number: int) -> memoryview:
-    """Return the data in a file, which only this process sees changed. Raises OSError.
+    """Map a file so that only this process sees its changes. Raises OSError.
 
-    number: of the file; it makes the pickles of different data differ.
+    The file's number is unused here: it makes the pickles of different data at one path differ.
     """
     with Path(place).open("rb", buffering=0) as file:
-        if len(_mappings) >= _MOST_MAPPINGS:
+        if len(_mappings) >= _MAX_MAPPINGS:
             return memoryview(bytearray(file.read()))
         mapping = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
     _mappings.add(mapping)

@@ -46,12 +46,12 @@ _SIZED = {
 }
 # A project learns run times, and puts calls together, for each bundle separately. So a program with thousands
 # of different arrays must not get a bundle for each.
-_MOST_BUNDLES = 8
-_MOST_COUNTED = 10_000
+_MAX_BUNDLES = 8
+_MAX_COUNTED = 10_000
 
 
 class _Part(NamedTuple):
-    """An instruction with large data. start, end: its position in the pickle. is_fixed: not a bytearray."""
+    """An instruction of a pickle with large data, which are fixed unless they are a bytearray."""
 
     start: int
     end: int
@@ -77,7 +77,7 @@ class SharedArguments:
             key = code.digest, tuple(sorted(shared))
             wider = self._bundles.get(key)
             if wider is None:
-                if not shared or len(self._bundles) >= _MOST_BUNDLES:
+                if not shared or len(self._bundles) >= _MAX_BUNDLES:
                     return code, call
                 wider = self._bundles[key] = _with_files(code, shared)
         return wider, _reading(call, [part for part in parts if part.digest in shared])
@@ -86,8 +86,8 @@ class SharedArguments:
         """Count one use of each; return those that have cost more than downloading the function again."""
         # Nothing is known at the first call, but most programs give the same array to all of them.
         least_uses = 2 if self._uses else 1
-        if len(self._uses) >= _MOST_COUNTED:
-            self._uses = Counter(dict(self._uses.most_common(_MOST_BUNDLES)))
+        if len(self._uses) >= _MAX_COUNTED:
+            self._uses = Counter(dict(self._uses.most_common(_MAX_BUNDLES)))
         self._uses.update(found.keys())
         return {
             digest: data

@@ -24,7 +24,7 @@ from pymw.programs.large_data.written_pages import Watch
 LEAST = 1 << 20  # bytes of data that get a file of their own
 _MAX_OPEN_FILES = 100  # files at once: each needs two descriptors
 _BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
-_MOST_WRITTEN = 1 << 30  # bytes at once, as systems take no more than 2 GB
+_MAX_WRITE = 1 << 30  # bytes at once, as systems take no more than 2 GB
 _ALIGNMENT = 64
 
 _Key = tuple[int, ...]  # address and size; for an array with gaps also its shape and strides
@@ -34,11 +34,13 @@ _numbers = itertools.count()
 class File:
     """A file to which data are added, and in which they never change.
 
-    place: its path, which a later one may have as well. number: tells them apart.
+    Attributes:
+        place: Its path, which a later file may reuse.
+        number: Unique in this program.
     """
 
     def __init__(self, folder: Callable[[], str]) -> None:
-        """folder: where files are made that cannot be in memory. Raises OSError."""
+        """Create it in memory, or where that is impossible in the folder. Raises OSError."""
         self.number = next(_numbers)
         self._size = 0
         self._mapped: list[mmap.mmap] = []
@@ -55,7 +57,7 @@ class File:
         start = self._file.seek(self._size + -self._size % _ALIGNMENT)
         written = 0
         while written < len(data):
-            written += self._file.write(data[written : written + _MOST_WRITTEN])
+            written += self._file.write(data[written : written + _MAX_WRITE])
         self._size = start + written
         return start
 
@@ -90,9 +92,11 @@ def _memcmp() -> Callable[[int, int, int], int]:
 
 
 class Stored:
-    """The content of one array.
+    """A copy of one array, at `start` in `file`.
 
-    file, start, size: where it is. number: tells it from all others. owner: the program's array.
+    Attributes:
+        number: Unique in this program.
+        owner: Returns the program's array; None once that is gone.
     """
 
     def __init__(self, file: File, data: memoryview) -> None:
@@ -124,7 +128,9 @@ class Stored:
 class Submission:
     """What a Store knows while one task is pickled.
 
-    seen: the data that were compared. file: has the new data that do not get their own.
+    Attributes:
+        seen: The data that were already compared.
+        file: Collects the new data that don't get their own file.
     """
 
     def __init__(self) -> None:
@@ -135,7 +141,8 @@ class Submission:
 class Store:
     """The data that one interface has stored. Its methods return None if the data do not fit.
 
-    folder: see File. shares_files: whether a numpy.memmap is sent as the name of its file.
+    Attributes:
+        shares_files: Whether a numpy.memmap is sent as the name of its file.
     """
 
     def __init__(self, folder: Callable[[], str]) -> None:

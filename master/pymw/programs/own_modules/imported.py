@@ -27,7 +27,8 @@ _imported: dict[str, Imported] = {}  # by name
 class Imported:
     """What a module and its classes had after its import, or at `import pymw` if that came later.
 
-    root: the folder that has the module, or its outermost package.
+    Attributes:
+        root: The folder that has the module, or its outermost package.
     """
 
     def __init__(self, module: ModuleType, path: str, source: bytes) -> None:

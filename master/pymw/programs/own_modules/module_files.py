@@ -19,14 +19,11 @@ from pymw.programs.own_modules.module_origin import is_extension
 
 
 def files_of(name: str, spec: ModuleSpec, with_compiled: bool = True) -> dict[str, bytes]:
-    """Return the files of a module: bytes by path relative to the task's folder.
+    """Return the files of a module by their paths in the task's folder: a.b is a/b.py or a/b/__init__.py.
 
-    name: the module's full name, which determines their paths: a.b is a/b.py or a/b/__init__.py. A package is
-    its whole folder, because it may read data files and import modules by computed names; a namespace package
-    has no files. Files that cannot be read, or whose names cannot be sent, are skipped: importing them fails
-    in the task. So are all data files of a package if they exceed MAX_DATA: these are not part of the
-    program.
-    with_compiled: False skips compiled parts.
+    A package is its whole folder, because it may read data files and import modules by computed names; a
+    namespace package has no files. Files that cannot be read, or whose names cannot be sent, are skipped:
+    importing them fails in the task. So are all data files of a package if they exceed MAX_DATA.
     """
     target = name.replace(".", "/")
     folders = spec.submodule_search_locations

@@ -34,10 +34,7 @@ _STANDARD = tuple(
 
 
 def is_installed(name: str, file: str) -> bool:
-    """Return whether a module or package was installed.
-
-    name: its full name. file: the module's file, or the package's `__init__`.
-    """
+    """Return whether a module was installed, given its full name and its file or `__init__`."""
     is_package = file.rpartition(os.sep)[2].startswith("__init__.")
     folder = file.rsplit(os.sep, name.count(".") + 1 + is_package)[0]
     return _is_site(folder) or name.partition(".")[0] in _compiled(folder)
@@ -97,9 +94,9 @@ def prefixes(name: str) -> list[str]:
 
 
 def spec_of(name: str, user_paths: Mapping[str, Path] | None = None) -> ModuleSpec | None:
-    """Return a module's spec, or None if the module does not exist. Imports nothing.
+    """Return a module's spec, or None if it does not exist. Imports nothing.
 
-    user_paths: files or folders of modules that the user named by their paths.
+    Modules that the user has named by their paths come first.
     """
     if user_paths and top_of(name) in user_paths:
         if name in user_paths:

@@ -24,10 +24,11 @@ _CAUGHT = {"ImportError", "ModuleNotFoundError", "Exception", "BaseException"}
 class Import(NamedTuple):
     """One import statement.
 
-    module: the module's full name. names: the imported names: attributes, or modules of a package; "*" for
-    all of them.
-    certain: whether it runs, and must succeed, whenever its own module is imported. It is not
-    in a function, under `if`, or under `try` with an `except ImportError` that does not raise again.
+    Attributes:
+        module: The module's full name.
+        names: The imported attributes or submodules; "*" for all of them.
+        certain: Whether it must succeed whenever its own module is imported: it is not in a function, under
+            `if`, or under `try` with an `except ImportError` that does not raise again.
     """
 
     module: str

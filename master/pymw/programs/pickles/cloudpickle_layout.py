@@ -32,7 +32,7 @@ def of_class(cls: type) -> Any:
 
 
 def of_type_variable(variable: Any, by_value: bool) -> Any:
-    """Return how cloudpickle reduces a TypeVar. by_value: even if its module has it."""
+    """Return how cloudpickle reduces a TypeVar; with `by_value` even one that its module has."""
     if by_value:
         return _private._make_typevar, _private._decompose_typevar(variable)
     return _private._typevar_reduce(variable)

@@ -54,10 +54,13 @@ def is_random(kind: type) -> bool:
 
 
 class References:
-    """The references of a pickle.
+    """What a pickle refers to.
 
-    modules: names of the modules that it names. functions: those that are sent by value. kinds: types of the
-    objects that are pickled by their parts. stored: large data beside the pickle.
+    Attributes:
+        modules: The modules that it names.
+        functions: The functions that it has by value.
+        kinds: The types of the objects that are pickled by their parts.
+        stored: The large data beside it.
     """
 
     def __init__(self) -> None:
@@ -338,13 +341,13 @@ def held_by_library(obj: Any) -> tuple[ModuleType, str] | None:
 
 @lru_cache(maxsize=1024)
 def _variables(module: ModuleType, count: int) -> dict[int, str]:
-    """Return the names of a module's variables by the ids of their values. count: of the variables."""
+    """Return the names of a module's variables by their values' ids; a new count ends the caching."""
     return {id(value): name for name, value in reversed(vars(module).copy().items())}
 
 
 @lru_cache(maxsize=1)
 def _plain_objects(count: int, last: str) -> dict[int, tuple[ModuleType, str]]:
-    """Return those made by `object()`, which does not say where. count, last: of the loaded modules."""
+    """Return libraries' variables whose value is an `object()`; a new module ends the caching."""
     return {
         id(value): (module, name)
         for module in [*sys.modules.values()]

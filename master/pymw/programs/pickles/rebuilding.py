@@ -125,10 +125,7 @@ def of_definition(obj: Any, reduced: Any) -> Any:
 
 
 def completed(obj: Any, reduced: Any) -> Any:
-    """Return how to pickle a class with its instances' slots, and without calling the hooks of its bases.
-
-    reduced: the result of of_definition.
-    """
+    """Return how to pickle a class with its instances' slots, and without calling the hooks of its bases."""
     if not isinstance(obj, type) or len(reduced) < 6:
         return reduced
     make, arguments, *state, set_state = reduced

@@ -43,7 +43,7 @@ _known: dict[int, tuple[Any, str, PickledCall, PickledCall]] = {}
 
 
 def reduced(obj: Any, as_released: bool = False) -> Any:
-    """Return how to pickle an object that `find` has found; None for others. as_released: for older keys."""
+    """Return how to pickle a handle that `find` has found, or its form in older keys; None for others."""
     known = _known.get(id(obj))
     return (operator.getitem, (known[3] if as_released else known[2], known[1])) if known else None
 
@@ -71,7 +71,7 @@ def find_variable(values: dict[str, Any], name: str) -> None:
 def is_used_by_program(value: Any, module: str, name: str, of_task: set[str]) -> bool:
     """Return whether the program may have called methods of a connection that tasks open again.
 
-    of_task: the names in the code that the task runs; it makes the calls in these functions itself.
+    Calls in the functions named in `of_task` don't count: the task makes these itself.
     """
     if isinstance(value, type) or top_of(type(value).__module__).lstrip("_") not in _CONNECTIONS:
         return False
@@ -181,7 +181,7 @@ def _root(target: ast.expr) -> str | None:
 
 
 def _may_harm(statement: ast.stmt, values: dict[str, Any]) -> bool:
-    """Return whether a statement opens something for writing, or holds a secret. values: of its variables."""
+    """Return whether a statement, with these variables, opens something for writing or holds a secret."""
     if not isinstance(statement, ast.ClassDef) and notices.names_secret(ast.unparse(statement)):
         return True
     given = []

@@ -112,10 +112,7 @@ class Statements(NamedTuple):
 
 @lru_cache(maxsize=4096)
 def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements:
-    """Return those of a module's text; none if the text has errors.
-
-    package: its package, "" for none. before: what earlier cells of a notebook have imported.
-    """
+    """Return the effects of a text in a package, given the imports of a notebook's earlier cells."""
     tree = syntax.parse_or_empty(text)
     nodes = list(ast.walk(tree))
     meanings = {**dict(before), **dict(source_imports.meanings(nodes, package))}
@@ -235,7 +232,7 @@ def _other_accessors(repeated: list[str]) -> Iterator[Place]:
 
 
 def _registered(made: Statements, module: str, is_running: bool) -> Iterator[Place]:
-    """Yield the registrations of a text that have run. is_running: whether the program is within the text."""
+    """Yield the registrations of a text; in one that is running, only those before the current line."""
     line = _line() if is_running else float("inf")
     for called, text, is_for_others, end, names, is_sure, is_usual in made.registrations:
         if called != statements.ALIAS and not _is_foreign(called[0]):
@@ -277,7 +274,7 @@ def _assigned(path: Dotted) -> Iterator[Place]:
 
 
 def _set_by_call(path: Dotted, first: str | None) -> Iterator[Place]:
-    """Yield the settings that a call of a library's function makes. first: its first argument, if text."""
+    """Yield the settings that a call of a library's function makes, given its first argument if text."""
     path = *_from_module(path[:-1]), path[-1]  # dask.delayed is a function, and a module as well
     owner, name = library_settings.find(path[:-1]), path[-1]
     getter = getattr(owner, name.replace("set", "get", 1), None) if name.startswith("set") else None

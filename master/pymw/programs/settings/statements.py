@@ -65,7 +65,7 @@ PathOf = Callable[[ast.expr], tuple[str, ...]]
 
 
 def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registration]:
-    """Yield the registrations among a module's statements. path_of: returns the path of an expression."""
+    """Yield the registrations among a module's statements, whose names `path_of` resolves."""
     for statement, around in with_blocks(statements):
         for called, single in _calls(statement):
             path = path_of(_function(called))

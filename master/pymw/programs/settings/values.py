@@ -123,13 +123,15 @@ def _names_secret(place: Place) -> bool:
 class Packed:
     """Settings as workers get them.
 
-    pickles: the argument of library_settings.Settings. imports: what loading them imports, by package.
+    Attributes:
+        pickles: The argument of library_settings.Settings.
+        imports: What loading them imports, by package.
     """
 
     def __init__(
         self, settings: Settings, audience: Audience, as_text: bool, classes: Iterable[Any] = ()
     ) -> None:
-        """classes: those that the function has; a second copy would replace their methods."""
+        """Pickle settings. The function's classes are only named: a copy would replace their methods."""
         self._audience, self._as_text, self._classes = audience, as_text, set(map(id, classes))
         self.imports: dict[str, list[Import]] = {}
         by_module: dict[str, list[tuple[Place, Any, bool]]] = {}

@@ -174,44 +174,16 @@ class CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
         return replace(self, data=task_keys.sign(self.data, key))
 
-    def arguments_file(
-        self,
-        task: str,
-        pickle: bytes,
-        run: str = "",
-        compress: bool = False,
-        network: bool = False,
-        agreement: str = "",
-        live: arguments.Live | None = None,
-        outputs: tuple[str, ...] = (),
-        most: int | None = None,
-        timeout: float | None = None,
-        gpu: tuple[str, int] | None = None,
-    ) -> bytes:
+    def arguments_file(self, task: str, pickle: bytes, run: str = "", **options: Any) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
-        task, run: the master's names of the task and its run. compress: for sending over a network. network:
-        whether volunteers' computers should let the task use it. agreement: when results agree, as written by
-        tasks/agreement.py. live: the messages that the program wants while the task runs. outputs, most:
-        which files to return, and their maximum total bytes. timeout: the time limit in seconds. gpu: as
-        Options.card.
+        Args:
+            task: The master's name of the task.
+            pickle: The pickle of `pack`.
+            run: The name of the task's run.
+            options: Those of pymw_worker.arguments.pack.
         """
-        return bytes(
-            arguments.pack(
-                self.digest,
-                task,
-                pickle,
-                run,
-                compress,
-                network,
-                agreement,
-                live,
-                outputs,
-                most,
-                timeout,
-                gpu,
-            )
-        )
+        return bytes(arguments.pack(self.digest, task, pickle, run, **options))
 
     def arguments(
         self, task: str, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None

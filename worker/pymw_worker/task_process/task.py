@@ -148,18 +148,9 @@ def _keep_traceback(slot, hint=""):
 
     hint: one more line.
     """
-    import traceback
-
-    kind, error, frames = sys.exc_info()
-    while frames is not None and frames.tb_frame.f_globals.get("__name__", "").startswith("pymw_worker."):
-        frames = frames.tb_next
-    try:
-        lines = traceback.format_exception(kind, error, frames)
-    except:  # the exception's own methods may raise anything
-        lines = traceback.format_tb(frames) + [kind.__name__ + "\n"]
+    written = text.to_bytes(text.traceback_of(*sys.exc_info()))
     if hint:
-        lines.append("(%s)\n" % hint)
-    written = text.to_bytes(text.to_text("").join([text.to_text(line) for line in lines]))
+        written += text.to_bytes("(%s)\n" % hint)
     durable.write_in_place(os.path.join(slot, names.TRACEBACK), written[-MAX_TRACEBACK:])
 
 

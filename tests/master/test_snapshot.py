@@ -291,7 +291,8 @@ def warnings_of(names: dict[str, Any], source: str, arguments: str = "()") -> li
         ("import pymw_test_program as me; return getattr(me, 'NUMBER', 0)", False),
         ("return globals()['NUMBER'], globals().get('LIST', 0), 'PAIR' in globals()", False),
         ("globals()[name] = 1; globals().update(a=1)", False),
-        ("return getattr(THING, name)", False),
+        ("return getattr(THING, name), eval(name)", False),
+        ("\n try: return eval(name)\n except NameError: pass", True),
     ],
 )
 def test_computed_names_of_variables_give_a_warning(names: Any, line: str, is_said: bool) -> None:

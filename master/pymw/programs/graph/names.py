@@ -80,7 +80,7 @@ def names_of(code: CodeType) -> Names:
         named("STORE_ATTR"),
         named("STORE_DEREF", "DELETE_DEREF"),
         maybe.union(code.co_names, filter(str.isidentifier, texts)),
-        {*_HARMLESS.sub("", words).split()} & (OF_GLOBALS | OF_OBJECTS | OF_MODULES),
+        _lookups(words, read),
         {*_WRITES.findall(words), *("out" for one in code.co_consts if type(one) is tuple and "out" in one)},
     ]
     for constant in code.co_consts:
@@ -89,6 +89,13 @@ def names_of(code: CodeType) -> Names:
                 names.update(inner)
     found[5].intersection_update(code.co_freevars)
     return Names(*map(frozenset, found))
+
+
+def _lookups(words: str, read: set[str]) -> set[str]:
+    found = {*_HARMLESS.sub("", words).split()} & (OF_GLOBALS | OF_OBJECTS | OF_MODULES)
+    # A name that eval misses raises NameError, which is loud enough unless the code catches it.
+    is_hidden = "POP_EXCEPT" in words and read & _EVALUATES and re.search(r"(eval|exec) (?!TEXT CALL)", words)
+    return found | {"globals"} if is_hidden else found
 
 
 def _word(step: dis.Instruction) -> str:

@@ -93,7 +93,7 @@ class TaskTimes:
 
     def __init__(self) -> None:
         self._paces: dict[str, Pace] = {}
-        self._batches = Pace(memory=0.9)  # of all functions: a batch may mix them
+        self._batches = Pace(memory=1)  # of all functions, as a batch may mix them; only limits growth
         self.typical = 1  # how many tasks of the most recent kind form a batch
 
     def seconds(self, task: Task) -> float | None:

@@ -24,7 +24,7 @@ import pickle
 import sys
 import types
 
-from pymw_worker import text
+from pymw_worker import states, text
 from pymw_worker.errors import Unreturnable
 from pymw_worker.forms import Forms
 
@@ -44,7 +44,7 @@ FACTOR = 16
 OBJECT = 8
 
 _STRINGS = {text.BYTES: 1, text.TEXT: 1}
-_ATOMS = {int: 1, float: 1, bool: 1, type(None): 1, complex: 1, tuple: 1, text.BYTES: 1, text.TEXT: 1}
+_IMMUTABLE = dict.fromkeys(states.ATOMS + (tuple,))
 _SETS = {set: 1, frozenset: 1}
 _NAMED = (type, types.FunctionType)
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
@@ -192,7 +192,7 @@ class _Survey(object):
                     spent[0] += len(obj)
                 if spent[0] > budget:
                     raise _TooLarge()
-            if kind in _ATOMS:
+            if kind in _IMMUTABLE:
                 return None
             if kind not in changeable:
                 if issubclass(kind, _NAMED):

@@ -86,7 +86,8 @@ def endless():
     """Small pickles of long texts."""
     yield "lists", Part(ValueError, doubled([1], 60, lambda each: [each, each]))
     yield "tuples", Part(KeyError, doubled((1,), 60, lambda each: (each, each)))
-    yield "one long text", Part(ValueError, ["x" * 100_000] * 1_000_000)
+    yield "slices", Part(KeyError, slice(doubled((1,), 60, lambda each: (each, each))))
+    yield "one long text", Part(ValueError, ["x" * 1_000_000] * 100_000)
     yield "attributes", Part(errors.TaskError, 1, more=doubled([1], 60, lambda each: [each, each]))
     yield "exceptions", doubled(ValueError(1), 60, lambda each: Part(ValueError, each, each))
     knot = [[] for _ in range(30)]

@@ -10,11 +10,11 @@ from itertools import chain
 from types import MemberDescriptorType, MethodType, SimpleNamespace
 from typing import Any
 
-from pymw_worker import raised
+from pymw_worker import raised, states
 
 from pymw.results.untrusted.limits import Budget, too_much
 
-ATOMS = frozenset({type(None), bool, int, float, complex, str, bytes, bytearray, range, slice})
+ATOMS = frozenset({*states.ATOMS, bytearray, range})  # values that contain no other value
 
 Contents = Callable[[Any], Iterable[Any]]
 
@@ -33,6 +33,7 @@ _BY_TYPE: dict[type, Contents] = {
     **dict.fromkeys(ATOMS, lambda _: ()),
     MethodType: lambda method: (method.__self__,),
     SimpleNamespace: _in_attributes,
+    slice: lambda part: (part.start, part.stop, part.step),
     **dict.fromkeys((list, tuple, set, frozenset, deque), iter),
     **dict.fromkeys((dict, OrderedDict, Counter, defaultdict), _in_dict),
 }

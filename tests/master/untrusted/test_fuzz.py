@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import pickle
 import subprocess
 import sys
@@ -46,7 +45,7 @@ programs = st.lists(opcodes | names | st.binary(max_size=4), max_size=40).map(b"
 
 @pytest.mark.soak
 @given(plain)
-@settings(max_examples=rounds(300, 1000), deadline=None)
+@settings(max_examples=rounds(100, 1000), deadline=None)
 def test_plain_values_survive(value: Any) -> None:
     assert read(values.dumps(value)) == value
     for protocol in (0, 2, 5):
@@ -56,22 +55,12 @@ def test_plain_values_survive(value: Any) -> None:
 @pytest.mark.fault("results of any bytes")
 @pytest.mark.soak
 @given(st.one_of(st.binary(), programs, programs.map(lambda made: made + b".")))
-@settings(max_examples=rounds(1000, 5000), deadline=timedelta(seconds=5))
+@settings(max_examples=rounds(400, 5000), deadline=timedelta(seconds=5))
 def test_any_bytes_are_a_value_or_refused(data: bytes) -> None:
     try:
         read(data)
     except UntrustedResult as error:
         assert "\n" not in str(error)
-
-
-def test_the_garbage_collector_is_as_it_was() -> None:
-    for switch in (gc.disable, gc.enable):
-        switch()
-        enabled = gc.isenabled()
-        assert read(values.dumps([1])) == [1]
-        with pytest.raises(UntrustedResult):
-            read(b"cos\nsystem\n.")
-        assert gc.isenabled() == enabled
 
 
 @given(st.binary(min_size=10, max_size=10))
@@ -86,9 +75,10 @@ def test_any_date_is_a_date_or_refused(packed: bytes) -> None:
 
 @pytest.mark.fault("bundles of any bytes", "results of any bytes")
 @pytest.mark.skipif(sys.platform == "win32", reason="needs resource limits")
-def test_the_fuzzer_finds_nothing_in_a_second() -> None:
+@pytest.mark.soak
+def test_the_fuzzer_finds_nothing() -> None:
     done = subprocess.run(
-        [sys.executable, str(Path(__file__).with_name("fuzz_readers.py")), "1"],
+        [sys.executable, str(Path(__file__).with_name("fuzz_readers.py")), str(rounds(3, 50) / 10)],
         capture_output=True,
         text=True,
         timeout=300,

@@ -72,6 +72,25 @@ def test_a_refusal_names_the_part_and_ends_with_the_way_out():
         read_untrusted(values.dumps(polynomial))
 
 
+def test_a_refusal_names_the_module_that_only_the_task_has_imported(monkeypatch):
+    sent = values.dumps(np.polynomial.Laguerre([1, 2]))
+    monkeypatch.delitem(sys.modules, "numpy.polynomial.laguerre")
+    with pytest.raises(UntrustedResult, match=r"has not imported numpy\.polynomial\.laguerre: import it"):
+        read_untrusted(sent)
+
+
+def test_a_generator_of_numpy_1_continues_with_its_numbers():
+    sent = (
+        (  # default_rng(1), as numpy 1.26.4 writes it
+            b"\x80\x03cnumpy.random._pickle\n__generator_ctor\nX\x05\0\0\0PCG64"
+            b"cnumpy.random._pickle\n__bit_generator_ctor\n\x86R"
+        )
+        + values.dumps(np.random.PCG64(1).state)[2:-1]
+        + b"b."
+    )
+    assert read_untrusted(sent).random() == 0.5118216247002567
+
+
 def test_a_part_that_a_later_pandas_adds_is_refused_or_unpickled(monkeypatch):
     usual = pd.Series.__getstate__
     monkeypatch.setattr(pd.Series, "__getstate__", lambda s: usual(s) | {"_unit": vars(s).get("_unit")})

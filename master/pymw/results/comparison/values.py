@@ -17,27 +17,7 @@ Pairs = Iterable[tuple[Any, Any]]
 _CONTAINERS = (list, tuple, deque, dict, set, frozenset, StandIn, SimpleNamespace)
 
 
-def is_array(value: Any) -> bool:
-    """Return whether it is an array."""
-    return numpy is not None and isinstance(value, numpy.ndarray)
-
-
-def is_scalar(value: Any) -> bool:
-    """Return whether it is one of numpy's numbers, strings or records."""
-    return numpy is not None and isinstance(value, numpy.generic)
-
-
-def of_scalar(value: Any) -> Any:
-    """Return an array that contains only this number."""
-    return numpy.asarray(value)
-
-
-def objects(a: Any, b: Any) -> Iterable[tuple[Any, Any]]:
-    """Return pairs of elements of two object arrays; nothing for other arrays."""
-    return zip(a.flat, b.flat, strict=True) if a.dtype.kind == "O" else ()
-
-
-def are_arrays_close(a: Any, b: Any, close: Close) -> bool:
+def _are_arrays_close(a: Any, b: Any, close: Close) -> bool:
     """Return whether two arrays of one class agree, not counting the elements of object arrays.
 
     Their elements may differ in size: an integer has 4 bytes on Windows and 8 elsewhere.
@@ -50,22 +30,18 @@ def are_arrays_close(a: Any, b: Any, close: Close) -> bool:
         a, b = a.filled(a.fill_value), b.filled(a.fill_value)  # ignores the values behind the mask
     if a.dtype.names is not None:
         return a.dtype.names == b.dtype.names and all(
-            are_arrays_close(a[name], b[name], close) for name in a.dtype.names
+            _are_arrays_close(a[name], b[name], close) for name in a.dtype.names
         )
     kind = a.dtype.kind
     if kind == "O":
         return True
     if kind == "c":
-        return _are_close_complex(a, b, close)
+        return bool(numpy.all(_near(a, b, close) | (_same(a.real, b.real) & _same(a.imag, b.imag))))
     if kind == "f":
         return bool(numpy.all(_near(a, b, close) | _same(a, b)))
     if kind in "mM":
         return bool(numpy.all((a == b) | (numpy.isnat(a) & numpy.isnat(b))))
     return bool(numpy.array_equal(a, b))
-
-
-def _are_close_complex(a: Any, b: Any, close: Close) -> bool:
-    return bool(numpy.all(_near(a, b, close) | (_same(a.real, b.real) & _same(a.imag, b.imag))))
 
 
 def _near(a: Any, b: Any, close: Close) -> Any:
@@ -98,8 +74,10 @@ def are_close(first: Any, second: Any, close: Close, steps: int) -> bool:
                 continue
             met.add((id(a), id(b)))
             parts = _parts(a, b)
-        elif is_array(a):
-            parts = objects(a, b) if are_arrays_close(a, b, close) else None
+        elif numpy is not None and isinstance(a, numpy.ndarray):
+            if not _are_arrays_close(a, b, close):
+                return False
+            parts = zip(a.flat, b.flat, strict=True) if a.dtype.kind == "O" else ()
         else:
             parts = () if _are_equal(a, b, close) else None
         if parts is None:
@@ -111,7 +89,7 @@ def are_close(first: Any, second: Any, close: Close, steps: int) -> bool:
 def _parts(a: Any, b: Any) -> Pairs | None:
     """Return the elements of two containers of one type in pairs; None if they differ otherwise."""
     if isinstance(a, StandIn):
-        return ((a.given, b.given), (a.state, b.state), (a.parts, b.parts)) if _alike(a, b) else None
+        return (a.class_name, b.class_name), (a.given, b.given), (a.state, b.state), (a.parts, b.parts)
     if isinstance(a, SimpleNamespace):
         return [(vars(a), vars(b))]
     if isinstance(a, dict) and a.keys() == b.keys():
@@ -123,10 +101,6 @@ def _parts(a: Any, b: Any) -> Pairs | None:
     if isinstance(a, set | frozenset):
         return () if a == b else zip(_sorted(a), _sorted(b), strict=True)
     return zip(a, b, strict=True)
-
-
-def _alike(a: StandIn, b: StandIn) -> bool:
-    return a.class_name == b.class_name
 
 
 def _sorted(elements: Iterable[Any]) -> list[Any]:
@@ -148,6 +122,6 @@ def _are_equal(a: Any, b: Any, close: Close) -> bool:
         return _are_equal(a.real, b.real, close) and _are_equal(a.imag, b.imag, close)
     if isinstance(a, NamedThing):
         return bool(a.key == b.key)
-    if is_scalar(a):
-        return are_arrays_close(of_scalar(a), of_scalar(b), close)
+    if numpy is not None and isinstance(a, numpy.generic):
+        return _are_arrays_close(numpy.asarray(a), numpy.asarray(b), close)
     return bool(a == b) or repr(a) == repr(b)  # Decimal("NaN") does not equal itself

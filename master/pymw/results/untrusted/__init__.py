@@ -7,9 +7,7 @@ in libraries/ has for it, and imports only described libraries.
 
 from __future__ import annotations
 
-import gc
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from pymw.errors import TRUSTED_ADVICE, UntrustedResult
@@ -31,8 +29,7 @@ def reader(allow: Iterable[type | str] = (), limits: Limits = LIMITS) -> Callabl
     def read(data: bytes) -> Any:
         data = bytes(data)
         try:
-            with _without_collecting():
-                return Interpreter(data, classes, limits).read()
+            return Interpreter(data, classes, limits).read()
         except UntrustedResult as error:
             refused = UntrustedResult(str(error), error.asked, data)
         except Exception as error:  # whatever builders raise for wrong types and values
@@ -41,18 +38,6 @@ def reader(allow: Iterable[type | str] = (), limits: Limits = LIMITS) -> Callabl
         raise _explained(refused, classes, limits) if refused.asked else refused
 
     return read
-
-
-@contextmanager
-def _without_collecting() -> Iterator[None]:
-    """Pause the garbage collector, which takes half of the time while many objects are made."""
-    enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if enabled:
-            gc.enable()
 
 
 def _explained(refused: UntrustedResult, classes: Classes, limits: Limits) -> UntrustedResult:

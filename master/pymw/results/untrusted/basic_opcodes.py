@@ -20,7 +20,6 @@ from pymw.results.untrusted.placeholders import PLACEHOLDERS, refusal, to_tuple,
 _NEWEST = 5  # protocol
 _INT2, _INT4, _SIZE4, _SIZE8 = (struct.Struct(code).unpack_from for code in ("<H", "<i", "<I", "<Q"))
 _FLOAT8 = struct.Struct(">d").unpack_from
-_SHORT = 4096  # bytes of a text that is decoded faster from a copy than from a view
 _MAX_INDEX = 20  # digits of an index into the memo
 # Bytes of memory that each takes, with its entry in the tables that check it.
 _TUPLE, _LIST, _MAPPING, _SET = 160, 160, 400, 400
@@ -131,17 +130,10 @@ class BasicOpcodes:
         return end
 
     def text1(self, position: int) -> int:
-        end = position + 1 + self._data[position]
-        self._stack.append(str(self._data[position + 1 : end], "utf-8", "surrogatepass"))
-        return end
+        return self._text(position + 1, self._data[position])
 
     def text4(self, position: int) -> int:
-        start = position + 4
-        end: int = start + _SIZE4(self._data, position)[0]
-        if end - start > _SHORT:
-            return self._text(start, end - start)
-        self._stack.append(self._data[start:end].decode("utf-8", "surrogatepass"))
-        return end
+        return self._text(position + 4, *_SIZE4(self._data, position))
 
     def text8(self, position: int) -> int:
         return self._text(position + 8, *_SIZE8(self._data, position))

@@ -121,15 +121,6 @@ class Hashing:
 
     def _check(self, keys: list[Any]) -> None:
         """Spend what it costs to hash the keys, shared parts each time that they are met."""
-        if {int}.issuperset(map(type, keys)):
-            self._budget.spend(sum(map(int.bit_length, keys)) // 8)
-            return
-        if {tuple}.issuperset(map(type, keys)):
-            self._budget.spend(2 * OBJECT * sum(map(len, keys)))  # first: one tuple may be there many times
-            parts = list(chain.from_iterable(keys))
-            if ATOMS.issuperset(map(type, parts)):
-                self._budget.spend(sum(map(size_of, parts)))
-                return
         # Level by level, so that most of the work is done in C.
         for _ in range(self._budget.limits.depth + 1):
             kinds = {kind for kind in set(map(type, keys)) if self._check_key(kind)} - ATOMS

@@ -120,7 +120,7 @@ class Arrays:
             return Unfinished(numpy.dtype("O"), "O")
         if type(code) is not str or not _PLAIN_CODE.fullmatch(code):
             raise refusal("numpy.dtype", f"of {str(code)[:40]!r}")
-        return Unfinished(_simple_dtype(code, "="), code)
+        return Unfinished(_dtype_of_text("=" + code), code)
 
     def _complete_dtype(self, made: Unfinished, state: Any) -> None:
         """Give a dtype its byte order, unit, fields or shape."""
@@ -137,7 +137,7 @@ class Arrays:
         elif made.code[0] in "mM":
             made.value = numpy.dtype(f"{made.code}{_unit(state[8:])}").newbyteorder(order)
         elif made.code[0] not in "SVO":
-            made.value = _simple_dtype(made.code, order)
+            made.value = _dtype_of_text(order + made.code)
         if metadata := state[8:] and (state[8][0] if made.code[0] in "mM" else state[8]):
             if type(metadata) is not dict or not (ATOMS | {type}).issuperset(map(type, metadata.values())):
                 raise refusal("numpy.dtype", "with metadata that is more than names and numbers")
@@ -369,16 +369,8 @@ def _dtype_of_texts(coerce: Any, *missing: Any) -> Any:
 
 
 @lru_cache(256)
-def _simple_dtype(code: str, order: str) -> Any:
-    """Make a dtype without fields, unit or shape. There are few, and each number in a list brings its own."""
-    if code[0] == "U" and int(code[1:]) > _LONGEST_TEXT:
-        raise ValueError("invalid length of text")
-    return numpy.dtype(order + code)
-
-
-@lru_cache(256)
 def _dtype_of_text(text: str) -> Any:
-    """Make the dtype of a text such as "<f8" or "<M8[25s]"."""
+    """Make the dtype of a text such as "<f8" or "<M8[25s]". Each number in a list brings its own."""
     found = _DESCRIBED.fullmatch(text)
     if not found or (found[4] and found[2][0] not in "mM"):
         raise ValueError("invalid dtype")

@@ -12,16 +12,15 @@ from pymw.errors import UntrustedResult
 from pymw.programs.own_modules.module_origin import Owner, is_installed
 from pymw.results.untrusted import program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
-from pymw.results.untrusted.interpreter import Interpreter
 from pymw.results.untrusted.nesting import contents_with
 from pymw.results.untrusted.placeholders import Name, Refusal
-from pymw.results.untrusted.stand_ins import StandIn
+from pymw.results.untrusted.stand_ins import StandIn, StandInReader
 
 _DEEPEST = 10  # packages in each other; each costs a search, for every name that a stranger sends
 _SHOWN = 5  # classes in a message
 
 
-class Tolerant(Interpreter):
+class Tolerant(StandInReader):
     """Reads a pickle with stand-ins in place of what is refused. missing: the names of that, in order."""
 
     def __init__(self, *given: Any) -> None:
@@ -93,18 +92,6 @@ class Tolerant(Interpreter):
             self._refused(error, None, ())
             self._incomplete.pop(id(made), None)
 
-    def _extend(self, target: Any, items: list[Any]) -> None:
-        if type(target) is StandIn:
-            target.parts += items
-        else:
-            super()._extend(target, items)
-
-    def _fill(self, target: Any, items: list[Any]) -> None:
-        if type(target) is StandIn:
-            target.parts += zip(items[::2], items[1::2], strict=True)
-        else:
-            super()._fill(target, items)
-
 
 def advice(missing: Iterable[str]) -> str:
     """Say what to write to get all of these; or which of them nothing allows."""
@@ -120,10 +107,19 @@ def advice(missing: Iterable[str]) -> str:
         else:
             allowed[found[0]] = None
             imports.update(dict.fromkeys(found[1:]))
+    if absent := next(filter(None, map(_unimported_module, hopeless)), None):
+        return f"this program has not imported {absent}: import it there, or return plain data"
     if hopeless:
         return f"allow= does not help with {listed(hopeless)}: return plain data in its place"
     line = f"pymw.Master(..., allow=[{', '.join(allowed)}]) builds {'it' if len(allowed) == 1 else 'them'}"
     return f"{line} (after {'; '.join(imports)})" if imports else line
+
+
+def _unimported_module(asked: str) -> str | None:
+    """Return the module of a name if it is part of an installed library, and only tasks have imported it."""
+    module = asked.rpartition(".")[0]
+    is_absent = " " not in asked and module not in sys.modules and _class_named(module) is None
+    return module[:200] if is_absent and _is_installed(module.partition(".")[0]) else None
 
 
 def _own_classes() -> dict[str, tuple[str, str, type]]:

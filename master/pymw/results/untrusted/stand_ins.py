@@ -80,7 +80,23 @@ class StandIn:
         return f"{self.class_name}({', '.join(words)})"
 
 
-class _Describer(Interpreter):
+class StandInReader(Interpreter):
+    """An interpreter whose stack may hold stand-ins, which take the items of lists and dictionaries."""
+
+    def _extend(self, target: Any, items: list[Any]) -> None:
+        if isinstance(target, StandIn):
+            target.parts += items
+        else:
+            super()._extend(target, items)
+
+    def _fill(self, target: Any, items: list[Any]) -> None:
+        if isinstance(target, StandIn):
+            target.parts += zip(items[::2], items[1::2], strict=True)
+        else:
+            super()._fill(target, items)
+
+
+class _Describer(StandInReader):
     """Reads one pickle. builders: what builds something other than usual, by module and name."""
 
     def __init__(self, data: bytes, builders: Mapping[str, Build]) -> None:
@@ -148,18 +164,6 @@ class _Describer(Interpreter):
             made.complete(state)
         else:
             super()._complete(made, state)
-
-    def _extend(self, target: Any, items: list[Any]) -> None:
-        if isinstance(target, StandIn):
-            target.parts += items
-        else:
-            super()._extend(target, items)
-
-    def _fill(self, target: Any, items: list[Any]) -> None:
-        if isinstance(target, StandIn):
-            target.parts += zip(items[::2], items[1::2], strict=True)
-        else:
-            super()._fill(target, items)
 
 
 def describe(data: bytes, builders: Mapping[str, Build]) -> Any:

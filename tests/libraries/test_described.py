@@ -1,5 +1,6 @@
 """Every description runs against its real library, in an environment that scripts/libraries makes."""
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -22,15 +23,14 @@ def test_values_of_described_libraries_are_whole_or_refused(releases: str) -> No
         subprocess.run([ROOT / "scripts" / "libraries", releases], check=True)
     require((home / ".pymw-stamp").exists(), "the described libraries (scripts/libraries locked)")
     checks = Path(__file__).with_name("check_described.py")
-    command = [
-        home / "bin" / "python",
-        "-m",
-        "pytest",
-        "-q",
-        "--noconftest",
-        "-p",
-        "no:cacheprovider",
-        checks,
-    ]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    # Of all plugins, also those that the libraries bring, only the one that pyproject.toml needs.
+    options = ["-q", "--noconftest", "--disable-plugin-autoload", "-p", "timeout", "-p", "no:cacheprovider"]
+    done = subprocess.run(
+        [home / "bin" / "python", "-m", "pytest", *options, checks],
+        cwd=ROOT,
+        env={**os.environ, "OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "1"},  # waiting threads spin
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]

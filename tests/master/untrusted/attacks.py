@@ -266,11 +266,14 @@ _HARMLESS_EVENTS = ("object.", "builtins.id", "time.", "gc.")
 def main() -> None:
     """Read them all; print those that are not refused, take longer than SECONDS, or do anything."""
     from pymw.errors import UntrustedResult
-    from pymw.results import read_untrusted, untrusted_reader
+    from pymw.results import read_untrusted, untrusted
+    from pymw.results.untrusted.limits import Limits
 
+    from tests.bench.soak import SOAKING
     from tests.master.untrusted.values import ALLOW
 
-    read = untrusted_reader(ALLOW)
+    # Colliding keys use up all the time that they get.
+    read = untrusted.reader(ALLOW, Limits() if SOAKING else Limits(hashing=0.2))
     read_untrusted(b"czoneinfo\nZoneInfo\n(S'UTC'\ntR.")  # reads the names of all zones once
     events: list[str] = []
     attacks = dict(everything())

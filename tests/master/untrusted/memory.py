@@ -32,6 +32,7 @@ from pymw.results.untrusted import exceptions
 from pymw.results.untrusted.limits import Limits
 from pymw_worker import values
 
+from tests.bench.soak import SOAKING, rounds
 from tests.master.untrusted.values import ALLOW, INSTANCES, RECORDS
 
 LIMITS = Limits(memory=1 << 22)
@@ -173,7 +174,8 @@ def calls(value: Any) -> Iterator[bytes]:
         last = rest[-1:]
         if last == b"R":
             yield whole(b"j\0\1\0\0j\1\1\0\0R", name + b"r\0\1\0\0" + b"0" + rest[:-1] + b"r\1\1\0\0" + b"0")
-        yield whole(body)
+        if last != b"R" or SOAKING:  # with its parts each time, an object costs the sender more
+            yield whole(body)
 
 
 def call(name: bytes, *args: Any) -> bytes:
@@ -216,7 +218,7 @@ def everything() -> Iterator[tuple[str, bytes]]:
     )
     chance = random.Random(1)
     units = [unit for some in UNITS.values() for unit in some]
-    for number in range(40):
+    for number in range(rounds(5, 40)):
         yield (
             f"mixture {number}",
             whole(b"".join(chance.choices(units, k=chance.randrange(2, 9))), b"Nq\x000"),

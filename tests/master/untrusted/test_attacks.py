@@ -19,6 +19,7 @@ ROOT = Path(__file__).parents[3]
 MEMORY = 2_000_000_000  # bytes of address space, of which Python and numpy take half a billion
 
 
+@pytest.mark.soak
 @pytest.mark.skipif(sys.platform == "win32", reason="needs resource limits")
 def test_attacks_are_refused_at_once_with_nothing_run_and_little_memory(tmp_path: Path) -> None:
     limit = f"import resource; resource.setrlimit(resource.RLIMIT_AS, ({MEMORY}, {MEMORY})); "

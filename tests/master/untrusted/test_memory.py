@@ -36,6 +36,7 @@ def test_each_opcode_and_each_call_is_tried() -> None:
     assert [key for key, build in builders.items() if build not in tried] == []
 
 
+@pytest.mark.soak
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 def test_reading_takes_no_more_memory_than_it_may() -> None:
     done = subprocess.run(

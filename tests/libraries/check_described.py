@@ -3,9 +3,11 @@
 import array
 import contextlib
 import datetime
+import gc
 import pickle
 import pkgutil
 import random
+import sys
 import uuid
 from importlib import import_module
 
@@ -17,9 +19,15 @@ from pymw.results import read_untrusted
 from pymw.results.untrusted import libraries
 from pymw_worker import values
 
-from tests.bench.soak import rounds
+from tests.bench.soak import SOAKING, rounds
 
 pytestmark = pytest.mark.filterwarnings("ignore")
+
+# Most of the time goes into imports. The collector would search the new modules again and again, and some
+# libraries load matplotlib only because it is installed.
+gc.set_threshold(1_000_000)
+if not SOAKING:
+    sys.modules["matplotlib"] = None
 
 X = np.arange(8.0)
 POINTS = np.random.default_rng(0).random((60, 2))
@@ -130,6 +138,9 @@ def of_polars():
     yield polars.DataFrame({"a": [[1, 2], [3]], "b": [{"x": 1}, {"x": None}], "c": ["u", "v"]})
     yield polars.Series(["a", "b"], dtype=polars.Enum(["a", "b"]))
     yield polars.Series([[1, 2], None], dtype=polars.Array(polars.Int64, 2))
+    yield polars.Series([3, 1, 2]).sort()
+    moment = polars.Series([1_234_567_891]).cast(polars.Time)
+    assert pickle.loads(values.dumps(moment)).equals(moment)
     yield polars.Schema({"a": polars.Int64})
 
 
@@ -137,15 +148,16 @@ def of_pyarrow():
     import pyarrow
 
     yield pyarrow.table({"a": [[1], [2, 3]], "b": ["x", None]})
+    yield pyarrow.table({"a": [1, 2]}).group_by("a").aggregate([("a", "sum")])
     yield pyarrow.table({"a": [1, 2]}).to_batches()[0]
 
 
 def of_rdkit():
     from rdkit import Chem
-    from rdkit.Chem import AllChem
+    from rdkit.Chem import rdDistGeom
 
     molecule = Chem.AddHs(Chem.MolFromSmiles("C[C@H](O)/C=C/c1ccccc1"))
-    AllChem.EmbedMolecule(molecule, randomSeed=1)
+    rdDistGeom.EmbedMolecule(molecule, randomSeed=1)
     found = read_untrusted(values.dumps(molecule))
     assert Chem.MolToMolBlock(found) == Chem.MolToMolBlock(molecule)
     assert found.GetRingInfo().AtomRings() == molecule.GetRingInfo().AtomRings()
@@ -174,11 +186,12 @@ def of_sklearn():
 
 
 def of_statsmodels():
-    from statsmodels import api
+    from statsmodels.regression.linear_model import OLS
+    from statsmodels.tsa.arima.model import ARIMA
 
-    yield from (api.OLS(X, api.add_constant(X**2)).fit(), api.OLS(X, X**2).fit().summary())
-    yield api.OLS.from_formula("y ~ x", {"x": X, "y": X**2}).fit()
-    yield api.tsa.ARIMA(X % 3, order=(1, 0, 0)).fit()
+    yield from (OLS(X, np.vander(X**2, 2)).fit(), OLS(X, X**2).fit().summary())
+    yield OLS.from_formula("y ~ x", {"x": X, "y": X**2}).fit()
+    yield ARIMA(X % 3, order=(1, 0, 0)).fit()
 
 
 def of_trimesh():
@@ -333,7 +346,7 @@ def of_sympy():
 
     x = sympy.Symbol("x", positive=True)
     yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
-    yield x + sympy.O(x**2)
+    yield from (x + sympy.O(x**2), sympy.Min(x, 2))
     a, b = sympy.symbols("a b")
     assert read_untrusted(values.dumps(sympy.Equivalent(a, b))) == sympy.Equivalent(a, b)
     yield from (sympy.CRootOf(x**5 - x + 1, 1), sympy.Dict({x: 1}), sympy.Equivalent(a, b), a ^ b)
@@ -348,6 +361,11 @@ def of_unyt():
     import unyt
 
     assert read_untrusted(values.dumps(X * unyt.km)).to("m")[1] == 1000 * unyt.m
+    theirs = unyt.UnitRegistry()  # as in another process
+    yield unyt.unyt_quantity(2, "Tm", registry=theirs).to("m")
+    theirs.modify("pc", 2.0)
+    with pytest.raises(UntrustedResult, match="pc that has another size"):
+        read_untrusted(values.dumps(unyt.unyt_quantity(2, "m", registry=theirs)))
     units = ("km/(Mpc*s)", "degC", "percent", "m**0.5", "1/s**1.5", "dimensionless", "ohm")
     yield from (unyt.unyt_quantity(2, unit) for unit in units)
 
@@ -372,7 +390,7 @@ def test_values_are_whole_and_changed_bytes_are_a_value_or_a_refusal(library):
         assert where is None or StateComparison().where(found, value) is None, (type(value), where)
 
     chance = random.Random(library)
-    for _ in range(rounds(20, 300)):
+    for _ in range(rounds(5, 300)):
         changed = bytearray(chance.choice(samples))
         for _ in range(chance.randint(1, 3)):
             start, new = chance.randrange(2, len(changed)), chance.randbytes(chance.randint(1, 3))
@@ -446,7 +464,8 @@ def test_an_expression_that_would_be_unusable_is_refused():
     root = sympy.CRootOf(x**5 - x + 1, 0)
     assert read_untrusted(values.dumps(root)).n(10) == root.n(10)
     ket = import_module("sympy.physics.quantum").Ket("a")
-    for value in (sympy.Subs(x, x, 0), ket):
+    element = import_module("sympy.codegen.ast").Element("x", "ij")
+    for value in (sympy.Subs(x, x, 0), ket, element):
         with pytest.raises(UntrustedResult, match="which only its __new__ computes"):
             read_untrusted(values.dumps(value))
 

@@ -30,13 +30,14 @@ def _series(value):
 
 
 def _column(column):
-    """Return the name, type and values of a column; None if its type is not simple."""
+    """Return the name, type and values of a column; None if these would lose a part of it."""
     kind = _kind(column.dtype, ("ms", "us", "ns"))
     if kind is None or _type(sys.modules["polars"], kind) != column.dtype:
         return None
-    if kind[0] in ("Datetime", "Duration"):
-        return column.name, kind, column.to_physical().to_list()
-    return column.name, kind, column.to_list()
+    held = column.to_physical() if kind[0] in ("Datetime", "Duration") else column
+    parts = column.name, kind, held.to_list()
+    # Python's values may be coarser: a datetime.time has no nanoseconds.
+    return series(*parts).equals(column) and parts or None
 
 
 def _kind(dtype, units=("ms", "us")):

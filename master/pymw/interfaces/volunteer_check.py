@@ -44,7 +44,8 @@ class StateComparison(states.Comparison):
     """Compares values by their attributes and by what their pickles have. It leaves out only
 
     * EXCEPTIONS, properties that keep their value in an attribute of their name, and what cannot be pickled;
-    * what is behind the missing values of pandas;
+    * what is behind the missing values of pandas and polars, and the latter's hints such as "is sorted";
+    * unyt's registry, which is the program's own;
     * by which method rdkit has found the rings of a molecule.
     """
 
@@ -60,6 +61,10 @@ class StateComparison(states.Comparison):
         if pandas is not None and (parts := _of_pandas(value, pandas)) is not None:
             return cls, parts
         names = [f"{base.__module__}.{base.__qualname__}" for base in cls.__mro__]
+        if "unyt.unit_registry.UnitRegistry" in names:
+            return "a registry", {}
+        if names[0] in ("polars.series.series.Series", "polars.dataframe.frame.DataFrame"):
+            return cls, _of_polars(value)
         if names[0] == "rdkit.Chem.rdchem.Mol":
             sys.modules["rdkit.Chem"].GetSymmSSSR(value := cls(value))
         try:
@@ -99,6 +104,13 @@ def _of_pandas(value: Any, pandas: Any) -> dict[str, Any] | None:
         values = value.codes if isinstance(value, pandas.Categorical) else value.tolist()
         return {"dtype": value.dtype, "freq": frequency, "values": values}
     return None
+
+
+def _of_polars(value: Any) -> dict[str, Any]:
+    if hasattr(value, "get_columns"):
+        return {"columns": value.get_columns()}
+    held = value.to_physical() if value.dtype.is_temporal() else value  # with its nanoseconds
+    return {"name": value.name, "dtype": repr(value.dtype), "values": held.to_list()}
 
 
 class VolunteerCheck:

@@ -165,6 +165,8 @@ def _set_by(cls: type, method: str) -> frozenset[str]:
                 found.add(use.argval)
             elif is_own and use.opname in ("LOAD_METHOD", "LOAD_ATTR") and local == code.co_varnames[0]:
                 waiting.append(static(cls, use.argval))  # a helper
+        if method == "__new__" and "setattr" in code.co_names:  # the names are computed: any slot may be one
+            found.update(slots_of(cls))
         if method in code.co_names:  # it calls that of a base
             own = [vars(base)[method] for base in cls.__mro__ if method in vars(base)]
             waiting += [after for before, after in pairwise(own) if before is function]

@@ -23,8 +23,13 @@ from typing import Any
 GROUP = "pymw.values"
 _OWN = frozenset(module.name for module in iter_modules(__path__))
 
-# What workers themselves write of a library.
-_FORMS = {"pymw_worker.frames": "polars", "pymw_worker.molecules": "rdkit", "pymw_worker.zones": "dateutil"}
+# Modules whose names do not begin with their library's: the workers' forms, and one of scikit-learn 1.7.
+_LIBRARY_OF = {
+    "pymw_worker.frames": "polars",
+    "pymw_worker.molecules": "rdkit",
+    "pymw_worker.zones": "dateutil",
+    "_loss": "sklearn",
+}
 
 _TOOLS = ("conftest", "distutils", "f2py", "testing", "tests")  # parts of libraries that no value is of
 _RENAMED = ("numpy.core",)  # of which nothing is left but warnings
@@ -99,7 +104,7 @@ def import_part(module: str) -> None:
 
 def call(key: tuple[str, str]) -> Function | None:
     """Return what builds the value of a call of this module and name."""
-    library = _FORMS.get(key[0]) or key[0].partition(".")[0]
+    library = _LIBRARY_OF.get(key[0]) or key[0].partition(".")[0]
     found: Function | None = _of(library, "CALLS").get(".".join(key))
     return found
 

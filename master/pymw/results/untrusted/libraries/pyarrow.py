@@ -7,6 +7,7 @@ from typing import Any
 
 import pyarrow
 
+from pymw.results.untrusted.libraries import rebuilds
 from pymw.results.untrusted.nesting import ATOMS
 
 _MOST_LEVELS = 32  # of arrays in each other
@@ -37,6 +38,7 @@ def _checked(build: Callable[..., Any]) -> Callable[..., Any]:
     return checked
 
 
+@rebuilds(0)  # Arrow gets all of it, and drops the bitmap of missing values if none is missing
 def _array(data: Any) -> Any:
     _check(data)
     for size in data[1:4]:  # length, how many are missing, where it begins

@@ -1,5 +1,6 @@
 """scikit-learn: fitted models are attributes; compiled code trusts the places that trees name."""
 
+from functools import partial
 from types import FunctionType
 from typing import Any
 
@@ -111,6 +112,7 @@ VALUES = {
 DATA = {"sklearn.base.BaseEstimator", "sklearn.utils._bunch.Bunch"}
 CALLS = {
     **{f"sklearn._loss._loss.__pyx_unpickle_{name}": _loss_again for name in _LOSSES},
+    **{f"_loss.{name}": partial(_loss_function, getattr(_loss, name)) for name in _LOSSES},
     "sklearn.metrics._dist_metrics.newObj": _metric,
     "sklearn.neighbors._kd_tree.newObj": _neighbours,
     "sklearn.neighbors._ball_tree.newObj": _neighbours,

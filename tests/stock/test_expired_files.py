@@ -248,6 +248,7 @@ def test_files_beyond_a_round_s_limit_wait_for_the_next(
 ) -> None:
     monkeypatch.setattr(expired_files, "_FIND", expired_files._FIND.replace("20000", "3"))
     monkeypatch.setattr(expired_files, "_FILES", 3)
+    monkeypatch.setattr(expired_files, "_TURN", 600)  # so that a turn is a round on a busy machine, too
     names = [files.upload(bytes([number]), PAST) for number in range(8)]
     needs(stock_project, 0, *names[:4])
     rounds = Rounds(stock_project)

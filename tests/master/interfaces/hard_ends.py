@@ -25,7 +25,7 @@ from tests.master.interfaces.tasks import (
     same,
     start_a_sleeper,
     touch,
-    wait_for,
+    touch_and_wait_for,
 )
 
 
@@ -94,7 +94,8 @@ class HardEnds:
 
     @pytest.mark.sample
     def test_a_waiting_task_is_cancelled_and_never_runs(self, narrow: pymw.Master, tmp_path: Path) -> None:
-        blocker = narrow.submit(wait_for, tmp_path / "go")
+        blocker = narrow.submit(touch_and_wait_for, tmp_path / "began", tmp_path / "go")
+        eventually((tmp_path / "began").exists)  # a project may send later tasks first
         waiting = [narrow.submit(touch, tmp_path / str(number)) for number in range(5)]
         for future in waiting:
             assert future.cancel()
@@ -103,7 +104,7 @@ class HardEnds:
         (tmp_path / "go").touch()
         assert blocker.result(SOON) == "went"
         assert narrow.submit(same, 1).result(SOON) == 1
-        ran = {path.name for path in tmp_path.iterdir()} - {"go"}
+        ran = {path.name for path in tmp_path.iterdir()} - {"began", "go"}
         # What stops no task cannot take back the one that its engine has fetched in advance either.
         assert len(ran) <= (0 if self.stops_tasks else 1)
 

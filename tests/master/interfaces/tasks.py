@@ -81,6 +81,11 @@ def touch(path: Path) -> None:
     path.touch()
 
 
+def touch_and_wait_for(began: Path, go: Path) -> str:
+    began.touch()
+    return wait_for(go)
+
+
 def nap(seconds: float) -> float:
     time.sleep(seconds)
     return seconds

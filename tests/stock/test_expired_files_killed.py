@@ -9,6 +9,7 @@ import pytest
 from pymw_packager.client_process import dies_with_us
 
 from tests.bench.require import require
+from tests.bench.soak import more
 from tests.stock.daemon import Assimilator
 from tests.stock.expiring import one_round
 from tests.stock.fake_job_file import LATER, PAST, JobFiles
@@ -50,7 +51,7 @@ STEPS = [("unlink", 1), ("unlink", 2), ("unlink", 3), ("unlink", 4), ("DELETE", 
 
 
 @pytest.mark.parametrize("asked", [False, True])
-@pytest.mark.parametrize(("call", "count"), STEPS)
+@pytest.mark.parametrize(("call", "count"), [*STEPS[1::2], *more(*STEPS[::2])])
 def test_killed_at_a_step(
     stock_project: StockProject, files: JobFiles, call: str, count: int, asked: bool
 ) -> None:

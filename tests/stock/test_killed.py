@@ -17,7 +17,7 @@ from pymw.boinc.stock import task_folder
 from pymw.boinc.stock.task_folder import BatchFolder
 
 from tests.bench.require import require
-from tests.bench.soak import rounds
+from tests.bench.soak import more, rounds
 from tests.stock.daemon import Assimilator
 from tests.stock.stock_project import Attempt, StockProject
 
@@ -90,7 +90,7 @@ STEPS = [
 ]
 
 
-@pytest.mark.parametrize(("call", "count"), STEPS)
+@pytest.mark.parametrize(("call", "count"), [*STEPS[1::2], *more(*STEPS[::2])])
 def test_killed_at_a_step(stock_project: StockProject, call: str, count: int) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
     batches = [stock_project.tasks.create(name) for name in BATCHES]

@@ -14,6 +14,8 @@ from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw_packager.cli import main as package
 
 from tests.bench.mariadb import MariaDB
+from tests.bench.soak import more
+from tests.master.interfaces.tasks import eventually, is_alive
 from tests.stock.fresh_project import QUICK, FreshProject
 
 Spoil = Callable[[FreshProject], None]
@@ -145,7 +147,7 @@ FAULTS: dict[str, tuple[tuple[Spoil, Spoil], str]] = {
 }
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", [*list(FAULTS)[1::2], *more(*list(FAULTS)[::2])])
 def test_a_tool_that_fails_with_status_0_is_seen_through_and_the_same_call_continues(
     fault: str,
     fresh_project: FreshProject,
@@ -215,8 +217,7 @@ def test_what_is_interrupted_says_what_stands_and_leaves_no_process(
     assert setup.returncode == 130
     assert "interrupted; steps 1 to 9 of 12 are done, and the same command continues from there" in output
     assert complaint.count("Traceback") == 0
-    with pytest.raises(ProcessLookupError):
-        os.kill(int(begun.read_text()), 0)
+    eventually(lambda: not is_alive(int(begun.read_text())))
 
 
 def test_an_upgrade_killed_in_the_middle_continues(

@@ -50,6 +50,7 @@ def served(mariadb: MariaDB, tmp_path_factory: pytest.TempPathFactory) -> Iterat
 
 
 @pytest.mark.usefixtures("lookout")
+@pytest.mark.sampled
 class TestStockServer(Transport):
     returns_code = False
     trusts = False

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.bench.soak import rounds
+from tests.bench.soak import more, rounds
 from tests.master.interfaces import ends
 
 pytestmark = pytest.mark.slow
@@ -34,9 +34,10 @@ def run(folder, source, *options, **settings):
     return done
 
 
-@pytest.mark.parametrize("master", ['pymw.Master("multicore")', "pymw.Master(run='./r')"])
+@pytest.mark.parametrize("master", ["pymw.Master(run='./r')", *more('pymw.Master("multicore")')])
 @pytest.mark.parametrize(
-    ("end", "status"), [("", 0), ("raise ValueError", 1), ("sys.exit(3)", 3), ("os.kill(os.getpid(), 9)", -9)]
+    ("end", "status"),
+    [("", 0), ("raise ValueError", 1), ("os.kill(os.getpid(), 9)", -9), *more(("sys.exit(3)", 3))],
 )
 def test_a_program_ends_while_tasks_run(tmp_path, master, end, status):
     assert run(tmp_path, f"m = {master}\n{RUNNING}\n{end}").status == status
@@ -58,12 +59,12 @@ with pymw.Master() as m:
     fs[0].result()
     raise SystemExit(5)
 """
-    for _ in range(rounds(3, 100)):
+    for _ in range(rounds(1, 100)):
         assert run(tmp_path, source).status == 5
 
 
 @pytest.mark.parametrize("master", ["pymw.Master()", "pymw.PyMW_Master()", "pymw.Executor(2)"])
-@pytest.mark.parametrize("block", [True, False])
+@pytest.mark.parametrize("block", [False, *more(True)])
 def test_one_ctrl_c_is_enough(tmp_path, master, block):
     submit = "submit_task(hold, (os.path.abspath('began'),))" if "PyMW" in master else "submit(hold, 'began')"
     fetch = "m.get_result()" if "PyMW" in master else "f.result()"
@@ -179,7 +180,7 @@ open("ended", "w").close()
 """
 
 
-@pytest.mark.parametrize("shell", [">&-", "2>&-", "<&-", "<&- >&- 2>&-", ">/dev/full"])
+@pytest.mark.parametrize("shell", ["<&- >&- 2>&-", ">/dev/full", *more(">&-", "2>&-", "<&-")])
 def test_a_program_without_standard_streams(tmp_path, shell):
     run(tmp_path, USES, shell=shell)
     assert (tmp_path / "ended").exists()
@@ -203,11 +204,11 @@ def test_no_folder_for_temporary_files(tmp_path):
     assert run(tmp_path, USES, environment=nowhere).status == 0
 
 
-@pytest.mark.parametrize("name", ["token", "random", "queue", "json", "copy", "pickle", "socket", "struct"])
-def test_a_stranger_s_module_in_the_current_folder_is_not_used(tmp_path, name):
+def test_a_stranger_s_module_in_the_current_folder_is_not_used(tmp_path):
     folder = tmp_path / "current"
     folder.mkdir()
-    (folder / f"{name}.py").write_text("raise SystemExit('a stranger ran')")
+    for name in ("token", "random", "queue", "json", "copy", "pickle", "socket", "struct"):
+        (folder / f"{name}.py").write_text("raise SystemExit('a stranger ran')")
     done = run(tmp_path, USES, cwd=folder)
     assert (done.status, done.err) == (0, "")
 

@@ -63,7 +63,7 @@ def finished(run: Path) -> list[int]:
 ROUNDS = [
     *[("threads", seed) for seed in range(rounds(1, 100))],
     *[("multicore", seed) for seed in range(rounds(1, 20))],
-    *[("generic", seed) for seed in range(rounds(1, 20))],
+    *[("generic", seed) for seed in range(rounds(0, 20))],
 ]
 
 

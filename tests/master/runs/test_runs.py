@@ -20,6 +20,7 @@ from pymw.runs import store
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
+from tests.bench.soak import rounds
 from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.threads import Threads
 from tests.master.runs.work import calls, draw, fails, fickle, hold, holding, square
@@ -126,25 +127,25 @@ def _note(settled: list[int], x: int, future: object) -> None:
     settled.append(x)
 
 
-def test_ten_thousand_tasks_with_failures_and_retries_have_one_result_each(
-    master: MakeMaster, run: Path
-) -> None:
+@pytest.mark.soak
+def test_many_tasks_with_failures_and_retries_have_one_result_each(master: MakeMaster, run: Path) -> None:
+    count = rounds(2_000, 10_000)
     settled: list[int] = []
     with master(Flaky(8, 25), retries=50) as each:
-        futures = [each.submit(square, x) for x in range(10_000)]
+        futures = [each.submit(square, x) for x in range(count)]
         for x, future in enumerate(futures):
             future.add_done_callback(functools.partial(_note, settled, x))
-        assert [future.result() for future in futures] == [x * x for x in range(10_000)]
-    assert sorted(settled) == list(range(10_000))
-    assert sorted(calls) == list(range(10_000))
+        assert [future.result() for future in futures] == [x * x for x in range(count)]
+    assert sorted(settled) == list(range(count))
+    assert sorted(calls) == list(range(count))
     with contextlib.closing(store.open_to_read(run)) as connection:
         found = connection.execute(
             "SELECT COUNT(*), SUM(attempts), COUNT(DISTINCT key) FROM tasks WHERE state=2"
         )
         tasks, attempts, keys = found.fetchone()
-        assert (tasks, keys) == (10_000, 10_000)
-        assert attempts > 11_000
-        assert connection.execute("SELECT COUNT(*) FROM endings").fetchone() == (10_000,)
+        assert (tasks, keys) == (count, count)
+        assert attempts > 1.1 * count
+        assert connection.execute("SELECT COUNT(*) FROM endings").fetchone() == (count,)
 
 
 def test_map_keeps_each_value_by_itself(master: MakeMaster) -> None:

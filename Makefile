@@ -6,8 +6,8 @@ export PYTHON
 # Containers often set it: each of the many processes would compile every module anew.
 unexport PYTHONDONTWRITEBYTECODE
 run := .venv/bin/python -m
-# Much of the tests' time is waiting, for clients' own clocks: four files at a time, each file in one process, in order.
-side_by_side := -n 4 --dist loadfile --no-loadscope-reorder
+# Much of the tests' time is waiting, for clients' own clocks: six files at a time, each file in one process, in order.
+side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 
 .PHONY: help demo quick test soak coverage fault-matrix reach check docs programs clean
 .DEFAULT_GOAL := help

@@ -2,6 +2,7 @@
 
 import hashlib
 import pickle
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,7 +11,7 @@ from unittest import mock
 
 import pymw_platforms
 from pymw.programs import code_bundle
-from pymw_packager import app_version, payload
+from pymw_packager import app_version, payload, worker_archive
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_folder import Job
 from pymw_packager.launcher_config import Prefer
@@ -28,6 +29,13 @@ from pymw_packager import cli, payload
 payload.LEVEL = {LEVEL}
 sys.exit(cli.main())
 """  # the code of a pymw-package that makes larger payloads
+
+
+def _compiled_worker(
+    embedded: str = "{}.{}".format(*sys.version_info), network: bool = False, build=worker_archive.build
+) -> tuple[str, bytes]:
+    """Compile the worker even without an embedded Python, as in a usual app version: tasks start sooner."""
+    return build(embedded, network)
 
 
 @dataclass(frozen=True)
@@ -60,7 +68,10 @@ class Packages:
         )
 
         def build(folder: Path) -> Path:
-            with mock.patch.object(payload, "LEVEL", LEVEL):
+            with (
+                mock.patch.object(payload, "LEVEL", LEVEL),
+                mock.patch.object(worker_archive, "build", _compiled_worker),
+            ):
                 return app_version.build(recipe, folder, Progress()).folder
 
         return once(self.folder / hashlib.sha256(repr(recipe).encode()).hexdigest()[:16], build)

@@ -75,7 +75,7 @@ class Prepare:
         needed = any(name.startswith("tests/wasi/") for name in ids)
         if needed and self._building is None:
             with self._capture.global_and_fixture_disabled():
-                command = ["nice", sys.executable, "-m", __name__]
+                command = [sys.executable, "-m", __name__]
                 self._building = subprocess.Popen(command, cwd=ROOT, start_new_session=True)
 
     def pytest_unconfigure(self) -> None:

@@ -2,7 +2,6 @@
 
 import errno
 import socket
-import time
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,6 @@ from pymw_worker.boinc.exit_codes import INIT_FAILURE
 from pymw_worker.boinc.init_data import InitData
 from pymw_worker.gpu import cards as described
 from pymw_worker.gpu.cards import Card
-from pymw_worker.supervisor import supervise
 
 from tests.bench.fake_client import wait_for
 from tests.worker.conftest import jobs  # noqa: F401
@@ -56,7 +54,6 @@ def test_a_task_that_stays_in_memory_while_suspended_frees_its_card(jobs: Jobs, 
     job.start()
     assert job.client is not None
     pid = int(job.until("pid"))
-    time.sleep(supervise.THROTTLED_RUN)  # a suspension after a shorter run is throttling
     job.client.send("<suspend/>")
     wait_for(lambda: not alive(pid), 30, "the task's process to end")
     assert not job.ended()

@@ -50,11 +50,10 @@ AT_ONCE = 1  # seconds
 SOON = 60  # seconds
 LATER = 600  # seconds in which memory or disk space may become free
 
-# A stopped process keeps its memory on a graphics card, so it is ended after this many seconds. A client that
-# limits the use of processors lets tasks run for a second and suspends them for up to 99 (client/app.cpp,
-# throttler): a task that was ended each time would never finish.
-CARD_PATIENCE, THROTTLED_PATIENCE = 3.0, 120.0
-THROTTLED_RUN = 2.0  # seconds
+# A stopped process keeps its memory on a graphics card, so it is ended. Throttling, which suspends tasks
+# every few seconds, would never let it finish; but since 7.2 clients exempt tasks with a card from that
+# (client/client_types.cpp, dont_throttle).
+CARD_TIMEOUT = 3.0  # seconds of suspension
 
 # Why watching the task ended, besides the client's requests.
 ENDED, INTERRUPTED, LATE, FREE_CARD = "ended", "interrupted", "late", "suspended, to free the graphics card"
@@ -235,7 +234,6 @@ class Supervisor(object):
         self._next_report = self._clock.now() + REPORT_PERIOD
         self._pause = 0.0
         self._has_card = bool(arguments.gpu(self._arguments)) and not self._layers.is_unpacking
-        self._running_since = self._clock.now()
 
     def _watch(self):
         """Obey requests and report progress until the task has ended or must end; return the reason."""
@@ -264,21 +262,21 @@ class Supervisor(object):
             self._sleep()
 
     def _await_resume(self):
-        """Wait, without a task's process, for any request but another <suspend/>; return it."""
+        """Wait, without a task's process, until the client resumes or ends the job; return its request."""
         while self._interruption.signal is None:
-            requests = [request for request in self._client.requests() if request != clients.SUSPEND]
-            if requests:
-                self._suspended = False
-                return requests[-1]
+            for request in self._client.requests():
+                if request not in (clients.SUSPEND, clients.RESUME):
+                    return request
+                self._suspended = request == clients.SUSPEND
+            if not self._suspended:
+                return clients.RESUME
             self._messages.tell_suspended()
             time.sleep(POLL_PERIOD)
         return INTERRUPTED
 
     def _suspend(self):
         if not self._suspended:
-            now = self._clock.now()
-            is_throttled = now - self._running_since < THROTTLED_RUN
-            self._free_card_at = now + (is_throttled and THROTTLED_PATIENCE or CARD_PATIENCE)
+            self._free_card_at = self._clock.now() + CARD_TIMEOUT
             self._suspended = True
             self._tree.suspend()
             self._messages.suspend()
@@ -287,7 +285,6 @@ class Supervisor(object):
     def _resume(self):
         if self._suspended:
             self._suspended = False
-            self._running_since = self._clock.now()
             self._tree.resume()
             self._stopwatch.start()
 

@@ -63,7 +63,11 @@ def _parts(error, can_pickle, clean):
         context = None  # it is not displayed, and often depends on how a library works inside
     chain = [cause, context]
     if can_pickle is not None:
-        args = [value if can_pickle(value) else without_address(_printable(value)) for value in args]
+        # A single argument stands for the message, which may be a compiler's whole log, as in pyopencl.
+        message = len(args) == 1 and text.message_of(error)
+        args = [
+            value if can_pickle(value) else without_address(message or _printable(value)) for value in args
+        ]
         attributes = dict([(name, value) for name, value in attributes.items() if can_pickle(value)])
         chain = [value if can_pickle(value) else None for value in chain]
     if chain == [None, None]:

@@ -11,6 +11,10 @@ from pymw_worker.gpu import cards, probe
 from pymw.errors import InterfaceError
 from pymw.tasks.options import Options
 
+# This many tasks may wait for a card without taking the room of others, which would leave processors idle.
+# Not all of them: the interfaces look at each one whenever a worker is free.
+MAX_OVERTAKEN = 200
+
 log = logging.getLogger("pymw")
 
 

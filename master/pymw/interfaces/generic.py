@@ -25,7 +25,7 @@ from pymw_worker.arguments import Live
 from pymw.errors import InterfaceError, ModuleMissing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.cards import LocalCards
+from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
@@ -136,7 +136,7 @@ class GenericInterface(Interface):
 
     def room(self) -> int:
         """Return the number of idle workers."""
-        return max(0, len(self._idle) - len(self._waiting))
+        return max(0, len(self._idle) - max(0, len(self._waiting) - MAX_OVERTAKEN))
 
     def get_available_workers(self) -> list[Any]:
         """Return the numbers of the idle workers."""
@@ -147,7 +147,7 @@ class GenericInterface(Interface):
         """Hand each task to an idle worker, as soon as one has the graphics card that it needs."""
         with self._lock:
             self._waiting += tasks
-            waiting = list(self._waiting)
+            waiting = sorted(self._waiting, key=lambda task: -task.options.priority)
         for task in waiting:
             try:
                 workers = self._cards.of(task.options) if task.options.gpu else range(self._number)

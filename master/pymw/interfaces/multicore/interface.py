@@ -19,7 +19,7 @@ from pymw_packager.user_path import user_path
 from pymw.errors import InterfaceError
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.cards import LocalCards
+from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
 from pymw.interfaces.multicore.launching import Settings
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
@@ -175,7 +175,8 @@ class MulticoreInterface(Interface):
             batches = sum(pool.free(worker) for worker in pool.workers)
             if pool.times.typical > 1:
                 batches += len(pool.workers)
-            return max(0, batches * pool.times.typical - pool.waiting) if not pool.closed else 0
+            waiting = pool.waiting - min(pool.waiting_for_cards(), MAX_OVERTAKEN)
+            return max(0, batches * pool.times.typical - waiting) if not pool.closed else 0
 
     def start(self, tasks: list[Task]) -> None:
         """Queue these tasks, and send what the workers can take."""

@@ -67,12 +67,18 @@ class WorkerPool:
         # A heap by priority and number; cancelled tasks stay until their turn.
         self._backlog: list[tuple[float, int, Entry]] = []
         self._numbers = count()
+        self._uses_cards = False
 
     def add(self, tasks: list[Task], cards: Mapping[Task, Mapping[int, Any]]) -> None:
         """Queue tasks. cards: for those that need a graphics card, as LocalCards.of returns them."""
         for task in tasks:
             entry = self.entries[task] = Entry(task, next(self._numbers), cards.get(task) if cards else None)
             self._put(entry)
+        self._uses_cards |= bool(cards)
+
+    def waiting_for_cards(self) -> int:
+        """Return how many of the waiting tasks need a graphics card."""
+        return sum(bool(each.cards and each.wanted) for *_, each in self._backlog) if self._uses_cards else 0
 
     def drop(self, task: Task) -> None:
         """Forget a task; if it is running, kill its process, which is replaced when there is more work."""
@@ -152,7 +158,8 @@ class WorkerPool:
         """
         refused: Reports = []
         for _ in range(2):  # a process has at most two batches
-            for worker in sorted(self.workers, key=lambda worker: len(worker.batches)):
+            # A process with a graphics card comes last, because an ordinary task would replace it.
+            for worker in sorted(self.workers, key=lambda each: (len(each.batches), bool(each.card))):
                 if not self.waiting:
                     return refused
                 if worker.process is None:
@@ -186,7 +193,7 @@ class WorkerPool:
             if not entry.wanted:
                 continue
             expected = self.times.seconds(entry.task)
-            if entry.is_special and not self._suits(worker, entry, expected is None):
+            if (entry.is_special or worker.card) and not self._suits(worker, entry, expected is None):
                 others.append(first)
             elif chosen and (expected is None or seconds + expected > BATCH):
                 others.append(first)
@@ -206,13 +213,13 @@ class WorkerPool:
         options = entry.task.options
         if entry.worker not in (None, worker.name):
             return False
-        if entry.cards and worker.process is not None:
-            card = entry.cards.get(self.workers.index(worker))
-            if card is not None and card is not worker.process.card:
-                # Drivers read their variables once, so only a new process can have another card.
-                worker.card, worker.is_worn = card, True
-            if card is None or worker.is_worn:
-                return False
+        card = entry.cards.get(self.workers.index(worker)) if entry.cards else None
+        if entry.cards and card is None:
+            return False
+        if card is not worker.card:
+            # Drivers read their variables once, so only a new process can have another card, or none.
+            worker.card, worker.is_worn = card, True
+            return False
         if options.fresh and worker.process is not None and worker.process.served:
             # Replace one process, unless another one is about to be replaced.
             if not any(other.is_worn or other.is_wanted for other in self.workers):

@@ -16,6 +16,7 @@ from pymw_packager import command
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.user_path import user_path
 from pymw_worker.command import EXACT
+from pymw_worker.gpu.cards import TITLES
 
 from pymw.cli import map_arguments, table_file
 from pymw.cli.map_inputs import Inputs
@@ -81,6 +82,7 @@ def add_to(commands: Any) -> None:
     parser.add_argument(
         "--runtime", choices=["wasi"], default="", help="run a Python program in PyMW's own Python"
     )
+    parser.add_argument("--gpu", choices=list(TITLES), help="give each task a graphics card to itself")
     parser.add_argument(
         "--shell", action="store_true", help="pass the command to bash, or the system's shell"
     )
@@ -244,6 +246,7 @@ def _master(options: argparse.Namespace, interface: Interface) -> Master:
             timeout=options.timeout,
             files_to=options.files_to,
             runtime=options.runtime,
+            gpu=options.gpu,
             environment=options.environment,
         )
     except ValueError as error:  # for example a file outside the task's folder

@@ -120,6 +120,13 @@ def _gpu(name: str, value: Any) -> str:
     return value.lower()
 
 
+def _card_memory(name: str, value: Any) -> int:
+    """Return the least memory of a graphics card. Raises TypeError, ValueError."""
+    if checks.nbytes(name, value) < 10**6:  # meant as GB or MB, it would admit every card
+        raise ValueError(f"{name} is {value!r}: it must be in bytes, such as 4e9 for 4 GB")
+    return int(value)
+
+
 def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> None:
     """Check the other options of a task in the runtime. Raises ValueError for unsupported ones."""
     if network:
@@ -208,7 +215,7 @@ class Options:
     environment: str | bool | None = _option(None, _environment)
     in_place: bool = _option(False, checks.flag)
     gpu: str = _option("", _gpu)
-    gpu_memory: int | None = _option(None, checks.nbytes)
+    gpu_memory: int | None = _option(None, _card_memory)
 
     def __post_init__(self) -> None:
         for name, check in _CHECKS.items():
@@ -261,6 +268,8 @@ class Options:
             meant = f"; did you mean {similar[0]}?" if similar else ""
             known_options = ", ".join(sorted(_CHECKS))
             raise TypeError(f"unknown option {unknown[0]}{meant}; known options: {known_options}")
+        if not changes.get("gpu", True):
+            changes.setdefault("gpu_memory", None)
         return dataclasses.replace(self, **changes)
 
 

@@ -185,8 +185,8 @@ def _gpu(options: argparse.Namespace, state: Installation, runtime: str) -> tupl
         raise ProjectError(f"a task in the {runtime} runtime reaches no graphics card: use --gpu {NO_GPU}")
     if options.gpu_memory is None:
         return gpu, (gpu and state.facts and state.facts.gpu_memory) or 0
-    if not gpu or not 0 <= options.gpu_memory <= 1e15:
-        raise ProjectError(f"--gpu-memory {options.gpu_memory:g}: it must be a number of bytes, with --gpu")
+    if not gpu or not (options.gpu_memory == 0 or 1e6 <= options.gpu_memory <= 1e15):
+        raise ProjectError(f"--gpu-memory {options.gpu_memory:g}: give bytes, such as 4e9, and --gpu")
     return gpu, int(options.gpu_memory)
 
 

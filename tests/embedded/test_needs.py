@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 import pytest
 from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.scheduling import workload
 from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.waiting_reasons import size
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running, why
@@ -78,4 +78,4 @@ def test_a_client_that_states_no_disk_or_memory_gets_tasks(play: Play, submit: S
 
 
 def test_sizes_are_written_in_readable_units() -> None:
-    assert [workload.size(nbytes) for nbytes in (1e8, 1.27e9, 2e12)] == ["100 MB", "1.27 GB", "2 TB"]
+    assert [size(nbytes) for nbytes in (1e8, 1.27e9, 2e12)] == ["100 MB", "1.27 GB", "2 TB"]

@@ -270,15 +270,14 @@ def test_all_tasks_may_have_a_graphics_card(fresh_project: FreshProject, key: Pa
         assert "--gpu cuda on" in str(of_card(Options(gpu="cuda")))
         assert "--gpu-memory 4000000000" in str(of_card(Options(gpu="opencl", gpu_memory=4 * 10**9)))
         add_host = "INSERT INTO host (rpc_time, serialnum) VALUES (UNIX_TIMESTAMP(), %s)"
-        for cards, is_known in (
-            ("[BOINC|7.20.5]", False),
-            ("[BOINC|7.20.5][CAL|Radeon|1|4096MB||200]", True),
+        needs = ("opencl", 0), ("opencl", 2**32), ("opencl", 2**33), ("cuda", 0)
+        for cards, known in (
+            ("[BOINC|7.20.5]", [False, False, False, False]),
+            ("[BOINC|7.20.5][CAL|Radeon [RX]|1|4096MB||200]", [True, True, False, False]),
+            ('{"type": "nvidia",\n "model": "RTX",\n "count": 1,\n "ram_mb": 8192}', [True] * 4),
         ):
             fresh_project.database.change(add_host, (cards,))
-            assert (backend._table._knows_card("opencl"), backend._table._knows_card("cuda")) == (
-                is_known,
-                False,
-            )
+            assert [backend._table._knows_card(*need) for need in needs] == known
     fresh_project.setup("--upgrade", "--gpu", "none", *QUICK)
     assert fresh_project.database.rows(offered) == [("",)]
     assert project_facts.read(fresh_project.home.facts).gpus == ("",)

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from itertools import chain
 
 from pymw_platforms import BROWSER
+from pymw_worker.gpu.cards import TITLES
 
 from pymw.errors import PyMWError
 from pymw.terminal import in_a_line
@@ -233,6 +234,32 @@ def summary(reasons: Iterable[Reason], total: int = 0) -> str:
         example = "" if len({reason.text for reason in same}) == 1 else "for example, "
         lines.append(f"{count} task{'s' if count != 1 else ''}: {example}{same[0].text}")
     return "\n".join(lines)
+
+
+def size(nbytes: float) -> str:
+    """Return a number of bytes in its largest unit."""
+    for unit, name in ((1e12, "TB"), (1e9, "GB")):
+        if nbytes >= unit:
+            return f"{nbytes / unit:.3g} {name}"
+    return f"{nbytes / 1e6:.0f} MB"
+
+
+def card(gpu: str, memory: int | None) -> str:
+    """Describe the graphics card that the options gpu and gpu_memory ask for."""
+    return f"a graphics card for {TITLES.get(gpu, gpu)}" + (
+        f" with {size(memory)} of memory" if memory else ""
+    )
+
+
+def with_card(reason: Reason, gpu: str, memory: int | None) -> Reason:
+    """Return the reason of a task with these options: no project knows why a client asks for no work."""
+    if not gpu or reason.kind != "queue":
+        return reason
+    text = (
+        f"it goes to the next computer that asks for work for {card(gpu, memory)}; clients don't ask while "
+        "their cards are busy, excluded, or suspended, as they are by default while the computer is in use"
+    )
+    return Reason("card", text)
 
 
 def span(seconds: float) -> str:

@@ -147,7 +147,9 @@ class ServerBackend(DescribedBackend):
         stopped = "" if home.exists() else waiting_reasons.no_folder(home)
         if not stopped and (programs := self._stopped_daemons()):
             stopped = f"{', '.join(sorted(programs))} does not run: no results come until bin/start in {home}"
-        return self._table.reasons(names, self._app, stopped, self._facts.gpus[0])
+        return self._table.reasons(
+            names, self._app, stopped, self._facts.gpus[0], self._facts.gpu_memory or 0
+        )
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
         """Return which jobs the database or TASK_DIR has. From now on their batches' journals are read."""

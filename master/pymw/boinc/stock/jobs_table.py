@@ -6,6 +6,7 @@ Any thread may use it. It waits for an unavailable database: restarting the data
 from __future__ import annotations
 
 import logging
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -13,7 +14,7 @@ from typing import Any, TypeVar
 
 import pymysql
 from pymw_worker.boinc.exit_codes import true_status
-from pymw_worker.gpu.cards import CUDA, TITLES
+from pymw_worker.gpu.cards import CUDA
 
 from pymw.boinc.protocol import endings, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
@@ -55,6 +56,11 @@ SELECT w.name, w.min_quorum, r.server_state, r.outcome, r.validate_state, r.host
 FROM workunit w LEFT JOIN result r ON r.workunitid = w.id LEFT JOIN host h ON h.id = r.hostid
 WHERE w.name IN ({names}) AND w.canonical_resultid = 0 AND w.error_mask = 0 ORDER BY r.id"""
 _ACTIVE = "SELECT id FROM host WHERE rpc_time > %s ORDER BY rpc_time DESC LIMIT 1000"
+# A card's vendor and megabytes, in the column serialnum, or in newer servers' misc (BOINC's lib/coproc.cpp).
+_CARDS = (
+    r"\[(CUDA|CAL|INTEL|apple_gpu)\|[^|]*\|[^|]*\|([0-9]{1,9})MB",
+    r'"type": *"(nvidia|amd|intel|apple)"[^}]*?"ram_mb": *([0-9]{1,9})',
+)
 Rows = Callable[[str, Sequence[Any]], list[tuple[Any, ...]]]
 
 
@@ -105,36 +111,33 @@ class JobsTable:
                 hosts.setdefault(name, []).append(host)
         return hosts
 
-    def reasons(self, names: Sequence[str], app: int, stopped: str, gpu: str = "") -> dict[str, Reason]:
+    def reasons(
+        self, names: Sequence[str], app: int, stopped: str, gpu: str, memory: int
+    ) -> dict[str, Reason]:
         """Return why jobs have not ended.
 
         Args:
-            app: The application's id.
-            stopped: A sentence about the stopped daemons; "" if all run.
-            gpu: The option gpu of all tasks; "" if they use no card.
+            names: of the jobs.
+            app: the application's id.
+            stopped: a sentence about the stopped daemons; "" if all run.
+            gpu: what each task's graphics card is for; "" if tasks have none.
+            memory: the least bytes of that card.
         """
         if stopped:
             return dict.fromkeys(names, Reason("stopped", stopped, True))
-        reasons = waiting_reasons_of(self._rows, names, [name for name, _ in self.app_versions(app)])
-        if gpu and not self._knows_card(gpu):
-            no_card = Reason(
-                "needs",
-                f"no known computer can take it: it needs a graphics card for {TITLES.get(gpu, gpu)}",
-                True,
-            )
-            return {name: no_card if reason.kind == "queue" else reason for name, reason in reasons.items()}
-        return reasons
+        unmet = waiting_reasons.card(gpu, memory) if gpu and not self._knows_card(gpu, memory) else ""
+        return waiting_reasons_of(self._rows, names, [name for name, _ in self.app_versions(app)], unmet)
 
-    def _knows_card(self, gpu: str) -> bool:
-        """Return whether a computer of the last month has a card. Newer servers list cards in `misc`."""
-        columns = (
-            "serialnum, misc" if self._rows("SHOW COLUMNS FROM host LIKE %s", ("misc",)) else "serialnum"
+    def _knows_card(self, gpu: str, memory: int) -> bool:
+        """Return whether a computer of the last month has such a graphics card."""
+        misc = ", misc" if self._rows("SHOW COLUMNS FROM host LIKE %s", ("misc",)) else ""
+        query = f"SELECT DISTINCT CONCAT_WS(' ', serialnum{misc}) FROM host WHERE rpc_time > %s"
+        return any(
+            (gpu != CUDA or vendor in ("CUDA", "nvidia")) and int(megabytes) * 2**20 >= memory
+            for (text,) in self._rows(query, (time.time() - 30 * DAY,))
+            for pattern in _CARDS
+            for vendor, megabytes in re.findall(pattern, text)
         )
-        pattern = '[[]CUDA|"nvidia"' + (
-            "" if gpu == CUDA else '|[[](CAL|INTEL|apple_gpu)|"(amd|intel|apple)"'
-        )
-        query = f"SELECT 1 FROM host WHERE rpc_time > %s AND CONCAT_WS(' ', {columns}) REGEXP %s LIMIT 1"
-        return bool(self._rows(query, (time.time() - 30 * DAY, pattern)))
 
     def counts(self, batch: str) -> dict[str, int]:
         """Return how many jobs of a batch are unsent, in_progress, done and failed."""
@@ -239,7 +242,9 @@ def _in_batch(batch: str) -> Condition:
     return "w.name LIKE %s ESCAPE '|'", (batch.replace("_", "|_") + "|_%",)
 
 
-def waiting_reasons_of(rows: Rows, names: Sequence[str], versions: Sequence[str]) -> dict[str, Reason]:
+def waiting_reasons_of(
+    rows: Rows, names: Sequence[str], versions: Sequence[str], unmet: str
+) -> dict[str, Reason]:
     """Return why these jobs have not ended. `versions` are the platforms that have an app version."""
     if not names:
         return {}
@@ -251,12 +256,12 @@ def waiting_reasons_of(rows: Rows, names: Sequence[str], versions: Sequence[str]
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
         results.setdefault(name, []).append(tuple(result))
     return {
-        name: waiting_reasons.of_job(situation, _job(its_results, active, now), now)
+        name: waiting_reasons.of_job(situation, _job(its_results, active, unmet, now), now)
         for name, its_results in results.items()
     }
 
 
-def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> JobFacts:
+def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: float) -> JobFacts:
     holders, clocks, tried = list[Holder](), list[int](), set[int]()
     successes = errors = unchecked = 0
     problem = ""
@@ -277,5 +282,5 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], now: float) -> Jo
     quorum = results[0][0]
     is_unchecked = unchecked > 0 and successes >= quorum
     return JobFacts(
-        holders, successes, quorum, errors, bool(active - tried), None, clocks, is_unchecked, problem=problem
+        holders, successes, quorum, errors, bool(active - tried), None, clocks, is_unchecked, unmet, problem
     )

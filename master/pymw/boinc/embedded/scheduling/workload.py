@@ -8,13 +8,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pymw_worker.gpu.cards import TITLES
-
 from pymw.boinc.embedded.records import tallies
 from pymw.boinc.embedded.scheduling import pauses
 from pymw.boinc.embedded.scheduling.cards import Cards, fitting_hosts
 from pymw.boinc.embedded.scheduling.request import Computer
 from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.waiting_reasons import card, size
 
 # A task waits for this many times the run time of the one before it: run times are estimates, and there are
 # transfers.
@@ -177,7 +176,7 @@ class Shares:
 def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None) -> str:
     """Return what a computer lacks for a workunit, in a sentence for its volunteer; "" if nothing."""
     if cards and not cards.fit(workunit):
-        return f"Tasks need {_card(workunit)}, and {cards.name} is not one"
+        return f"Tasks need {card(workunit.gpu, workunit.gpu_memory)}, and {cards.name} is not one"
     if 0 < computer.lent_memory < workunit.memory_bound:
         return _sentence("memory", workunit.memory_bound, computer.lent_memory)
     if 0 < computer.lent_disk < workunit.disk_bound:
@@ -190,7 +189,7 @@ def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None) 
 def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
     """Return why no computer seen since this time can take a workunit; "" if one can."""
     if workunit.gpu and not any(fitting_hosts(db, workunit, since)):
-        return _card(workunit)
+        return card(workunit.gpu, workunit.gpu_memory)
     values = {"memory": workunit.memory_bound, "disk": workunit.disk_bound, "cores": workunit.cores}
     if db.execute(_FITTING, {**values, "since": since}).fetchone() is not None:
         return ""
@@ -205,19 +204,6 @@ def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
         return f"{workunit.cores} processors, and a computer lends {most['processors']} at most"
     together = ", ".join(f"{size(nbytes)} of {what}" for what, nbytes in needed.items())
     return f"{together} and {workunit.cores} processors together"
-
-
-def size(nbytes: float) -> str:
-    """Return a number of bytes in its largest unit."""
-    for unit, name in ((1e12, "TB"), (1e9, "GB")):
-        if nbytes >= unit:
-            return f"{nbytes / unit:.3g} {name}"
-    return f"{nbytes / 1e6:.0f} MB"
-
-
-def _card(workunit: Workunit) -> str:
-    memory = f" with {size(workunit.gpu_memory)} of memory" if workunit.gpu_memory else ""
-    return f"a graphics card for {TITLES.get(workunit.gpu, workunit.gpu)}{memory}"
 
 
 def _sentence(what: str, needed: float, lent: float) -> str:

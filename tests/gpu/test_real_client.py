@@ -65,8 +65,12 @@ def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) 
         client.answer("--set_gpu_mode", "never")
         wait_for(lambda: not any(map(alive, held)), 30, "the tasks to free their cards", lab.tell)
         assert not have_ended()
-        client.answer("--set_gpu_mode", "always")
+        client.answer("--project", client.url, "nomorework")
         last = master.options(gpu="webgpu").submit(webgpu_squares, 100)
+        asks = "next computer that asks for work for a graphics card for WebGPU"
+        wait_for(lambda: asks in master.why(), SOON, "the reason", master.why)
+        client.answer("--project", client.url, "allowmorework")
+        client.answer("--set_gpu_mode", "always")
 
         for future in holding:
             squares, name, visible, has_continued = future.result(SOON)

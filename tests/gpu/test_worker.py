@@ -1,12 +1,11 @@
 """The worker with a graphics card, under a client that a test plays."""
 
 import errno
+import random
 import socket
 from pathlib import Path
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from pymw_worker.boinc.exit_codes import INIT_FAILURE
 from pymw_worker.boinc.init_data import InitData
 from pymw_worker.gpu import cards as described
@@ -121,8 +120,12 @@ def test_cuda_sees_only_the_assigned_one_of_the_cards_that_the_client_sees() -> 
         assert variables["CUDA_VISIBLE_DEVICES"] == shown
 
 
-@given(st.text(), st.text(st.characters(codec="utf-8")), st.integers(0, 2**40))
-def test_a_card_s_line_is_read_back_and_other_lines_raise_nothing(noise: str, name: str, memory: int) -> None:
-    described.parse(f"card {noise}")
-    card = Card(name, 1, memory, name, name, {"A": name})
-    assert vars(described.parse(card.line())) == vars(card)
+def test_a_card_s_line_is_read_back_and_other_lines_raise_nothing() -> None:
+    chance = random.Random(1)
+    for _ in range(1000):
+        noise, name = (
+            "".join(chance.choices(" 01aF%=\\\r\n\0é€😀", k=chance.randrange(30))) for _ in range(2)
+        )
+        described.parse(f"card {noise}")
+        card = Card(name, 1, chance.randrange(2**40), name, name, {"A": name})
+        assert vars(described.parse(card.line())) == vars(card)

@@ -22,7 +22,7 @@ from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, NotStaged, ba
 from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
-from pymw.boinc.protocol.waiting_reasons import Delays, Reason
+from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.boinc.stock.manager import Manager
 from pymw.errors import InterfaceError, PyMWError
 from pymw.interfaces import boinc_backends, boinc_jobs
@@ -315,7 +315,11 @@ class BOINCInterface(Interface):
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         names = {task: name for task in tasks if (name := self._names.get(task))}
         reasons = self._delays.of(list(names.values()))
-        return {task: reasons[name] for task, name in names.items() if name in reasons}
+        return {
+            task: with_card(reasons[name], task.options.card)
+            for task, name in names.items()
+            if name in reasons
+        }
 
     def delay(self) -> str:
         return self._delays.summary

@@ -244,19 +244,19 @@ def size(nbytes: float) -> str:
     return f"{nbytes / 1e6:.0f} MB"
 
 
-def card(gpu: str, memory: int | None) -> str:
+def card(gpu: str, memory: int) -> str:
     """Describe the graphics card that the options gpu and gpu_memory ask for."""
     return f"a graphics card for {TITLES.get(gpu, gpu)}" + (
         f" with {size(memory)} of memory" if memory else ""
     )
 
 
-def with_card(reason: Reason, gpu: str, memory: int | None) -> Reason:
-    """Return the reason of a task with these options: no project knows why a client asks for no work."""
-    if not gpu or reason.kind != "queue":
+def with_card(reason: Reason, needed: tuple[str, int] | None) -> Reason:
+    """Explain why a queued task with this Options.card waits. Clients don't say why they don't ask."""
+    if not needed or reason.kind != "queue":
         return reason
     text = (
-        f"it goes to the next computer that asks for work for {card(gpu, memory)}; clients don't ask while "
+        f"it goes to the next computer that asks for work for {card(*needed)}; clients don't ask while "
         "their cards are busy, excluded, or suspended, as they are by default while the computer is in use"
     )
     return Reason("card", text)

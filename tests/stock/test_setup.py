@@ -280,7 +280,9 @@ def test_all_tasks_may_have_a_graphics_card(fresh_project: FreshProject, key: Pa
             assert [backend._table._knows_card(*need) for need in needs] == known
     fresh_project.setup("--upgrade", "--gpu", "none", *QUICK)
     assert fresh_project.database.rows(offered) == [("",)]
-    assert project_facts.read(fresh_project.home.facts).gpus == ("",)
+    with contextlib.closing(ServerBackend(fresh_project.home)) as backend:
+        assert Refusals(backend).of_card(Options()) is None
+        assert "--upgrade --gpu opencl on" in str(Refusals(backend).of_card(Options(gpu="opencl")))
 
 
 def test_all_tasks_may_have_several_cores(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:

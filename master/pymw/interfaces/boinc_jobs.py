@@ -90,7 +90,10 @@ class Refusals:
         if options.gpu in kinds and (memory is None or (options.gpu_memory or 0) <= memory):
             return None
         if not options.gpu:
-            return InterfaceError(f'all tasks of this project get a graphics card: set gpu="{kinds[0]}"')
+            return InterfaceError(
+                f'all tasks of this project get a graphics card: set gpu="{kinds[0]}", or run pymw_setup '
+                "--upgrade --gpu none on its server"
+            )
         if self._backend.learns:
             return InterfaceError(
                 "the project's server or its app versions are too old for the option gpu: restart it with a "

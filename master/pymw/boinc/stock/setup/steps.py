@@ -105,7 +105,7 @@ class Setup:
             yield Step("bin/xadd, which puts the application into the database", self._add_application)
             if any(plan.plan_classes):
                 what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
-                what = "with a graphics card" if plan.gpu else what
+                what = "with a graphics card (others are refused from now on)" if plan.gpu else what
                 yield Step(f"{project_files.NAME}, for tasks {what}", self._put_plan_class)
             yield Step("bin/update_versions, which gives it to volunteers", self._add_versions)
             if BROWSER in [platform.name for platform in plan.platforms]:

@@ -58,17 +58,28 @@ def test_what_needs_compiled_parts_is_known_by_its_imports(module: str, expected
     assert needs_compiled(module) == expected
 
 
-def is_about_one(value: float) -> bool:
-    from pytest import approx  # which uses numpy if it is there
+def digest(value: object) -> str:
+    import joblib  # which uses numpy and Dask if they are there
 
-    return value == approx(1)
+    return str(joblib.hash(value))
 
 
 def test_numpy_is_not_needed_if_a_package_can_do_without() -> None:
-    bundle = code_bundle.pickled(is_about_one, python=PYTHON, sends_installed=True)
-    assert b"import numpy" in Path(sys.modules["_pytest.approx"].__file__).read_bytes()
-    assert "_pytest.approx" in bundle.modules
+    bundle = code_bundle.pickled(digest, python=PYTHON, sends_installed=True)
+    assert {"joblib.numpy_pickle", "dask.array"} <= bundle.modules
     assert runtime_limits.packages(bundle) == ()
+
+
+def test_numpy_is_needed_if_an_imported_module_always_imports_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def call() -> None:
+        import needs_numpy_inside  # type: ignore[import-not-found]  # noqa: F401
+
+    (tmp_path / "needs_numpy_inside.py").write_text("def later():\n    from dask import array\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    bundle = code_bundle.pickled(call, python=PYTHON, sends_installed=True)
+    assert runtime_limits.packages(bundle) == ("numpy",)
 
 
 def test_numpy_is_not_needed_for_settings_that_the_program_has_made_in_it() -> None:

@@ -10,27 +10,30 @@ from pymw_worker import container
 
 from pymw.errors import ModuleMissing
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.own_modules import module_origin
+from pymw.programs.own_modules import module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Owner
-from pymw.programs.own_modules.shipped_modules import imports_of
+from pymw.programs.own_modules.shipped_modules import always_imported, imports_of
 
 
 def packages(bundle: CodeBundle) -> tuple[str, ...]:
     """Return the packages that the runtime must have: those that the function or its modules mention.
 
-    Installed packages, such as sympy, often mention numpy for the case that it is installed: of their
-    imports, only those count that are always made.
+    Installed packages, such as joblib, often use numpy or Dask only if these are installed. So from each
+    module that the user's code imports, only those imports are followed that are always made.
     """
     box = container.read(bundle.data, bundles.KIND)
     installed = {name for name in bundle.modules if module_origin.is_owned_by(name, Owner.INSTALLED)}
     # All files of a package are sent, even those that the function does not import.
     own = bundle.modules - installed
+    imports = [one for name in own for one in imports_of(name)]
+    imports += bundle.program.imports if bundle.program else ()
     if bundle.form == bundles.SOURCE:  # a pickle also has settings of packages that it does not need
         own |= {"function"}
+        imports += source_imports.of_text(box.read("function"), "")
     texts = [box.read(name) for name in box.members if _module(name) in own]
-    imports = [one for name in installed for one in imports_of(name) if one.certain]
-    needed = {module_origin.top_of(one.module) for one in imports}
-    needed |= bundle.speaks_of | bundle.required
+    named = bundle.speaks_of.union(*((one.module, *one.taken()) for one in imports))
+    loaded = {one for name in named & installed for one in always_imported(name, installed.__contains__)}
+    needed = {*map(module_origin.top_of, loaded), *bundle.speaks_of, *bundle.required}
     return tuple(name for name in PACKAGES if name in needed or any(map(_imports(name).search, texts)))
 
 

@@ -47,7 +47,7 @@ def imports_of(name: str, spec: ModuleSpec | None = None) -> tuple[Import, ...]:
     return source_imports.of_text(source, package)
 
 
-def _always_imported(name: str, is_followed: Callable[[str], bool]) -> Iterator[str]:
+def always_imported(name: str, is_followed: Callable[[str], bool]) -> Iterator[str]:
     """Yield a module, and all that each import of it imports through the modules that are followed."""
     found = dict.fromkeys(module_origin.prefixes(name))
     remaining = list(found)
@@ -72,7 +72,7 @@ def needs_compiled(name: str) -> bool:
 
     return module_origin.is_compiled(base) and any(
         module_origin.is_extension(spec) and module_files.source_of(module, spec) is None
-        for module in filter(is_inside, _always_imported(name, is_inside))
+        for module in filter(is_inside, always_imported(name, is_inside))
         if (spec := module_origin.spec_of(module))
     )
 
@@ -210,7 +210,7 @@ def is_of_master(name: str) -> bool:
     if (answer := _known_answer(name)) is not None or module_origin.is_of_pymw(name):
         return bool(answer)
     seen = []
-    for module in _always_imported(name, lambda one: _known_answer(one) is None and can_travel(one)):
+    for module in always_imported(name, lambda one: _known_answer(one) is None and can_travel(one)):
         if _known_answer(module) or module_origin.is_of_pymw(module):
             _answers[name] = _loaded_spec(name), True
             return True

@@ -31,14 +31,12 @@ for name in ("SIGCHLD", "SIGHUP"):
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Files with slow tests go first, so that no process has a long one left when the others have ended.
 
-    Those that need the wasi runtime go later, as it may still be being built; MPI goes last: it leaves a
-    daemon and threads in this process, where others count children and fork.
+    MPI goes last: it leaves a daemon and threads in this process, where others count children and fork.
     """
     from tests.bench.selection import is_slow  # pytest must import it first
 
     slow = {item.path for item in items if is_slow(item)}
-    wasi = {item.path for item in items if "wasi_runtime" in getattr(item, "fixturenames", ())}
-    items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path in wasi, item.path not in slow))
+    items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path not in slow))
 
 
 def pytest_collection_finish() -> None:

@@ -77,6 +77,14 @@ def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(
     assert advice("http://203.0.113.9:8080/pymw/") == ["http://192.0.2.7:8080/pymw/"]
 
 
+def test_serving_a_missing_folder_says_how_to_create_it(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    assert main(["project", "serve", str(tmp_path / "lab")]) == 2
+    assert "pymw project create" in capsys.readouterr().err
+
+
 def test_only_what_is_missing_is_built_and_nothing_once_the_owner_has_built_any(tmp_path: Path) -> None:
     first, *others = usual.missing(tmp_path, has_versions=False)
     assert usual.missing(tmp_path, has_versions=True) == [], "they were added from another folder"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import io
 import logging
+import os
 import sys
 import time
 from contextlib import suppress
@@ -26,7 +27,7 @@ from pymw.boinc.embedded.settings import normal_url
 from pymw.cli.project_commands import own_address
 from pymw.errors import ProjectError
 from pymw.system import files
-from pymw.terminal import in_a_line, visible
+from pymw.terminal import in_a_line, typed, visible
 
 _LOG_DAYS = 30
 _REPETITION_SECONDS = 60.0
@@ -66,6 +67,10 @@ def serve(options: argparse.Namespace) -> int:
     """Serve a project until a signal arrives."""
     _start_log(options.log)
     _check_tls(options)
+    if not os.path.lexists(options.folder):
+        raise ProjectError(
+            f"{options.folder} does not exist: run `pymw project create {typed(options.folder)}`"
+        )
     Layout(options.folder.absolute()).require_access()
     if options.files:
         return _serve_files(options)

@@ -7,8 +7,8 @@ import { PROJECT, get, put, remove } from "./storage.js";
 
 const FIRST_RETRY = 5,
   LONGEST_RETRY = 60; // seconds; the volunteer may not stay for much longer
-const IDLE = 600; // seconds between two requests, if the project does not say
-const MOST_FAILURES = 3; // of the browser, in a row, after which it gives its tasks back
+const IDLE = 600; // seconds between two requests, if the project does not say; and the longest pause that it may demand
+const MAX_FAILURES = 3; // of the browser, in a row, after which it gives its tasks back
 const ABORTED_BY_PROJECT = 202,
   INIT_FAILURE = 206,
   DOWNLOAD_FAILED = -186; // exit statuses
@@ -103,7 +103,7 @@ async function deliver(task, { status, stderr, files, digests, cpu }) {
 
 // The browser could not run a task, for example without memory. If that lasts, other computers must get its tasks.
 async function fail({ message }) {
-  if (++failures < MOST_FAILURES) {
+  if (++failures < MAX_FAILURES) {
     tell({ problem: message });
     return seconds(FIRST_RETRY);
   }
@@ -182,10 +182,12 @@ async function main() {
     const { says, delay, next } = await patiently(contact);
     if (isLast && Object.keys(state.tasks).length === 0) throw new Error(inability);
     if (inability) await fail({ message: inability });
-    tell({ says, problem: "" });
+    // Projects send refused clients away for a day, but a page would look healthy long after the cause is gone.
+    const pause = Math.min(Math.max(delay, 1), IDLE);
+    tell({ says, problem: "", pausedUntil: pause > LONGEST_RETRY ? Date.now() + 1000 * pause : 0 });
     schedule();
-    await seconds(Math.max(delay, 1));
-    await Promise.race([woken, seconds((next || IDLE) - Math.max(delay, 1))]);
+    await seconds(pause);
+    await Promise.race([woken, seconds((next || IDLE) - pause)]);
   }
 }
 

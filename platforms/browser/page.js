@@ -9,11 +9,12 @@ const NEEDED = ["WebAssembly", "Worker", "BroadcastChannel", "CompressionStream"
 const $ = (id) => document.getElementById(id);
 const tasks = new Map(); // their list items, by name
 let client, tabs, wakeLock;
-let news = {}; // the client's last `problem`, and what the project `says`
+let news = {}; // the client's last `problem`, what the project `says`, and `pausedUntil` if it demands a long pause
 
 // --- What is shown ---
 
 const number = (value) => value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 2 : 0 });
+const clock = (time) => new Date(time).toLocaleTimeString();
 
 function span(seconds) {
   if (seconds < 120) return `${Math.round(seconds)} s`;
@@ -26,7 +27,8 @@ function show(text) {
 }
 
 function showStatus() {
-  const doing = tasks.size ? `Computing ${tasks.size === 1 ? "a task" : `${tasks.size} tasks`}.` : "Waiting for tasks.";
+  const idle = news.pausedUntil ? `No tasks until ${clock(news.pausedUntil)}.` : "Waiting for tasks.",
+    doing = tasks.size ? `Computing ${tasks.size === 1 ? "a task" : `${tasks.size} tasks`}.` : idle;
   if (news.problem) show(`${doing} There is a problem, and it is tried again: ${news.problem}`);
   else show(tasks.size === 0 && news.says ? `${doing} The project says: ${news.says}` : doing);
 }
@@ -46,7 +48,7 @@ function showTask({ name, fraction, cpu, saved }) {
   const part = (selector) => tasks.get(name).querySelector(selector);
   if (fraction > 0) part("progress").value = fraction; // otherwise the bar only moves: the task does not tell
   if (cpu) part(".done").textContent = `${fraction > 0 ? `${Math.floor(100 * fraction)} % after ` : ""}${span(cpu)}`;
-  if (saved) part(".saved").textContent = `, saved at ${new Date(saved).toLocaleTimeString()}`;
+  if (saved) part(".saved").textContent = `, saved at ${clock(saved)}`;
 }
 
 function showTotals({ done = 0, cpu = 0, credit = 0 }) {
@@ -104,7 +106,7 @@ function hear(message) {
     remember("totals", totals);
   }
   if (saved || unsaved) $("full").hidden = !unsaved;
-  news = { problem: message.problem ?? news.problem, says: message.says ?? news.says };
+  for (const part of ["problem", "says", "pausedUntil"]) news[part] = message[part] ?? news[part];
   showStatus();
 }
 

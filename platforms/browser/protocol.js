@@ -108,7 +108,7 @@ function tasksIn(reply) {
 }
 
 export function readReply(reply) {
-  if (!reply.includes("</scheduler_reply>")) throw new NetworkError("the project's server sent half an answer");
+  if (!reply.includes("</scheduler_reply>")) throw new NetworkError("the answer is incomplete, or the network wants you to sign in");
   const names = (tag) => Object.keys(byName(reply, tag)),
     says = all(reply, "message").at(-1)?.trim() ?? "";
   return {

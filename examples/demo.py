@@ -108,7 +108,8 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
     console.rule(f"4. Run a program: python examples/monte_pi.py -i boinc -p lab{runtime}")
     program = Path(__file__).with_name("monte_pi.py")
     command = [sys.executable, str(program), "-i", "boinc", "-p", str(lab)]
-    command += ["--num_tests", str(DARTS), "--tasks", str(TASKS), *runtime.split()]
+    tasks = TASKS // VOLUNTEERS if in_browser else TASKS  # there is only one browser
+    command += ["--num_tests", str(DARTS), "--tasks", str(tasks), *runtime.split()]
     status = _run(command, lab)
     if in_browser and sys.stdin.isatty():
         console.print(

@@ -72,10 +72,10 @@ def sign_in(browser: Browser, url: str, key: str) -> None:
 
 
 def fits_and_is_readable(browser: Browser, url: str) -> None:
+    browser.open(url)
     for width in (390, 1280):
         for dark in (False, True):
             browser.size(width, dark=dark)
-            browser.open(url)
             assert browser.script(TOO_WIDE) == 0, (url, width)
             assert browser.script(CONTRAST) == [], (url, dark)
 

@@ -16,6 +16,7 @@ import pytest
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
+from pymw.cli.main import main
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import task_keys
 from pymw_packager.client_process import free_port
@@ -54,6 +55,14 @@ return page.body.innerText;
 HURRY = (
     "const wait = setTimeout; self.setTimeout = (call, time) => wait(call, time >= 5000 ? time / 10 : time);"
 )
+# Stores a browser's state as earlier versions did: under one name for all projects of a host, without totals.
+AS_EARLIER = """
+return import("./storage.js").then(async ({ get, put, remove }) => {
+  const { cpu, credit, ...state } = await get("client /pymw/");
+  await put("client", state);
+  await remove("client /pymw/");
+});
+"""
 TEXT = "return document.getElementById('status').innerText + document.getElementById('tasks').innerText"
 
 
@@ -83,9 +92,9 @@ def join(browser: Any, lab: Lab, page: str = "") -> None:
     wait_for(lambda: browser.script(JOIN), 20, "the page's script", str)
 
 
-def by_plain_http(lab: Lab) -> str:
+def by_plain_http(lab: Lab, host: str = "lab.test") -> str:
     """The page's URL, as a phone in the same network has it: not a secure context."""
-    return f"{lab.project.settings.url}browser/".replace("127.0.0.1", "lab.test")
+    return f"{lab.project.settings.url}browser/".replace("127.0.0.1", host)
 
 
 def choose(browser: Browser, name: str, value: float) -> None:
@@ -119,39 +128,51 @@ def test_browsers_and_a_boinc_client_agree_byte_for_byte(lab: Lab, browser: Brow
     assert sorted(host.platform for host in lab.project.hosts()) == [BROWSER, BROWSER, LINUX]
 
 
-def test_a_task_continues_after_a_killed_server_and_a_closed_page(lab: Lab, browser: Browser) -> None:
+def test_a_task_continues_after_a_killed_server_a_closed_page_and_an_upgrade(
+    lab: Lab, browser: Browser
+) -> None:
     with master_of(lab) as master:
         future = master.submit(everywhere.look, 600_000)
         join(browser, lab)
         tell = telling(lab, browser)
         wait_for(lambda: "saved at" in browser.script(TEXT), SECONDS, "a saved task", tell)
+        browser.open(f"{lab.project.settings.url}browser/")
         lab.server.kill()
-        browser.open("about:blank")
         lab.server.start()
+        browser.script(AS_EARLIER)
         join(browser, lab)
         wait_for(future.done, SECONDS, "the task", tell)
         assert future.log["restarts"] == "1"
+    assert browser.script("return import('./storage.js').then(({ get }) => get('client'))") is None
 
 
-def test_a_first_press_while_the_server_is_down_is_no_refusal(lab: Lab) -> None:
-    url = lab.project.settings.url
-    with (
-        chromium() as new,
-        stock_page.served(url) as page,
-        master_of(lab) as master,
-    ):
-        future = master.submit(everywhere.look, 1000)
-        new.open(f"{url}browser/")
+def test_a_first_press_while_the_server_is_down_is_not_a_refusal(lab: Lab, browser: Browser) -> None:
+    with stock_page.served(lab.project.settings.url, {"client.js": HURRY}) as page:
+        browser.open(by_plain_http(lab, "first.test"))
+        before = len(lab.project.hosts())
         lab.server.kill()
         try:
-            new.script(JOIN)
-            wait_for(lambda: "does not answer" in new.script(TEXT), 20, "the problem", str)
-            new.open(page)  # whose web server runs
-            new.script(JOIN)
-            wait_for(lambda: "it is tried again" in new.script(TEXT), 20, "the problem", str)
+            browser.script(JOIN)
+            browser.sees("does not answer")
+            join(browser, lab, page)  # whose web server runs
+            browser.sees("it is tried again")
         finally:
             lab.server.start()
-        wait_for(future.done, SECONDS, "the task", telling(lab, new))
+        wait_for(lambda: len(lab.project.hosts()) > before, SECONDS, "the browser", telling(lab, browser))
+
+
+def test_a_page_says_when_it_is_sent_away_and_asks_again(lab: Lab, browser: Browser) -> None:
+    hurry = HURRY.replace("time >= 5000 ? time / 10", "time == 600_000 ? 2000")  # only the longest pause
+    with stock_page.served(lab.project.settings.url, {"client.js": hurry}) as page:
+        before = {host.id for host in lab.project.hosts()}
+        join(browser, lab, page)
+        wait_for(lambda: len(lab.project.hosts()) > len(before), SECONDS, "the browser", str)
+        (new,) = {host.id for host in lab.project.hosts()} - before
+        ban = ["project", "ban", str(lab.project.folder), "--computer", str(new)]
+        assert main(ban) == 0
+        browser.sees("No tasks until")
+        assert main([*ban, "--lift"]) == 0
+        browser.sees("Waiting for tasks")
 
 
 def spin() -> None:
@@ -166,7 +187,7 @@ def spin_in_c() -> int:
 
 
 def test_share_snapshots_and_time_limits_hold_over_plain_http(lab: Lab, browser: Browser) -> None:
-    tell, limit = telling(lab, browser), 3
+    tell, limit = telling(lab, browser), 2
     with master_of(lab) as master:
         join(browser, lab, by_plain_http(lab))
         assert browser.script("return isSecureContext") is False
@@ -223,7 +244,7 @@ def test_a_task_has_the_stack_and_the_memory_that_it_has_elsewhere(lab: Lab, bro
 
 
 def test_a_full_storage_stays_visible_and_fewer_processors_stop_tasks(lab: Lab, browser: Browser) -> None:
-    tell, origin = telling(lab, browser), by_plain_http(lab).replace("lab.test", "full.test")
+    tell, origin = telling(lab, browser), by_plain_http(lab, "full.test")
     browser.devtools("Storage.overrideQuotaForOrigin", origin=origin.partition("/pymw")[0], quotaSize=100_000)
     with master_of(lab) as master:
         futures = [master.submit(spin) for _ in range(2)]
@@ -257,26 +278,27 @@ def test_a_browser_that_cannot_run_tasks_gives_them_back_and_says_why(lab: Lab, 
         future.cancel()
 
 
-def test_a_page_joins_a_project_that_was_made_anew(
-    packages: Packages, browser: Browser, tmp_path: Path
-) -> None:
-    version, port = packages.get(BROWSER, "none", runtime="wasi"), free_port()
-    for name in ("rehearsal", "lesson"):
-        url = f"http://127.0.0.1:{port}/pymw/"
-        with Project.create(tmp_path / name, name=name, url=url, unsigned=True, next_rpc_delay=1) as project:
-            project.add_version(version)
-            anew = Lab(project, Server(project.folder, port), tmp_path)
-            anew.server.start()
-            try:
-                if name == "rehearsal":
-                    join(browser, anew)
-                wait_for(project.hosts, SECONDS, "the browser", telling(anew, browser))
-            finally:
-                anew.server.kill()
+def test_a_page_joins_a_project_that_was_made_anew(browser: Browser, tmp_path: Path) -> None:
+    port = free_port()
+    url = f"http://127.0.0.1:{port}/pymw/"
+    with stock_page.served(url, {"client.js": HURRY}) as page:
+        browser.open(page)
+        browser.script(JOIN)
+        for name in ("rehearsal", "lesson"):
+            with Project.create(tmp_path / name, name=name, url=url, unsigned=True) as project:
+                anew = Lab(project, Server(project.folder, port), tmp_path)
+                anew.server.start()
+                try:
+                    wait_for(project.hosts, SECONDS, "the browser", telling(anew, browser))
+                finally:
+                    anew.server.kill()
 
 
 def test_the_page_fits_a_phone_and_a_desk_by_day_and_night(lab: Lab, browser: Browser) -> None:
     fits_and_is_readable(browser, f"{lab.project.settings.url}browser/")
+    browser.size(360, 640)
+    browser.script("document.querySelector('.about p').append(' A long description.'.repeat(100))")
+    assert browser.script("return document.getElementById('switch').getBoundingClientRect().bottom") < 640
 
 
 def test_the_page_works_on_a_stock_server(lab: Lab, browser: Browser) -> None:
@@ -380,4 +402,4 @@ def test_the_demo_runs_its_tasks_in_a_browser(wasi_runtime: Path) -> None:
         command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "on wasi-0.0.0-wasm32: 8 tasks" in done.stdout
+    assert "on wasi-0.0.0-wasm32: 4 tasks" in done.stdout

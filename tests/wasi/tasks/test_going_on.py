@@ -16,14 +16,15 @@ import pytest
 from pymw_worker.arguments import Live
 
 from tests.bench.fake_client import wait_for
-from tests.bench.soak import rounds
+from tests.bench.soak import only_soaking, rounds
 from tests.wasi.tasks import programs
 from tests.wasi.tasks.conftest import MakeJob, jobs
 from tests.worker.job import Job, processes_in, tasks_in
 from tests.worker.test_trust import TASK, TRUST, sign_files
 
-# Some seconds of work, so that even a quick computer is ended in the midst of it.
-STEPS = rounds(400, 4000)
+# Enough work that even a fast computer is interrupted twice.
+STEPS = rounds(200, 4000)
+SOAK = only_soaking("the other cases take the same way")
 
 
 def results(job: Job) -> tuple[Any, bytes, bytes]:
@@ -68,7 +69,9 @@ def in_one_go(
         return _run(make_job(programs.walk, STEPS, live=Live()), start)
 
 
-@pytest.mark.parametrize("version", ["2.7", "3.6", "{}.{}".format(*sys.version_info[:2])])
+@pytest.mark.parametrize(
+    "version", ["2.7", pytest.param("3.6", marks=SOAK), "{}.{}".format(*sys.version_info[:2])]
+)
 def test_a_task_that_is_ended_again_and_again_ends_as_in_one_go(
     make_job: MakeJob,
     start: Callable[[Job], None],
@@ -78,13 +81,13 @@ def test_a_task_that_is_ended_again_and_again_ends_as_in_one_go(
 ) -> None:
     """Any Python supervises it: by turns the client quits, and everything is killed after a snapshot."""
     python = str(find_python(version))
-    job = make_job(programs.walk, STEPS, live=Live(), python=python, fields={"checkpoint_period": 0.3})
+    job = make_job(programs.walk, STEPS, live=Live(), python=python, fields={"checkpoint_period": 0.1})
     chance = random.Random(version)
     ends = 0
-    for number in range(rounds(4, 40)):
+    for number in range(rounds(2, 40)):
         start(job)
         until_saved(job)
-        time.sleep(chance.uniform(0, 0.3))
+        time.sleep(chance.uniform(0, 0.1))
         if job.ended():
             break
         if number % 2:
@@ -126,7 +129,10 @@ def short_walk(
         return _run(make_job(programs.walk, 100), start)
 
 
-@pytest.mark.parametrize("damage", DAMAGES)
+# tests/wasi/host tries each kind of damage; here it only matters what the worker does about a refusal.
+@pytest.mark.parametrize(
+    "damage", [pytest.param(name, marks=() if name == "a wrong bit" else SOAK) for name in DAMAGES]
+)
 def test_a_snapshot_that_cannot_be_used_costs_the_work_and_no_more(
     make_job: MakeJob, start: Callable[[Job], None], short_walk: tuple[Any, bytes, bytes], damage: str
 ) -> None:

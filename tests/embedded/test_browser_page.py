@@ -8,8 +8,10 @@ import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
+from pymw.boinc.remote import account_key
 from pymw_platforms import BROWSER
 
+from tests.embedded.conftest import served
 from tests.embedded.server import wait_for
 from tests.embedded.site import Site
 
@@ -64,10 +66,21 @@ def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None
         site.close()
 
 
-def test_progress_counts_the_calls_of_a_map(project: Project, site: Site) -> None:
+@pytest.mark.parametrize("by_url", [False, True])
+def test_progress_counts_the_calls_of_a_map(
+    project: Project, site: Site, by_url: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
     site.sign_in()
-    with pymw.Master("boinc", project=project.folder) as master:
-        values = master.map(math.sqrt, range(3000))
+    with (
+        served(project) as port,
+        pymw.Master(
+            "boinc", project=f"http://127.0.0.1:{port}/pymw/" if by_url else project.folder
+        ) as master,
+    ):
+        master.submit(math.sqrt, 1)  # by URL, this is a batch by itself
+        wait_for(lambda: "0 of 1<" in batches(site), 30, "the task", str)
+        values = master.map(math.sqrt, range(2999))
         wait_for(lambda: "0 of 3\N{NARROW NO-BREAK SPACE}000 calls" in batches(site), 30, "the calls", str)
         work = site.get("/pymw/browser/everybody.json").json()["work"]
         master.cancel()

@@ -26,7 +26,7 @@ from tests.remote.conftest import Site
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 COMMANDS = (
     *("create_batch", "submit_batch", "query_batches", "query_batch", "query_batch2", "query_job"),
-    *("query_completed_job", "abort_jobs", "abort_batch", "retire_batch", "nonsense"),
+    *("query_completed_job", "abort_jobs", "abort_batch", "retire_batch", "note_calls", "nonsense"),
 )
 
 

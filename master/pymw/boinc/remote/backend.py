@@ -175,6 +175,12 @@ class RemoteBackend(DescribedBackend):
             log.info("cannot get messages of running tasks now: %s", error)
             return []
 
+    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+        try:
+            return self.learns and self._quick_rpc.note_calls(f"{batch}_1", ended, calls)
+        except (Unreachable, Rejected):  # servers of earlier versions lack the call
+            return False
+
     def comparisons(self, batch: str) -> Iterator[Comparison]:
         """Fetch the results that the program must compare, if the project can send them now."""
         try:

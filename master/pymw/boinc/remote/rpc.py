@@ -201,6 +201,11 @@ class Rpc:
         names = element("result_name", result) + element("earlier", agrees_with)
         self._query("end_comparison", names)
 
+    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+        """Tell an embedded project how far a batch's program is; return whether it has the batch."""
+        arguments = element("batch_name", batch), element("ended", ended), element("calls", calls)
+        return Fields(self._call("note_calls", *arguments)).integer("success") == 1
+
     def output(self, result: str, number: int, file: IO[bytes], max_nbytes: int) -> None:
         """Download an output file of a result.
 

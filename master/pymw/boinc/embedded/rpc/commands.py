@@ -10,7 +10,7 @@ from functools import partial
 
 from pymw_packager.names import APP
 
-from pymw.boinc.embedded.records import removal, submission
+from pymw.boinc.embedded.records import removal, submission, tallies
 from pymw.boinc.embedded.records.removal import Leftovers
 from pymw.boinc.embedded.rpc import batches
 from pymw.boinc.embedded.rpc.batches import BatchState
@@ -47,10 +47,10 @@ def prepared(command: str, request: str) -> Step:
         return partial(_abort_jobs, names)
     if command == "abort_batch":
         return _Abortion(fields)
-    change = {"retire_batch": _retire, "end_comparison": _end_comparison}.get(command)
-    if change is None:
+    changes = {"retire_batch": _retire, "end_comparison": _end_comparison, "note_calls": _note_calls}
+    if command not in changes:
         raise Refusal("bad command")
-    return partial(change, fields)
+    return partial(changes[command], fields)
 
 
 def expire(db: sqlite3.Connection, now: float) -> Leftovers | None:
@@ -108,6 +108,12 @@ def _abort_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[s
 def _end_comparison(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
     comparisons.end(db, fields.name("result_name"), fields.name("earlier"), now)
     return _SUCCESS, Leftovers()
+
+
+def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
+    ended, calls = (fields.integer(name, high=2**53) for name in ("ended", "calls"))
+    exists = tallies.note_calls(db, fields.name("batch_name"), ended, calls)
+    return element("success", int(exists)), Leftovers()
 
 
 class _Abortion:

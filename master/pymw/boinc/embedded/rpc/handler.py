@@ -125,7 +125,8 @@ class RemoteHandler:
             await self._remove(leftovers)
         if command == "retire_batch":
             await self._drop_inputs()
-        log.info("%s: %s, by the owner's key", address_of(http), command)
+        if command != "note_calls":  # which comes every few seconds
+            log.info("%s: %s, by the owner's key", address_of(http), command)
         return text
 
     async def _job_file(self, http: Request) -> Response:

@@ -89,7 +89,7 @@ class _Unknown(Exception):
 
 
 def _account(value, build):
-    """Raise _Unknown for a part that no form has, unless what `build` returns has the same."""
+    """Raise _Unknown for a part that the form lacks, unless the value that `build` returns has it anyway."""
     parts = _parts(value)
     unknown = [name for name in parts if name not in _IN_FORMS and name not in _metadata(value)]
     rebuilt = unknown and _parts(build())
@@ -115,7 +115,7 @@ def _metadata(value):
 
 
 def _rest(table):
-    """Return a table's attrs, and a flag only if it is set: most pickles stay as all workers write them."""
+    """Return a table's attrs, and its flag only if it is set, so that older workers write the same bytes."""
     unique = not getattr(getattr(table, "flags", None), "allows_duplicate_labels", True)
     return (dict(getattr(table, "attrs", {})),) + (unique and (True,) or ())
 

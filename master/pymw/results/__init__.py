@@ -1,4 +1,4 @@
-"""From what a worker sent back to a value or an exception."""
+"""Turns the bytes that a worker has sent back into a value or an exception."""
 
 from __future__ import annotations
 
@@ -99,17 +99,18 @@ def read_untrusted(data: bytes, allow: Iterable[type | str] = ()) -> Any:
 
 
 def untrusted_reader(allow: Iterable[type | str] = ()) -> Reader:
-    """A function that does what read_untrusted does, for many results. Raises TypeError as it does."""
+    """Return a function like read_untrusted that checks `allow` only once. Raises TypeError."""
     from pymw.results import untrusted  # noqa: PLC0415  # it imports numpy, which takes its time
 
     return untrusted.reader(allow)
 
 
 def value_of(end: Ending, read: Reader = read_trusted) -> tuple[Any, BaseException | None]:
-    """The value of a task and None, or None and the exception that stands for its failure. Never raises.
+    """Return (value, None) for a task that has succeeded, else (None, exception). Never raises.
 
-    read: turns pickled bytes into the value. The default is only for trusted workers: strangers' data must
-    never be unpickled freely.
+    Args:
+        end: How the task ended.
+        read: Turns pickled bytes into the value. The default unpickles, so it is only for trusted workers.
     """
     if end.error is not None:
         return None, end.error
@@ -139,7 +140,10 @@ def value_of(end: Ending, read: Reader = read_trusted) -> tuple[Any, BaseExcepti
 
 
 def _read(read: Reader, data: bytes) -> tuple[Any, BaseException | None]:
-    """The value, or what reading it has raised, even SystemExit: that concerns only this task."""
+    """Return (value, None) or (None, exception). Even a SystemExit concerns only this task.
+
+    A KeyboardInterrupt in the main thread may be the user's Ctrl-C, so the value is read again to find out.
+    """
     try:
         return read(data), None
     except KeyboardInterrupt as error:
@@ -174,7 +178,7 @@ def failure(end: Ending) -> errors.TaskError:
 
 
 def _raised(end: Ending, read: Reader) -> BaseException:
-    """The exception that the function raised, or a TaskError in its place if it cannot be had."""
+    """Return the exception that the function raised, or a TaskError if it cannot be read."""
     error: Any = None
     if end.data is not None:
         error, refused = _read(read, end.data)
@@ -185,7 +189,7 @@ def _raised(end: Ending, read: Reader) -> BaseException:
 
 
 def with_traceback(error: BaseException, trace: str) -> BaseException:
-    """The exception with the worker's traceback as its cause, or behind the causes that it has."""
+    """Append the worker's traceback to an exception's chain of causes, and return the exception."""
     if trace:
         last, met = error, {id(error)}
         while (cause := _cause.__get__(last)) is not None and id(cause) not in met:

@@ -41,7 +41,7 @@ def test_attacks_are_refused_at_once_with_nothing_run_and_little_memory(tmp_path
     assert not (tmp_path / attacks.CANARY).exists()
 
 
-def test_what_was_asked_for_is_named() -> None:
+def test_a_refusal_names_the_function_that_was_asked_for() -> None:
     with pytest.raises(UntrustedResult, match=r"asks for os\.system") as caught:
         read_untrusted(attacks.CALLS["global and reduce of protocol 0"])
     assert caught.value.asked == "os.system"

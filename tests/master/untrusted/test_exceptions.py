@@ -42,13 +42,13 @@ def came_back(error, traceback="", read=None):
     return found
 
 
-def test_an_exception_with_a_constructor_of_its_own():
+def test_an_exception_with_its_own_constructor_comes_back():
     found = came_back(Coded(7, where="home"), "the worker's traceback")
     assert (type(found), str(found), found.code, found.where) == (Coded, "7 at home", 7, "home")
     assert "the worker's traceback" in str(found.__cause__)
 
 
-def test_nothing_of_the_class_runs():
+def test_no_method_of_an_exception_runs():
     made = Noisy(1, "x")
     ran.clear()
     for read in (None, results.read_trusted):
@@ -56,7 +56,7 @@ def test_nothing_of_the_class_runs():
         assert (type(found), found.args, ran) == (Noisy, (1, "x"), [])
 
 
-def test_causes_contexts_and_notes():
+def test_causes_contexts_and_notes_come_back():
     try:
         try:
             {}["k"]
@@ -71,7 +71,7 @@ def test_causes_contexts_and_notes():
 
 
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="needs exception groups")
-def test_groups():
+def test_exception_groups_come_back():
     found = came_back(ExceptionGroup("two", [ValueError(1), Coded(2, where="x")]))  # noqa: F821
     assert (found.message, [type(each) for each in found.exceptions]) == ("two", [ValueError, Coded])
 
@@ -89,12 +89,12 @@ def test_exceptions_of_python_s_library_and_of_numpy():
 
 
 @pytest.mark.parametrize("error", [SystemExit(3), KeyboardInterrupt(), StopIteration(), GeneratorExit()])
-def test_what_would_end_the_program_is_a_task_error(error):
+def test_exceptions_that_end_a_program_become_task_errors(error):
     assert type(came_back(error)) is errors.TaskError
     assert type(results.untrusted_reader()(values.dumps([error]))[0]) is errors.TaskError
 
 
-def test_a_class_that_is_not_here_leaves_name_and_text():
+def test_an_unknown_exception_class_keeps_its_name_and_text():
     gone = type("Gone", (ValueError,), {"__module__": "no_such_module"})
     found = came_back(gone("the reason"), "traceback")
     assert (type(found), str(found)) == (errors.TaskError, "no_such_module.Gone: the reason")

@@ -38,6 +38,6 @@ def test_a_result_larger_than_allowed_is_lost(tmp_path: Path) -> None:
     assert "too large" in end.message
 
 
-def test_a_clock_that_is_wrong_is_no_clock(tmp_path: Path) -> None:
+def test_an_invalid_time_in_a_log_does_not_cost_the_value(tmp_path: Path) -> None:
     for started in ("0001-01-01T00:00:00", "9999-12-31T23:59:59+00:00", "now", ""):
-        worker_files.read_ending(*write(tmp_path, started=started))
+        assert worker_files.read_ending(*write(tmp_path, started=started)).status == "value"

@@ -106,7 +106,7 @@ def test_a_class_that_has_another_name_in_the_program_is_found(monkeypatch):
             assert read_untrusted(data) == results.read_trusted(data) == value
 
 
-def test_what_was_computed_goes_on_where_it_was():
+def test_generators_and_models_continue_from_their_state():
     rng, ours = np.random.default_rng(3), random.Random(3)
     for generator, draw in ((rng, "random"), (np.random.RandomState(3), "rand"), (ours, "random")):
         found = read_untrusted(values.dumps(generator))
@@ -331,7 +331,7 @@ def test_a_package_brings_its_own_description(tmp_path):
         libraries.of_packages.cache_clear()
 
 
-def test_what_differs_in_attributes_does_not_agree():
+def test_values_with_different_attributes_do_not_agree():
     """A server compares results without the program's classes: it must not leave attributes out."""
     for one, other in (
         (statistics.NormalDist(1, 2), statistics.NormalDist(1, 3)),
@@ -375,7 +375,7 @@ def test_a_result_does_not_import_numpys_old_modules(monkeypatch: pytest.MonkeyP
     assert "numpy.core" not in sys.modules
 
 
-def test_what_nothing_allows_is_said_of_a_class_as_a_value() -> None:
+def test_a_refused_class_as_a_value_gets_no_advice_to_allow_it() -> None:
     for value in (Made, [Made(1), Made]):
         with pytest.raises(UntrustedResult, match=r"allow= does not help with .*\.Made as a value"):
             read_untrusted(values.dumps(value), allow=[Made])

@@ -81,7 +81,7 @@ SIZES = {
 
 
 @pytest.mark.parametrize("name", SIZES)
-def test_what_cannot_be_is_refused(name: str) -> None:
+def test_impossible_sizes_and_shapes_are_refused(name: str) -> None:
     data = pickle.dumps([SIZES[name]])
     with pytest.raises(UntrustedResult):
         read_untrusted(data)

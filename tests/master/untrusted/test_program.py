@@ -201,7 +201,7 @@ def test_a_key_that_is_hashed_by_identity_may_contain_itself():
     assert [each.neighbours[found] for each in found.neighbours] == [2]
 
 
-def test_flags_with_a_search_of_their_own_are_refused():
+def test_flags_that_define_missing_are_refused():
     with pytest.raises(UntrustedResult):
         read_untrusted(b"\x80\x03c" + __name__.encode() + b"\nFinder\nK\x07\x85R.")
 
@@ -243,7 +243,7 @@ pieces = st.sampled_from(
 
 
 @given(names, st.lists(pieces, max_size=12), st.lists(pieces, max_size=12))
-def test_whatever_is_asked_of_them_nothing_runs(name, before, after):
+def test_no_pickle_runs_code_of_the_program_s_classes(name, before, after):
     one = b"c" + __name__.encode() + b"\n" + name.encode() + b"\n"
     with contextlib.suppress(UntrustedResult):
         read_untrusted(b"\x80\x03" + b"".join(before) + one + b"".join(after) + b".")

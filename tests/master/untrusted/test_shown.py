@@ -81,7 +81,7 @@ class Rows(Exception):
         return f"{len(self.rows)} wrong rows"
 
 
-def test_honest_exceptions_may_have_much_in_them() -> None:
+def test_honest_exceptions_may_hold_large_values() -> None:
     rows: list[object] = [(each % 100, 1) for each in range(100_000)]
     assert read_untrusted(worker_values.dumps(Rows(rows))).rows == rows
     rows.append(rows)

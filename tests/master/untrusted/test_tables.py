@@ -217,7 +217,7 @@ ATTACKS = {
 
 
 @pytest.mark.parametrize("name", ATTACKS)
-def test_a_form_of_nonsense_is_refused(name):
+def test_a_form_with_invalid_parts_is_refused(name):
     with pytest.raises(UntrustedResult):
         read_untrusted(ATTACKS[name])
 
@@ -255,7 +255,7 @@ def nested(depth):
     return values.dumps(value)
 
 
-def test_arrays_in_arrays_have_an_end():
+def test_deeply_nested_arrays_are_refused():
     assert read_untrusted(nested(40)).shape == (1,)
     with pytest.raises(UntrustedResult, match="in each other"):
         read_untrusted(nested(60))

@@ -92,7 +92,7 @@ def test_arrays_and_scalars_of_numpy_come_back_as_they_were() -> None:
         assert one is other
 
 
-def test_what_is_one_object_stays_one() -> None:
+def test_shared_objects_stay_shared() -> None:
     inner = Plain([])
     inner.x = [inner, inner]
     found = read_untrusted(pickle.dumps(inner), [Plain])

@@ -21,8 +21,12 @@ from pymw.results.untrusted.refusals import Tolerant, advice, listed
 def reader(allow: Iterable[type | str] = (), limits: Limits = LIMITS) -> Callable[[bytes], Any]:
     """Make a function that returns the value of a stranger's pickle, or raises UntrustedResult.
 
-    allow: classes whose instances may be built, and names of libraries, such as "xarray". Raises TypeError if
-    one of them cannot be.
+    Args:
+        allow: Classes whose instances may be built, and names of libraries, such as "xarray".
+        limits: What one pickle may cost.
+
+    Raises:
+        TypeError: A class or library cannot be allowed.
     """
     classes = Classes(allow)
 
@@ -41,7 +45,11 @@ def reader(allow: Iterable[type | str] = (), limits: Limits = LIMITS) -> Callabl
 
 
 def _explained(refused: UntrustedResult, classes: Classes, limits: Limits) -> UntrustedResult:
-    """Say all that a refused pickle asks for, and how to get it. Of an exception, keep what can be read."""
+    """Return a refusal that names all missing classes, and how to allow them.
+
+    The first reading stops at the first one, so the pickle is read again with stand-ins. If it holds an
+    exception, the readable part of that is kept.
+    """
     reader = Tolerant(refused.data, classes, limits)
     try:
         value = reader.read()

@@ -96,7 +96,11 @@ def _arguments(made: Any) -> tuple[str, dict[Any, Any]]:
 def complete(
     fill: Function, made: Any, state: Any, budget: Budget, split: Function = lambda own: own
 ) -> None:
-    """Let a description complete an instance. split: takes its part from a state. Raises UntrustedResult."""
+    """Let a description set an instance's state, and check that no part is lost. Raises UntrustedResult.
+
+    Args:
+        split: Extracts the description's part from a whole state, such as that of an array's subclass.
+    """
 
     def own() -> Iterator[Any]:
         attributes = states.attributes(made)  # mostly enough, and found without running anything
@@ -115,7 +119,7 @@ def complete(
 
 
 def _parts(state: Any, by_name: bool) -> dict[Any, Any]:
-    """Return the parts of a state. by_name: whether they are those of the dictionaries in a tuple."""
+    """Return the parts of a state by name or position. With `by_name`, a tuple's dictionaries are merged."""
     if type(state) not in (tuple, list):
         return dict(state) if type(state) is dict else {} if state is None else {0: state}
     if by_name:
@@ -124,7 +128,7 @@ def _parts(state: Any, by_name: bool) -> dict[Any, Any]:
 
 
 def _compare(function: Function, name: str, sent: dict[Any, Any], own: Iterable[Any], budget: Budget) -> None:
-    """Raise UntrustedResult for a part that was sent, and is in none of the object's own tables of parts."""
+    """Raise UntrustedResult if a part that was sent is in none of the new object's tables, `own`."""
     missing = [key for key in sent if key not in getattr(function, "rebuilt", ())]
     tables = iter(own)
     difference: Function = _Comparison(budget).difference
@@ -135,14 +139,14 @@ def _compare(function: Function, name: str, sent: dict[Any, Any], own: Iterable[
 
 
 def _pay(name: str, args: tuple[Any, ...], budget: Budget) -> None:
-    """Count what a description will build, before it does."""
+    """Charge the memory that a description will use, before it allocates any."""
     if cost := libraries.cost(name, *args):
         budget.take(cost)
         budget.spend(cost // _COPIED)
 
 
 def check_set(made: Any, method: str) -> None:
-    """Raise UntrustedResult if an instance lacks an attribute that a method sets, which is not called."""
+    """Raise UntrustedResult if an instance lacks an attribute that the skipped `method` would have set."""
     if (wanted := set_by(type(made), method)) and (missing := wanted - states.attributes(made).keys()):
         raise refusal(
             name_of(type(made)), f"with {min(missing)}, which only its {method} computes", checked=True

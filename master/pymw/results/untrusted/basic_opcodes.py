@@ -27,7 +27,7 @@ _DISTANT_ENTRY = 150  # bytes of memory for an entry of the memo that does not f
 
 
 class BasicOpcodes:
-    """Reads one pickle. data: its bytes. budget: what it may cost. hashing: fills its dicts and sets."""
+    """The stack and memo for one pickle, with a method for each opcode of plain data."""
 
     def __init__(self, data: bytes, budget: Budget, hashing: Hashing) -> None:
         self._data = data
@@ -226,14 +226,14 @@ class BasicOpcodes:
         return to_tuple(items)
 
     def _marked(self) -> list[Any]:
-        """Take what lies above the last mark."""
+        """Pop the entries above the last mark."""
         start = self._marks.pop()
         items = self._stack[start:]
         del self._stack[start:]
         return items
 
     def _items(self) -> list[Any]:
-        """Take what lies above the last mark, for a container."""
+        """Pop the entries above the last mark, and turn placeholders among them into values."""
         items = self._marked()
         if self._has_names and not PLACEHOLDERS.isdisjoint(map(type, items)):
             return [self._to_value(item) for item in items]

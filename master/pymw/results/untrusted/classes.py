@@ -227,7 +227,7 @@ def _fields(cls: type) -> frozenset[str]:
 
 
 def _enum_member(cls: type[enum.Enum], args: tuple[Any, ...]) -> Any:
-    """The member of this value, or several flags together."""
+    """Return the member with this value, or a combination of flags."""
     value = args[0] if len(args) == 1 else None
     if type(value) in ATOMS or (type(value) is tuple and ATOMS.issuperset(map(type, value))):
         for member in static(cls, "_member_map_").values():
@@ -279,7 +279,7 @@ def can_be_completed(cls: type) -> bool:
 
 
 def _built_in_base(cls: type) -> type:
-    """The built-in class that decides how instances look in memory. Raises TypeError for one of no use."""
+    """Return the built-in base that fixes the layout of instances. Raises TypeError if it is unsupported."""
     if libraries.new(cls) is not None:
         return object
     base: Any = raised.built_in(cls)

@@ -96,7 +96,7 @@ class Hashing:
         return True
 
     def _with_known(self, pairs: Iterable[tuple[Any, Any]]) -> Iterable[tuple[Any, Any]]:
-        """Put one object in the place of all equal long texts, which is hashed only once."""
+        """Intern long keys, so that a dictionary finds them by identity and need not compare them."""
         for key, value in pairs:
             if len(key) < _LONG:
                 yield key, value
@@ -120,7 +120,7 @@ class Hashing:
                 raise too_much("keys whose hashes collide")
 
     def _check(self, keys: list[Any]) -> None:
-        """Spend what it costs to hash the keys, shared parts each time that they are met."""
+        """Charge for hashing keys. Python does not cache a tuple's hash, so shared parts count each time."""
         # Level by level, so that most of the work is done in C.
         for _ in range(self._budget.limits.depth + 1):
             kinds = {kind for kind in set(map(type, keys)) if self._check_key(kind)} - ATOMS
@@ -131,6 +131,6 @@ class Hashing:
         raise too_much(f"more than {self._budget.limits.depth} containers in each other")
 
     def _parts(self, keys: Iterable[Any]) -> list[Any]:
-        """Return what keys contain, but no more than the next level can pay for."""
+        """Return the keys' contents, cut off just beyond what the budget allows."""
         most = self._budget.work // OBJECT + 1
         return list(islice(chain.from_iterable(map(self._children, keys)), most))

@@ -49,7 +49,7 @@ _ATTRIBUTE = 100
 
 
 class Interpreter(BasicOpcodes):
-    """Reads one pickle. classes: whose instances may be built. limits: what it may cost."""
+    """Reads one pickle within `limits`, and builds only instances that `classes` admits."""
 
     def __init__(self, data: bytes, classes: Classes, limits: Limits) -> None:
         budget = Budget(len(data), limits)
@@ -87,7 +87,7 @@ class Interpreter(BasicOpcodes):
         return self._to_value(self._stack.pop())
 
     def _shown_in(self, value: Any) -> Iterable[Any]:
-        """The values that a value's text contains, as far as its class may show them."""
+        """Return the parts of a value that its str() or repr() may print."""
         kind = type(value)
         if issubclass(kind, BaseException):
             if any(type(static(kind, name)) is FunctionType for name in ("__str__", "__repr__")):
@@ -221,7 +221,7 @@ class Interpreter(BasicOpcodes):
         return tuple((self._find(each.key) or each) if isinstance(each, Name) else each for each in args)
 
     def _pay(self, args: tuple[Any, ...]) -> None:
-        """Count an instance, which may have copies of its arguments in it."""
+        """Charge the budget for an instance, which may copy its arguments."""
         size = sum(map(size_of, args))
         self._budget.spend(size)
         self._budget.take(_INSTANCE + size)

@@ -49,7 +49,7 @@ _ENTRY = 80  # bytes of memory for a place in a dictionary or set, while it grow
 
 
 class Budget:
-    """What is left of the limits for one pickle. objects: how many were counted one by one."""
+    """What is left of the limits for one pickle. `objects` counts the calls of `take`."""
 
     def __init__(self, size: int, limits: Limits) -> None:
         if size > limits.bytes:

@@ -158,7 +158,7 @@ class Arrays:
     def _structure(
         self, names: Any, formats: Any, offsets: Any, size: Any, aligned: bool, titles: Any = ()
     ) -> Any:
-        """Make a dtype with fields from parts that may be anything."""
+        """Make a structured dtype from unchecked parts."""
         if not 0 < len(names) <= _MAX_FIELDS or not {str}.issuperset(map(type, names)):
             raise ValueError("invalid names of fields")
         if not {str, type(None)}.issuperset(map(type, titles)):
@@ -189,7 +189,7 @@ class Arrays:
         return self._known(numpy.dtype((inner, shape)), [inner]) if shape else inner
 
     def _known(self, dtype: Any, parts: list[Any]) -> Any:
-        """Note a dtype that has others in it. Raises UntrustedResult if there are too many."""
+        """Record a nested dtype's depth and number of fields. Raises UntrustedResult beyond the limits."""
         known = [self._structures.get(id(part), (None, 0, 1)) for part in parts]
         depth = 1 + max(depth for _, depth, _ in known)
         fields = sum(fields for _, _, fields in known)
@@ -393,7 +393,7 @@ def _unit(metadata: Any) -> str:
 
 
 def _checked_shape(shape: Any) -> Shape:
-    """Return the shape. Raises ValueError if it is something else, or would explode when it is shown."""
+    """Return the shape. Raises ValueError if it is invalid, or has millions of empty rows."""
     if type(shape) is not tuple or not {int}.issuperset(map(type, shape)) or len(shape) > _MAX_DIMENSIONS:
         raise ValueError("invalid shape")
     if not all(0 <= length < 1 << 62 for length in shape):

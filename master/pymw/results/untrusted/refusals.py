@@ -30,7 +30,7 @@ class Tolerant(StandInReader):
         self._contents = contents_with(lambda cls: cls is StandIn or self._classes.has(cls))
 
     def _refused(self, error: Exception, called: Any, args: Iterable[Any]) -> StandIn:
-        """Return what stands for an object. Raises the error if it is about something other than a name."""
+        """Record a refusal and return a stand-in. Raises the error if it is about damage or a limit."""
         asked = getattr(error, "asked", "")
         given = [self._to_value(each, "") for each in args] if isinstance(args, tuple) else []
         if isinstance(error, UntrustedResult) and not asked:
@@ -94,7 +94,7 @@ class Tolerant(StandInReader):
 
 
 def advice(missing: Iterable[str]) -> str:
-    """Say what to write to get all of these; or which of them nothing allows."""
+    """Return the allow= that admits all of these names, or say why there is none."""
     allowed: dict[str, None] = {}
     imports: dict[str, None] = {}
     hopeless = []

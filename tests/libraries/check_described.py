@@ -349,6 +349,7 @@ def of_sympy():
     yield from (x + sympy.O(x**2), sympy.Min(x, 2))
     a, b = sympy.symbols("a b")
     assert read_untrusted(values.dumps(sympy.Equivalent(a, b))) == sympy.Equivalent(a, b)
+    yield from (a >> b, sympy.Function("f")(x), sympy.Basic.__new__(sympy.Add, 3 * x, sympy.Integer(5)))
     yield from (sympy.CRootOf(x**5 - x + 1, 1), sympy.Dict({x: 1}), sympy.Equivalent(a, b), a ^ b)
     from sympy.physics import units, vector
 

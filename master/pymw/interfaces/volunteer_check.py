@@ -45,6 +45,7 @@ class StateComparison(states.Comparison):
 
     * EXCEPTIONS, properties that keep their value in an attribute of their name, and what cannot be pickled;
     * what is behind the missing values of pandas and polars, and the latter's hints such as "is sorted";
+    * sympy's `nargs` and `is_commutative` with their usual values, which only some constructors store;
     * unyt's registry, which is the program's own;
     * by which method rdkit has found the rings of a molecule.
     """
@@ -76,7 +77,7 @@ class StateComparison(states.Comparison):
         }
 
         def kept(named: Iterable[tuple[Any, Any]]) -> dict[Any, Any]:
-            return {key: part for key, part in named if key not in left_out and not _is_lazy(cls, key)}
+            return {key: part for key, part in named if key not in left_out and _counts(cls, key, part)}
 
         if type(state := parts.get("state")) in (dict, tuple):
             state = kept(state.items() if type(state) is dict else enumerate(state)) or None
@@ -88,9 +89,11 @@ class StateComparison(states.Comparison):
         return None if names is None else ".".join(str(name) for name in ["value", *names] if name != "")
 
 
-def _is_lazy(cls: type, name: Any) -> bool:
+def _counts(cls: type, name: Any, part: Any) -> bool:
+    if name in ("nargs", "is_commutative") and "sympy.core.basic" in (b.__module__ for b in cls.__mro__):
+        return part is not True and not (name == "nargs" and part == getattr(cls, name, None))
     kind = type(getattr(cls, name, None)).__name__ if type(name) is str else ""
-    return kind in ("cached_property", "lazyproperty", "CachedProperty")
+    return kind not in ("cached_property", "lazyproperty", "CachedProperty")
 
 
 def _of_pandas(value: Any, pandas: Any) -> dict[str, Any] | None:

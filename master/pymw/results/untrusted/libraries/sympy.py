@@ -31,7 +31,6 @@ from pymw.results.untrusted.program_classes import static
 _HEXADECIMAL = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
 _MAX_EXPONENT = 1 << 24  # exponent and precision of a number, which is shown with that many digits
 _MOST_BITS, _MOST_DIMENSIONS = 20_000, 64
-_WITHOUT_NARGS = (sympy.Piecewise, sympy.Min, sympy.Max)  # their constructors skip that of Application
 _HIGHEST_DEGREE = 10_000  # of a polynomial, which is a list with an entry for each power
 
 
@@ -106,7 +105,7 @@ def _complete(made: Any, parts: tuple[Any, ...]) -> None:
         setattr(made, "_ndim" if "_ndim" in set_by(cls, "__new__") else "_rank", len(shape))
     elif type(static(cls, "is_commutative")) is MemberDescriptorType:
         made.is_commutative = fuzzy_and(part.is_commutative for part in parts if isinstance(part, sympy.Expr))
-    if isinstance(made, Application) and not isinstance(made, _WITHOUT_NARGS):
+    if isinstance(made, Application) and not isinstance(made, sympy.Piecewise):
         made.nargs = cls.nargs
 
 

@@ -31,7 +31,8 @@ BUILDS = {
     )
 }
 _FOR_BROWSERS = folder_name(BROWSER, WASI)
-_OPTIONS = {**BUILDS, _FOR_BROWSERS: ("--platform", BROWSER, "--runtime", WASI)}
+# With numpy from the start: it is stored, so it only costs browsers a larger download.
+_OPTIONS = {**BUILDS, _FOR_BROWSERS: ("--platform", BROWSER, "--runtime", WASI, "--package", "numpy")}
 COMMAND = (sys.executable, "-c", "from pymw_packager import usual; usual.main()")
 # Compressing as usual would keep the first volunteers waiting for longer than all other steps together.
 QUICK_LEVEL = 12

@@ -1,14 +1,11 @@
 """`pymw project serve` builds app versions for a project that has none, and starts with faulty ones."""
 
-import io
 import re
 import shutil
 import sys
 from pathlib import Path
 
-import httpx
 import pytest
-import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.cli import project_serve
@@ -37,24 +34,6 @@ def test_volunteers_are_taken_as_soon_as_the_first_is_built(tmp_path: Path) -> N
     assert f"building the app version for {LINUX} (1 of" in server.log.read_text()
     assert "compiling the library" in server.log.read_text()
     assert LINUX not in usual.missing(apps, has_versions=True)
-
-
-def test_one_command_builds_for_browsers_and_prints_their_address(tmp_path: Path) -> None:
-    port = free_port()
-    page = f"http://127.0.0.1:{port}/pymw/browser/"
-    create = ["create", str(tmp_path / "lab"), "--url", page.removesuffix("browser/")]
-    assert main(["project", *create, "--description", 'Floods & "rain"']) == 0
-    server = Server(tmp_path / "lab", port, "--browser", builds=True)
-    server.start()
-    try:
-        assert "Floods &amp; &#34;rain&#34;" in httpx.get(page, trust_env=False).text
-    finally:
-        assert server.stop() == 0
-    (version,) = Layout(server.folder).apps.glob("pymw/*/*")
-    assert version.name == "wasm32-browser__wasi" and launcher_config.of_app_version(version).trust
-    code = io.StringIO()
-    segno.make_qr(page).terminal(code, compact=True)
-    assert f"{code.getvalue()}\nvolunteers open {page}" in server.log.read_text(encoding="utf-8")
 
 
 def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(

@@ -68,7 +68,7 @@ def test_the_wheel_carries_the_programs_of_every_platform(wheel: Path) -> None:
 
 
 def test_it_finds_the_built_wasi_runtime(installed: Path, environment: dict[str, str]) -> None:
-    code = "from pymw_packager.wasi import built; print(built.MODULE.is_file())"
+    code = "from pymw_packager.wasi import built; print(built.stored(built.MODULE).is_file())"
     assert run([installed / "python", "-c", code], **environment) == "True\n"
 
 

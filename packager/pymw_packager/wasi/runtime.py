@@ -24,7 +24,7 @@ from pymw_packager.interpreters import runtime
 from pymw_packager.names import content_name
 from pymw_packager.payload import Payload
 from pymw_packager.progress import Progress
-from pymw_packager.wasi import built, library, licences, module, native
+from pymw_packager.wasi import built, library, licences, native
 from pymw_packager.wasi.facts import LIBRARY, PROGRAM
 
 SUMS = "SHA256SUMS"
@@ -52,11 +52,11 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
         progress: shows the steps.
     """
     require(platform)
-    wasm = module.build(packages, progress) if packages else built.unpacked()
+    wasm = built.unpacked(packages)
     files = [
         built.program(platform, wasm) or native.build(platform, wasm, progress),
-        built.standard_library(wasm) or library.build(wasm, packages, progress),
-        licences.build(packages, progress) if packages else built.LICENCES,
+        built.standard_library(packages) or library.build(wasm, packages, progress),
+        built.LICENCES,
     ]
     digests = [sha256_of(file) for file in files]
     place = cache.folder(f"{cache.BUILT}/runtimes") / cache.digest(digests)

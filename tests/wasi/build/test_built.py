@@ -1,25 +1,32 @@
-"""The repository has the module and the program that its sources make."""
+"""The repository has the modules, the libraries and the program that its sources make."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 from pymw_packager.errors import FormatError
 from pymw_packager.progress import Progress
 from pymw_packager.wasi import built, library, licences, module, native
+from pymw_packager.wasi.facts import PACKAGES
 from pymw_platforms import load
 
 from tests.bench.soak import SOAKING
 
+each_variant = pytest.mark.parametrize("packages", built.VARIANTS, ids=["plain", *PACKAGES])
+
 
 @pytest.mark.soak
-@pytest.mark.only_if(SOAKING or not built.is_current(), reason="else these sources have made it")
+@pytest.mark.timeout(3600)
+@each_variant
 def test_the_sources_make_the_same_module_and_licences_in_another_cache(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    packages: tuple[str, ...], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    module.compiled((), Progress(), tmp_path / "pymw.wasm")
-    assert built.unpacked().read_bytes() == (tmp_path / "pymw.wasm").read_bytes(), "run make programs"
-    assert built.LICENCES.read_bytes() == licences.build((), Progress()).read_bytes()
+    assert built.is_current(packages), "run make programs"
+    if SOAKING:
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+        module.compiled(packages, Progress(), tmp_path / "made")
+        assert built.unpacked(packages).read_bytes() == (tmp_path / "made").read_bytes(), "run make programs"
+        assert built.LICENCES.read_bytes() == licences.build(PACKAGES, Progress()).read_bytes()
 
 
 @pytest.mark.soak
@@ -33,18 +40,20 @@ def test_the_sources_make_the_same_program(tmp_path: Path) -> None:
 
 
 @pytest.mark.soak
-def test_the_sources_make_the_same_library() -> None:
-    kept = built.standard_library(built.unpacked())
+@each_variant
+def test_the_sources_make_the_same_library(packages: tuple[str, ...]) -> None:
+    kept = built.standard_library(packages)
     assert kept is not None, "run make programs"
     if SOAKING:
-        made = library.build(built.unpacked(), (), Progress())
+        made = library.build(built.unpacked(packages), packages, Progress())
         assert kept.read_bytes() == made.read_bytes(), "run make programs"
 
 
-def test_a_damaged_module_is_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    content = bytearray(built.MODULE.read_bytes())
+def test_a_damaged_module_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    copy = Path(shutil.copy(built.stored(built.MODULE), tmp_path))
+    content = bytearray(copy.read_bytes())
     content[1000] ^= 1
-    monkeypatch.setattr(built, "MODULE", tmp_path / "pymw.wasm.zst")
-    built.MODULE.write_bytes(content)
+    copy.write_bytes(content)
+    monkeypatch.setattr(built, "FOLDER", tmp_path)
     with pytest.raises(FormatError, match="is damaged; install PyMW again"):
         built.unpacked()

@@ -1,5 +1,6 @@
 """Browsers take part in a project by its page: they are clients like any other."""
 
+import io
 import random
 import shutil
 import subprocess
@@ -13,12 +14,13 @@ from typing import Any
 import httpx
 import pymw
 import pytest
+import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
 from pymw.cli.main import main
 from pymw.interfaces.boinc import BOINCInterface
-from pymw_packager import task_keys
+from pymw_packager import launcher_config, task_keys
 from pymw_packager.client_process import free_port
 from pymw_platforms import BROWSER
 
@@ -348,9 +350,31 @@ def solve(size: int) -> tuple[float, bytes]:
     return float(solution.sum()), solution.tobytes()
 
 
+def test_one_command_lets_browsers_compute_with_numpy(browser: Browser, tmp_path: Path) -> None:
+    port, folder = free_port(), tmp_path / "lab"
+    page = f"http://127.0.0.1:{port}/pymw/browser/"
+    create = ["create", str(folder), "--url", page.removesuffix("browser/")]
+    assert main(["project", *create, "--description", 'Floods & "rain"']) == 0
+    server = Server(folder, port, "--browser", builds=True)
+    server.start()
+    try:
+        with pymw.Master("boinc", project=folder, runtime="wasi") as master:
+            future = master.submit(solve, 20)
+            browser.open(page)
+            browser.sees('Floods & "rain"')
+            browser.script(JOIN)
+            assert future.result(SECONDS)[0] == pytest.approx(solve(20)[0])
+    finally:
+        assert server.stop() == 0
+    (version,) = Layout(folder).apps.glob("pymw/*/*")
+    assert version.name == "wasm32-browser__wasi" and launcher_config.of_app_version(version).trust
+    code = io.StringIO()
+    segno.make_qr(page).terminal(code, compact=True)
+    assert f"{code.getvalue()}\nvolunteers open {page}" in server.log.read_text(encoding="utf-8")
+
+
 @pytest.mark.soak
-@pytest.mark.timeout(3600)
-@pytest.mark.only_if(SOAKING, reason="building numpy takes many minutes")
+@pytest.mark.only_if(SOAKING, reason="two more browsers are started")
 def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_path: Path) -> None:
     version = packages.get(BROWSER, "none", runtime="wasi", runtime_packages=("numpy",))
     with opened(tmp_path, packages, version=version) as lab, chromium() as one, firefox() as other:

@@ -59,6 +59,7 @@ class CodeBundle:
         sends_installed: See Modules.
         stored: The large data that the function refers to.
         speaks_of: The packages that its pickle names, or that it imports when it is called.
+        function: The function itself.
         for_settings: What the program's settings import, by package.
         without_arguments: The function's own bundle, if this one also has large arguments.
         program: What was pickled.
@@ -77,6 +78,7 @@ class CodeBundle:
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
+    function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
     for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
     program: Program | None = field(default=None, repr=False, compare=False)
@@ -84,7 +86,7 @@ class CodeBundle:
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the objects of the program."""
-        return {**vars(self), "program": None, "settings": ()}
+        return {**vars(self), "function": None, "program": None, "settings": ()}
 
     @cached_property
     def key(self) -> bytes:
@@ -174,16 +176,26 @@ class CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
         return replace(self, data=task_keys.sign(self.data, key))
 
-    def arguments_file(self, task: str, pickle: bytes, run: str = "", **options: Any) -> bytes:
+    def arguments_file(
+        self,
+        task: str,
+        pickle: bytes,
+        run: str = "",
+        compress: bool = False,
+        network: bool = False,
+        agreement: str = "",
+        live: arguments.Live | None = None,
+        outputs: tuple[str, ...] = (),
+        most: int | None = None,
+        timeout: float | None = None,
+        gpu: tuple[str, int] | None = None,
+    ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
-        Args:
-            task: The master's name of the task.
-            pickle: The pickle of `pack`.
-            run: The name of the task's run.
-            options: Those of pymw_worker.arguments.pack.
+        The arguments are those of pymw_worker.arguments.pack.
         """
-        return bytes(arguments.pack(self.digest, task, pickle, run, **options))
+        options = run, compress, network, agreement, live, outputs, most, timeout, gpu
+        return bytes(arguments.pack(self.digest, task, pickle, *options))
 
     def arguments(
         self, task: str, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None
@@ -274,6 +286,7 @@ def pickled(
         sends_installed=sends_installed,
         stored=stored,
         speaks_of=packages,
+        function=function,
         program=program,
         settings=matter,
         for_settings=packed.imports,

@@ -210,9 +210,9 @@ def test_arrays_that_were_used_once_make_room_for_others():
 def test_tasks_may_keep_more_arrays_than_a_process_can_map():
     with storing(Store(str)):
         data, _ = pickling.dumps(np.ones(SIZE))
-    kept = [pickle.loads(data) for _ in range(mapped_data._MOST_MAPPINGS + 1)]
+    kept = [pickle.loads(data) for _ in range(mapped_data._MAX_MAPPINGS + 1)]
     kept[-1][0] = 2
-    assert kept[-1].sum() == SIZE + 1 and len(mapped_data._mappings) == mapped_data._MOST_MAPPINGS
+    assert kept[-1].sum() == SIZE + 1 and len(mapped_data._mappings) == mapped_data._MAX_MAPPINGS
 
 
 def test_two_views_of_the_same_data_become_two_arrays():

@@ -65,7 +65,7 @@ def test_many_different_arguments_do_not_get_a_bundle_each(code):
     shared = SharedArguments()
     calls = [code.pack((bytes([number]) * LEAST,)).pickle for number in range(12)]
     bundles = [shared.moved(code, call)[0] for call in calls + calls]
-    assert len({one.digest for one in bundles}) == 1 + shared_arguments._MOST_BUNDLES
+    assert len({one.digest for one in bundles}) == 1 + shared_arguments._MAX_BUNDLES
 
 
 def changed(array, number):

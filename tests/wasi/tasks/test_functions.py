@@ -99,7 +99,7 @@ def test_arguments_may_need_numpy() -> None:
 def test_each_call_of_a_map_moves_the_progress(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(names.SLOT_VARIABLE, str(tmp_path))
     monkeypatch.setattr(reporting, "sys", SimpleNamespace(platform="wasi"))
-    monkeypatch.setattr(reporting, "reports", mock.Mock())
+    monkeypatch.setattr(reporting, "reports", mock.Mock(host=lambda: None))
     monkeypatch.setattr(reporting, "_part", [0, 1])
     monkeypatch.setattr(reporting, "_last_write", [None])
     for number in range(4):

@@ -30,7 +30,10 @@ def whole(name: str, value: Any, least: int | None = 1) -> int:
 def number(name: str, value: Any, what: str = "a number") -> float:
     """Return a number other than nan.
 
-    Raises TypeError or ValueError. what: describes a valid value, for the message.
+    Raises TypeError or ValueError.
+
+    Args:
+        what: describes a valid value, for the message.
     """
     comparable: Any = value  # Real does not promise comparisons
     if not isinstance(value, Real) or isinstance(value, bool):

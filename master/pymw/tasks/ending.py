@@ -25,13 +25,19 @@ STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 class Ending:
     """How an attempt at a task ended.
 
-    status: one of STATUSES. data: pickle of the value (VALUE) or of the exception (EXCEPTION, None if it
-    could not be pickled). type, message: name and text of the exception, or the reason in one sentence.
-    traceback: the worker's. stdout, stderr: the end of the task's output. facts: everything else in the
-    worker's log (docs/formats.md). started, finished: unix times, None if the worker did not report them.
-    value, error: the value (with data None) or the exception itself, where an interface in this process has
-    it. elapsed: the task's run time in seconds, if `facts` lacks it or has a client's. records: the task's
-    reports (pymw_worker/reports.py). files: paths of the output files by their names in the task's folder.
+    Attributes:
+        status: one of STATUSES.
+        data: pickle of the value (VALUE) or of the exception (EXCEPTION, None if it could not be pickled).
+        type, message: name and text of the exception, or the reason in one sentence.
+        traceback: the worker's.
+        stdout, stderr: the end of the task's output.
+        facts: everything else in the worker's log (docs/formats.md).
+        started, finished: unix times, None if the worker did not report them.
+        value, error: the value (with data None) or the exception itself, where an interface in this process
+            has it.
+        elapsed: the task's run time in seconds, if `facts` lacks it or has a client's.
+        records: the task's reports (pymw_worker/reports.py).
+        files: paths of the output files by their names in the task's folder.
     """
 
     status: str

@@ -26,12 +26,12 @@ def relative_name(path: str) -> str | None:
 
 
 def is_short(name: str, path: str) -> bool:
-    """Return whether a file is sent under the last part of its path, as those of a list are."""
+    """Return whether a file is sent under its base name, as files in a list are."""
     return name == Path(path).name
 
 
 def without_collisions(files: list[tuple[str, str]]) -> tuple[tuple[str, str], ...]:
-    """Return pairs of name and path, with the whole path in the place of a short name that another has."""
+    """Return pairs of name and path. Files that would share a base name are named by their whole paths."""
     last = dict(files)
     below: dict[str, list[str]] = {}  # the relative paths of all files, by their first part
     for name, path in files if len(files) > 1 else ():

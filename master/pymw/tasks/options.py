@@ -50,7 +50,7 @@ def _functions(name: str, value: Any) -> tuple[Callable[..., Any], ...]:
 
 
 def _files(name: str, value: Any) -> tuple[tuple[str, str], ...]:
-    """Return pairs of the name in the task's folder and the path here."""
+    """Return pairs of a file's name in the task's folder and its path on this computer."""
     if isinstance(value, Mapping):
         value = tuple(value.items())
     pairs = []
@@ -79,7 +79,7 @@ def _outputs(name: str, value: Any) -> tuple[str, ...]:
 
 
 def _several(name: str, value: Any, what: str, *kinds: Any) -> tuple[Any, ...]:
-    """Return the values of an option that takes one or several of these kinds."""
+    """Return the values of an option that accepts either one value or several."""
     if isinstance(value, kinds) and not isinstance(value, tuple):
         return (value,)
     values = tuple(value) if isinstance(value, Iterable) else (value,)
@@ -138,7 +138,7 @@ def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> Non
 
 
 def _option(default: Any, check: Callable[[str, Any], Any]) -> Any:
-    """Return a field of Options. check: returns what is kept of a value, and raises what is wrong with it."""
+    """Return a field of Options whose values `check` validates and normalizes."""
     return dataclasses.field(default=default, metadata={"check": check})
 
 
@@ -242,7 +242,7 @@ class Options:
         return (self.gpu, self.gpu_memory or 0) if self.gpu else None
 
     def to_keep(self) -> dict[str, Any]:
-        """Return what `from_kept` makes these options of, for a file; without what the code bundle has."""
+        """Return the options for a run's file, except those in the code bundle. `from_kept` reads them."""
         values = {name: getattr(self, name) for name in _CHECKS if name not in _OF_CODE}
         if self.agreement is not None:
             values["agreement"] = agreement.to_text(self.agreement) or agreement.kind_of(self.agreement)
@@ -254,14 +254,14 @@ class Options:
 
     @staticmethod
     def from_kept(values: Mapping[str, Any]) -> Options:
-        """Return the options that `to_keep` has written; a function for the agreement is not among them."""
+        """Read what `to_keep` has returned. An agreement that was a function is lost."""
         kept = values.get("agreement")
         if kept is None or kept == agreement.FUNCTION:
             return Options().changed(**{**values, "agreement": None})
         return Options().changed(**{**values, "agreement": agreement.from_text(kept) or kept})
 
     def changed(self, **changes: Any) -> Options:
-        """These options with some of them changed. Raises TypeError, also for an unknown name; ValueError."""
+        """Return a copy with some options changed. Raises TypeError (also for unknown names), ValueError."""
         unknown = sorted(changes.keys() - _CHECKS.keys())
         if unknown:
             similar = difflib.get_close_matches(unknown[0], [*_CHECKS, *_OF_MASTER], 1)

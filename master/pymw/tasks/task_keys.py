@@ -34,7 +34,13 @@ _SIGNED_KINDS = (bundle.KIND, arguments.KIND)
 
 @dataclass(frozen=True)
 class PublicKey:
-    """A public key. name: the file's, without suffix. public: 32 bytes. path: of the file."""
+    """A public key.
+
+    Attributes:
+        name: the file's, without suffix.
+        public: 32 bytes.
+        path: of the file.
+    """
 
     name: str
     public: bytes
@@ -52,7 +58,11 @@ class PublicKey:
 
 
 class TaskKey:
-    """A key that can sign. public: 32 bytes."""
+    """A key that can sign.
+
+    Attributes:
+        public: 32 bytes.
+    """
 
     def __init__(self, secret: Ed25519PrivateKey) -> None:
         self._secret = secret
@@ -81,8 +91,10 @@ def path_of(name: str = DEFAULT) -> Path:
 def create(path: Path | None = None, passphrase: str = "") -> PublicKey:
     """Create a key: `path`, which only its owner can read, and the public key beside it.
 
-    passphrase: encrypts the file; with "", anyone who gets the file can use the key. Raises KeyFileError if
-    the key exists already or cannot be written.
+    Raises KeyFileError if the key exists already or cannot be written.
+
+    Args:
+        passphrase: encrypts the file; with "", anyone who gets the file can use the key.
     """
     from cryptography.hazmat.primitives import serialization as form  # noqa: PLC0415  # slow to import
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey  # noqa: PLC0415
@@ -167,7 +179,11 @@ def all_public() -> Iterator[PublicKey]:
 
 
 class SigningKey(Protocol):
-    """A key that can sign. public: 32 bytes."""
+    """A key that can sign.
+
+    Attributes:
+        public: 32 bytes.
+    """
 
     @property
     def public(self) -> bytes: ...
@@ -179,8 +195,10 @@ class SigningKey(Protocol):
 def sign(data: bytes, key: SigningKey) -> bytes:
     """Return a code bundle or an arguments file with a signature added to the existing ones.
 
-    data: the container's bytes. Signing twice with the same key changes nothing. Raises KeyFileError for
-    other data.
+    Signing twice with the same key changes nothing. Raises KeyFileError for other data.
+
+    Args:
+        data: the container's bytes.
     """
     for kind in _SIGNED_KINDS:
         if data.startswith(b"PYMW %d %s\n" % (manifest.VERSION, kind.encode())):

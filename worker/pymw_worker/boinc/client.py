@@ -63,11 +63,14 @@ class NoClient(object):
 class Client(object):
     """A BOINC client, which is reached through shared memory.
 
-    previous_cpu, previous_elapsed: seconds that earlier runs of this job used, up to the last checkpoint.
-    alarm: a descriptor that becomes readable when there are requests, or None. reads_stderr: whether stderr
-    must say how the task ended. can_resume: whether an interrupted task may be started again in its slot.
-    grace: seconds that a task gets to end by itself. processors: how many the task may use; a part of one
-    counts as one. computer: its number in the project.
+    Attributes:
+        previous_cpu, previous_elapsed: seconds that earlier runs of this job used, up to the last checkpoint.
+        alarm: a descriptor that becomes readable when there are requests, or None.
+        reads_stderr: whether stderr must say how the task ended.
+        can_resume: whether an interrupted task may be started again in its slot.
+        grace: seconds that a task gets to end by itself.
+        processors: how many the task may use; a part of one counts as one.
+        computer: its number in the project.
     """
 
     alarm = None
@@ -111,8 +114,10 @@ class Client(object):
     def report(self, cpu, checkpoint_cpu, fraction):
         """Report the progress; return False if the client has not yet read the last report.
 
-        cpu, checkpoint_cpu: CPU seconds of all runs, and those up to the last checkpoint. When the second
-        changes, the client assumes that the job can be stopped now without loss. fraction: 0 to 1.
+        Args:
+            cpu, checkpoint_cpu: CPU seconds of all runs, and those up to the last checkpoint. When the second
+                changes, the client assumes that the job can be stopped now without loss.
+            fraction: 0 to 1.
         """
         if self._status is None:
             return True
@@ -127,8 +132,9 @@ class Client(object):
     def send(self, variety, message):
         """Let the client send a message to the project; return False if that failed.
 
-        message: elements of XML in ASCII, less than 256 KiB. The client moves the file away within a second
-        or two.
+        Args:
+            message: elements of XML in ASCII, less than 256 KiB. The client moves the file away within a
+                second or two.
         """
         if self._trickle_up is None or self._trickle_up.is_full():
             return False

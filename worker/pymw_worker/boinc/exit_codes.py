@@ -30,7 +30,7 @@ OF_STATUS = {
 
 
 def of(delivered):
-    """Return the exit code for an Outcome. A function that no computer can load is a result, too."""
+    """Return the exit code for an Outcome. A function that no computer can load counts as a success."""
     if delivered.status == outcome.UNLOADABLE and delivered.type == Unloadable.PROGRAM:
         return OK
     return OF_STATUS[delivered.status]

@@ -60,7 +60,7 @@ class Slot(object):
         return path
 
     def _is_in_project(self, link):
-        """Return whether a soft link leads to a plain file in this project, there or to be written."""
+        """Return whether a soft link leads to a plain file, or a future one, in the project's folder."""
         parts = link.split("/")
         if parts[:3] != ["..", "..", "projects"] or len(parts) < 5:
             return False
@@ -112,7 +112,10 @@ class Slot(object):
     def postpone(self, seconds, reason):
         """Tell the client to start the job again after `seconds` (at most 86400), not earlier.
 
-        reason: for the volunteer, one line. Without it the client ignores the file. Raises EnvironmentError.
+        Without it the client ignores the file. Raises EnvironmentError.
+
+        Args:
+            reason: for the volunteer, one line.
         """
         text = "%d\n%s\n" % (seconds, " ".join(reason.split()))
         durable.write_reserved(self.path(names.RESERVED), self.path(TEMPORARY_EXIT_FILE), to_bytes(text))

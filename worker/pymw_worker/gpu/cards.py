@@ -17,8 +17,11 @@ ADAPTER_VARIABLE = "PYMW_ADAPTER"  # the position of the task's card among wgpu'
 class Card(object):
     """A graphics card.
 
-    type, number: which one it is. memory: bytes, 0 if unknown. variables: those that make libraries choose it
-    besides the ones of `environment`. handle: the driver's object for it, in the process that has listed it.
+    Args:
+        type, number: which one it is.
+        memory: bytes, 0 if unknown.
+        variables: those that make libraries choose it besides the ones of `environment`.
+        handle: the driver's object for it, in the process that has listed it.
     """
 
     def __init__(self, type, number, memory=0, name="", driver="", variables=None, handle=None):
@@ -31,13 +34,13 @@ class Card(object):
         self.handle = handle
 
     def line(self):
-        """Return it as one line of ASCII, for `parse`."""
+        """Serialize the card as one line of ASCII, for `parse`."""
         parts = ["card", self.type, "%d" % self.number, "%d" % self.memory, self.name, self.driver]
         parts += ["%s=%s" % pair for pair in sorted(self.variables.items())]
         return " ".join([words.escape(part) for part in parts])
 
     def facts(self):
-        """Return what a task's log says about it."""
+        """Return the entries about this card for a task's log."""
         device = ("%s %d" % (self.type, self.number)).strip()
         return {"gpu": self.name, "gpu-driver": self.driver, "gpu-device": device}
 
@@ -64,10 +67,7 @@ def type_of(vendor):
 
 
 def of_client(data):
-    """Return the Card that a client has assigned, without its details; None if there is none.
-
-    data: the job's InitData.
-    """
+    """Return the Card that a job's InitData assigns, with only its type and number; None if there is none."""
     type, number = data.text("gpu_type"), data.integer("gpu_device_num", -1)
     if number < 0:
         return None
@@ -77,9 +77,10 @@ def of_client(data):
 
 
 def choose(found, wanted, is_narrowed=False):
-    """Return the one of the found Cards that has the type and number of another. Raises NoCard.
+    """Return the Card in `found` with the type and number of `wanted`. Raises NoCard.
 
-    is_narrowed: whether this process has the variables of `environment`.
+    Args:
+        is_narrowed: whether the variables of `environment` already hide other cards from this process.
     """
     same = [card for card in found if wanted.type in (card.type, DECLARED)]
     if wanted.type == DECLARED:
@@ -97,7 +98,8 @@ def choose(found, wanted, is_narrowed=False):
 def environment(card, inherited):
     """Return the variables that leave only this card to libraries which choose one by themselves.
 
-    inherited: the variables with which the card was listed. They may hide cards already.
+    Args:
+        inherited: the variables with which the card was listed. They may hide cards already.
     """
     variables = dict(card.variables)
     if card.type == DECLARED:

@@ -15,7 +15,7 @@ _LIBRARIES = {  # for Windows, macOS and the others
     cards.OPENCL: ("OpenCL.dll", "/System/Library/Frameworks/OpenCL.framework/OpenCL", "libOpenCL.so.1"),
     cards.CUDA: ("nvcuda.dll", "libcuda.dylib", "libcuda.so.1"),
 }
-_MOST = 64  # platforms, and devices of one
+_MAX_HANDLES = 64  # platforms, and devices of one
 
 # CL/cl.h
 _GPU, _ACCELERATOR, _ALL = 4, 8, 0xFFFFFFFF
@@ -48,14 +48,14 @@ def _text(buffer):
 
 def _handles(function, *values):
     """Return OpenCL's platforms or devices. It reports an error if there are none."""
-    handles, count = (ctypes.c_void_p * _MOST)(), ctypes.c_uint()
-    if function(*(values + (_MOST, handles, ctypes.byref(count)))):
+    handles, count = (ctypes.c_void_p * _MAX_HANDLES)(), ctypes.c_uint()
+    if function(*(values + (_MAX_HANDLES, handles, ctypes.byref(count)))):
         return []
     return [ctypes.c_void_p(handle) for handle in handles[: count.value]]
 
 
 def _info(function, handle, name, value=None):
-    """Return a text about an OpenCL object; with a ctypes `value`, a number of that type."""
+    """Query an OpenCL object for a text, or for a number if `value` is a ctypes object to hold it."""
     into = value is None and ctypes.create_string_buffer(1024) or value
     _call(function, handle, name, ctypes.c_size_t(ctypes.sizeof(into)), ctypes.byref(into), None)
     if value is None:
@@ -185,7 +185,7 @@ def try_out(kind, card):
 
 
 def _made(function, *values):
-    """Return what one of OpenCL's clCreate functions makes. Raises NoCard."""
+    """Call one of OpenCL's clCreate functions, and return the new object. Raises NoCard."""
     status = ctypes.c_int()
     function.restype = ctypes.c_void_p
     made = function(*(values + (ctypes.byref(status),)))

@@ -17,7 +17,7 @@ from pymw_worker import names, text
 from pymw_worker.errors import NoCard
 from pymw_worker.gpu import cards
 
-PATIENCE = 120  # seconds
+TIMEOUT = 120  # seconds
 
 _FAILED = "failed: "
 
@@ -25,8 +25,10 @@ _FAILED = "failed: "
 def run(kind, task=(), python=None):
     """Return this computer's Cards for OpenCL, WebGPU or CUDA. Raises NoCard.
 
-    task: a Card's line and the arguments of a task's process; then only this card is returned, after it has
-    worked in that task's sandbox. python: the program that runs the probe; None for this one.
+    Args:
+        task: a Card's line and the arguments of a task's process; then only this card is returned, after it
+            has worked in that task's sandbox.
+        python: the program that runs the probe; None for this one.
     """
     from pymw_worker.supervisor import process
 
@@ -67,9 +69,9 @@ def main():
 
 
 def _watch():
-    for _ in range(PATIENCE):  # in steps, so that the time of a suspension does not count
+    for _ in range(TIMEOUT):  # in steps, so that the time of a suspension does not count
         time.sleep(1)
-    _end(["%sthe driver has not answered for %d s" % (_FAILED, PATIENCE)])
+    _end(["%sthe driver has not answered for %d s" % (_FAILED, TIMEOUT)])
 
 
 def _end(lines):

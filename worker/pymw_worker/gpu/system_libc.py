@@ -19,9 +19,13 @@ _SCRIPT = "#!/bin/sh\nexec %s --argv0 %s --preload %s --library-path '$ORIGIN/..
 
 
 def write_starter(python, folder):
-    """Write a script that starts a Python in this way; return its path, or None if none is needed.
+    """Write a script that starts a Python with the system's C library; return its path, or None if unneeded.
 
-    python: the path of its program. folder: for the script. Raises EnvironmentError.
+    Raises EnvironmentError.
+
+    Args:
+        python: the path of its executable.
+        folder: a new folder for the script.
     """
     root = os.path.dirname(python)
     own, program = os.path.join(root, "lib", "ld.so"), os.path.join(root, "bin", "python")

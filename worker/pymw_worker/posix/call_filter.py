@@ -44,7 +44,8 @@ NO_NETWORK = errno.ENETUNREACH  # the error that a task gets when it creates a s
 def enter(network, gpu=False):
     """Filter the calls of this process and its future children; return whether the system supports that.
 
-    network, gpu: whether it may use the network, and graphics cards.
+    Args:
+        network, gpu: whether it may use the network, and graphics cards.
     """
     instructions = program(os.uname()[4], struct.calcsize("P") == 4, network, gpu)
     if not instructions:
@@ -82,7 +83,9 @@ def _is_arm(machine):
 def program(machine, is_32_bit, network, gpu=False):
     """Return the filter for a computer in the kernel's format; "" if this computer has none.
 
-    machine: as in os.uname. is_32_bit: whether this Python is.
+    Args:
+        machine: as in os.uname.
+        is_32_bit: whether this Python is.
     """
     if sys.byteorder != "little":
         return ""
@@ -126,6 +129,6 @@ def _of(architecture, network, gpu, no_socketcall=False):
 
 
 def _packed(rules):
-    """Return instructions as bytes. Calls of any other architecture do not exist."""
+    """Return the instructions as bytes. System calls of any other architecture fail as unknown."""
     rules = rules + [(_RETURN, 0, 0, _FAIL | errno.ENOSYS)]
     return "".encode("ascii").join([struct.pack("=HBBI", *rule) for rule in rules])

@@ -10,7 +10,9 @@ _COLUMNS = ("pid", "ppid", "pgid", "state", "time", "rss")  # of ps; the last on
 class Member(object):
     """A living process.
 
-    cpu: its seconds and those of its children that have ended. memory: resident bytes.
+    Args:
+        cpu: its seconds and those of its children that have ended.
+        memory: resident bytes.
     """
 
     def __init__(self, pid, parent, group, cpu, memory):
@@ -24,9 +26,11 @@ class Member(object):
 def take(root, group, earlier, outsiders):
     """Return the living members of a tree as a list of Member.
 
-    root: id of the process whose descendants they are; it is not a member itself. group: id of a process
-    group; its processes are members whatever their parent is. earlier: the members in the last census; they
-    stay members when their parent has ended. outsiders: ids of children of the root that are not members.
+    Args:
+        root: id of the process whose descendants they are; it is not a member itself.
+        group: id of a process group; its processes are members whatever their parent is.
+        earlier: the members in the last census; they stay members when their parent has ended.
+        outsiders: ids of children of the root that are not members.
     """
     if _has_proc():
         processes = _from_proc([name for name in os.listdir(_PROC) if name.isdigit()])

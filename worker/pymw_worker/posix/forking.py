@@ -25,7 +25,7 @@ class Forker(object):
     """
 
     def __init__(self, interruption, loaded):
-        """loaded: names of the modules that a task's process has before it loads its bundle."""
+        """Fork tasks that have only the modules named in `loaded` before they load their bundles."""
         process.adopt_orphans()
         for name in sys.platform.startswith("linux") and _FOR_SANDBOX or ():
             try:

@@ -69,9 +69,12 @@ def version():
 def enter(slot, readable, network, scratch, gpu=False):
     """Restrict this process and its future children. Return the version in force, 0 for none.
 
-    slot: absolute path of the slot folder. readable: paths of files and folders that the task needs. network:
-    whether it may use the network. scratch: its folder for temporary files, which may be mounted elsewhere.
-    gpu: whether it may use graphics cards.
+    Args:
+        slot: absolute path of the slot folder.
+        readable: paths of files and folders that the task needs.
+        network: whether it may use the network.
+        scratch: its folder for temporary files, which may be mounted elsewhere.
+        gpu: whether it may use graphics cards.
     """
     interface = version()
     if not interface:
@@ -166,9 +169,9 @@ def _settings():
 
 
 def _public(path):
-    """Return paths and rights that cover what every user may read of a file or a folder.
+    """Return paths and rights that cover the world-readable parts of a file or a folder.
 
-    Keys lie among the settings (/etc/ssl/private), and a client may run as root, as in a container.
+    Some settings are private keys (/etc/ssl/private), and a client may run as root, as in a container.
     """
     try:
         mode = os.lstat(path).st_mode

@@ -36,7 +36,9 @@ def take_streams():
 class Lines(object):
     """The lines that the master writes.
 
-    alarm: the descriptor that becomes readable when a line arrives. ended: whether the pipe is closed.
+    Attributes:
+        alarm: the descriptor that becomes readable when a line arrives.
+        ended: whether the pipe is closed.
     """
 
     def __init__(self, descriptor):
@@ -45,7 +47,11 @@ class Lines(object):
         self._splitter = Splitter()
 
     def take(self, wait):
-        """Return the new lines. wait: whether to sleep until there is something to read."""
+        """Return the new lines.
+
+        Args:
+            wait: whether to sleep until there is something to read.
+        """
         if not self._ready(wait):
             return []
         try:

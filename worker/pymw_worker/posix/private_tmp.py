@@ -25,7 +25,7 @@ def hides(paths):
 def enter(scratch):
     """Mount a folder on /tmp; return whether that has worked.
 
-    Many systems refuse it, and Ubuntu only halfway, which cannot be undone: try it in a fork first.
+    Many systems refuse it. Ubuntu refuses only after a step that cannot be undone, so try it in a fork first.
     """
     try:
         import ctypes

@@ -30,7 +30,8 @@ _SHORTEST_WAIT = 0.001  # seconds; shorter waits are beyond poll(2)
 def spawn(command, folder, environment, listens=False):
     """Start a command and return its Tree. Raises EnvironmentError.
 
-    listens: whether `Tree.tell` can be used.
+    Args:
+        listens: whether `Tree.tell` can be used.
     """
     import subprocess
 
@@ -58,14 +59,18 @@ def spawn(command, folder, environment, listens=False):
 class Tree(object):
     """A process in its own session, and its descendants.
 
-    stdout, stderr: the pipes. status: None while the first process runs, then its
-    exit status, negative for a signal. All children of this process except the guard count as part of the
-    tree, so a worker runs one task at a time. memory: the tree's peak memory in bytes, as sampled by
-    cpu_time, and at least that of its largest process.
+    All children of this process except the guard count as part of the tree, so a worker runs one task at a
+    time.
+
+    Attributes:
+        stdout, stderr: the pipes.
+        status: None while the first process runs, then its exit status, negative for a signal.
+        memory: the tree's peak memory in bytes, as sampled by cpu_time, and at least that of its largest
+            process.
     """
 
     def __init__(self, process, guard, release_guard):
-        """process: has the id, stdout and stderr. release_guard: called when all of the tree has ended."""
+        """Watch a started process, and call `release_guard` when its whole tree has ended."""
         self.status = None
         self.stdout, self.stderr = process.stdout, process.stderr
         self._process = process
@@ -228,7 +233,8 @@ def adopt_orphans():
 class Capture(object):
     """The last bytes from a pipe, which are read in `wait` and `finish`.
 
-    closed: whether all processes that could write to the pipe have closed it.
+    Attributes:
+        closed: whether all processes that could write to the pipe have closed it.
     """
 
     def __init__(self, pipe, kept=KEPT):

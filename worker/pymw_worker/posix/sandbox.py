@@ -11,9 +11,13 @@ _DRIVER_PATHS = ("OCL_ICD_VENDORS", "OCL_ICD_FILENAMES", "VK_ICD_FILENAMES", "VK
 def enter(slot, readable, network, gpu=False):
     """Restrict this process and its future children; return a description for the task's log.
 
-    slot: absolute path of the slot folder. readable: paths of files and folders that the task needs. network:
-    whether it may use the network. gpu: whether it may use graphics cards. Returns text such as
-    "landlock 7, seccomp, no network", or "none".
+    Returns text such as "landlock 7, seccomp, no network", or "none".
+
+    Args:
+        slot: absolute path of the slot folder.
+        readable: paths of files and folders that the task needs.
+        network: whether it may use the network.
+        gpu: whether it may use graphics cards.
     """
     readable = list(readable) + python_folders()
     if sys.platform == "darwin":

@@ -31,7 +31,11 @@ def no_links(error):
 
 
 def write(path, text):
-    """Write or replace a note. text: up to 4000 bytes, of one or more lines. Raises EnvironmentError."""
+    """Write or replace a note. Raises EnvironmentError.
+
+    Args:
+        text: up to 4000 bytes, of one or more lines.
+    """
     temporary = "%s.%d.pymw-tmp" % (path, os.getpid())
     if os.path.lexists(temporary):
         os.remove(temporary)

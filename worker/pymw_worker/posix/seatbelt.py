@@ -24,8 +24,10 @@ _USERS = "/Users"
 def enter(slot, readable, network):
     """Restrict this process and its future children; return whether the system has accepted that.
 
-    slot: absolute path of the slot folder. readable: paths of files and folders that the task needs. network:
-    whether it may use the network.
+    Args:
+        slot: absolute path of the slot folder.
+        readable: paths of files and folders that the task needs.
+        network: whether it may use the network.
     """
     try:
         import ctypes

@@ -45,7 +45,7 @@ def mend_variables():
 
 
 def replace(path, other):
-    """Give the environment variables that have one path another."""
+    """Replace a path in all environment variables that have it."""
     for name, value in list(os.environ.items()):
         if value == path:
             os.environ[name] = other

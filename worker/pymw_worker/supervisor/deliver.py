@@ -20,8 +20,10 @@ _NOTHING = ("".encode("ascii"), 0)
 class RunFacts(object):
     """The supervisor's facts about a run of the task, for the log.
 
-    exit: how the task's process ended, as text. state: the job's JobState. stdout, stderr: (last bytes,
-    number of bytes cut before them).
+    Args:
+        exit: how the task's process ended, as text.
+        state: the job's JobState.
+        stdout, stderr: (last bytes, number of bytes cut before them).
     """
 
     def __init__(self, exit, state, stdout=_NOTHING, stderr=_NOTHING):
@@ -36,8 +38,12 @@ class RunFacts(object):
 def settle(path, status, description, max_result):
     """Ensure that `path` holds a complete outcome: the task's own, or one that says how its process ended.
 
-    status: exit status of the task's process. description: the same as text. max_result: bytes, None for no
-    limit. Returns the outcome's status. Raises EnvironmentError.
+    Returns the outcome's status. Raises EnvironmentError.
+
+    Args:
+        status: exit status of the task's process.
+        description: the same as text.
+        max_result: bytes, None for no limit.
     """
     message = None
     if status != 0:
@@ -64,9 +70,12 @@ def settle(path, status, description, max_result):
 def deliver(workspace, result, log_path, files, run, sends_files=False):
     """Write output files, result and log durably to the paths that the client expects; return the Outcome.
 
-    workspace: the Workspace with the task's files. result, log_path, files: absolute paths.
-    sends_files: whether the program has asked for output files. Raises EnvironmentError, for instance if the
-    disk is full.
+    Raises EnvironmentError, for instance if the disk is full.
+
+    Args:
+        workspace: the Workspace with the task's files.
+        result, log_path, files: absolute paths.
+        sends_files: whether the program has asked for output files.
     """
     # A worker that was killed may have left temporary files. Other jobs have files in this folder, too.
     for path in (result, log_path, files):
@@ -176,8 +185,12 @@ def note_unfit_python(slot, workspace, status, run, mark):
 
     The launcher reads the record and starts another Python. If none is left, it prints the last line.
 
-    status: exit status of the task's process. run: the RunFacts, for stderr. mark: identifies
-    this Python to the launcher. Raises EnvironmentError.
+    Raises EnvironmentError.
+
+    Args:
+        status: exit status of the task's process.
+        run: the RunFacts, for stderr.
+        mark: identifies this Python to the launcher.
     """
     left = outcome.read(workspace.path(names.OUTCOME))
     if left.status == outcome.UNLOADABLE and left.type == Unloadable.MODULE:

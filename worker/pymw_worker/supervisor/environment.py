@@ -83,13 +83,21 @@ _CERTIFICATES = (
 
 
 class Starter(object):
-    """Starts each task in a new Python process. python: its command; None for this process's program."""
+    """Starts each task in a new Python process.
+
+    Args:
+        python: its command; None for this process's program.
+    """
 
     def __init__(self, python=None):
         self._python = python or [sys.executable]
 
     def start(self, paths, folder, environment):
-        """Start the process of a task and return its Tree. paths: of bundle, arguments and slot."""
+        """Start the process of a task and return its Tree.
+
+        Args:
+            paths: of bundle, arguments and slot.
+        """
         return process.spawn(
             self._python + ["-c", names.START % "task_process.task", archive()] + paths, folder, environment
         )
@@ -101,9 +109,11 @@ class Starter(object):
 def starter(interruption, loaded):
     """Return a Starter.
 
-    interruption: the Interruption of this process. loaded: names of the modules that a task's process has
-    before it loads its bundle, if this process was started like a task's: then tasks are forks of it. None:
-    each task gets a new Python, as it always does on macOS, whose libraries do not survive a fork.
+    Args:
+        interruption: the Interruption of this process.
+        loaded: names of the modules that a task's process has before it loads its bundle, if this process was
+            started like a task's: then tasks are forks of it. None: each task gets a new Python, as it always
+            does on macOS, whose libraries do not survive a fork.
     """
     if loaded is None or sys.platform == "darwin":
         return Starter()
@@ -125,9 +135,11 @@ def archive():
 def variables(inherited, slot, scratch, has_client, processors):
     """Return the task's environment variables.
 
-    inherited: those of this process. slot, scratch: absolute paths of the slot folder and of the folder for
-    temporary files. That is in the slot, so that the client counts and cleans it. processors: how many the
-    client gives the task; None without one, where the user's own variables hold.
+    Args:
+        inherited: those of this process.
+        slot, scratch: absolute paths of the slot folder and of the folder for temporary files. That is in the
+            slot, so that the client counts and cleans it.
+        processors: how many the client gives the task; None without one, where the user's own variables hold.
     """
     result = common_variables(inherited, has_client)
     if processors is not None:

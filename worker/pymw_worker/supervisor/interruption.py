@@ -10,8 +10,9 @@ class Interrupted(Exception):
 class Interruption(object):
     """Records the signals that ask this process to end, so that it can end the task first.
 
-    signal: number of the first that came, or None. at_once: set it during a wait that nothing else ends;
-    a signal then raises Interrupted at once.
+    Attributes:
+        signal: number of the first that came, or None.
+        at_once: set it during a wait that nothing else ends; a signal then raises Interrupted at once.
     """
 
     def __init__(self):

@@ -11,8 +11,9 @@ from pymw_worker.supervisor import workspace
 class JobLayers(object):
     """The layers of the job in a slot.
 
-    chosen: its layers.choice.Layers; None if it has none. is_unpacking: whether the last process that was
-    started unpacks them, before the task's own.
+    Attributes:
+        chosen: its layers.choice.Layers; None if it has none.
+        is_unpacking: whether the last process that was started unpacks them, before the task's own.
     """
 
     def __init__(self, slot, options, is_sealed):
@@ -22,7 +23,7 @@ class JobLayers(object):
         self.is_unpacking = False
 
     def refusal(self, bundle):
-        """Find those of a trusted bundle; return an Unloadable if they don't fit, else None.
+        """Find the layers of a trusted bundle; return an Unloadable if they don't fit here, else None.
 
         Raises EnvironmentError.
         """
@@ -44,6 +45,6 @@ class JobLayers(object):
         return None
 
     def must_unpack(self):
-        """Return whether the next process must unpack them: at most once, so that the task does start."""
+        """Return whether the next process must unpack the layers. True only once, so that the task starts."""
         self.is_unpacking = not self.is_unpacking and not self.chosen.are_ready()
         return self.is_unpacking

@@ -21,8 +21,10 @@ VARIETY = "pymw"
 class Messages(object):
     """The messages to the program about one run of a task.
 
-    slot, client, clock: of the supervisor. arguments_path: of the file that says which messages the program
-    wants. workspace: its state records which reports were sent.
+    Args:
+        slot, client, clock: of the supervisor.
+        arguments_path: of the file that says which messages the program wants.
+        workspace: its state records which reports were sent.
     """
 
     def __init__(self, slot, client, clock, arguments_path, workspace):
@@ -38,7 +40,11 @@ class Messages(object):
         self._has_sent_suspension = False
 
     def tell(self, fraction, captures):
-        """Send a message if one is due. captures: those of stdout and stderr."""
+        """Send a message if one is due.
+
+        Args:
+            captures: those of stdout and stderr.
+        """
         if self._live is None:
             return
         printed = self._live.output and [capture.last(MOST_PRINTED) for capture in captures] or None

@@ -21,7 +21,7 @@ _KERNELS = {"x86_64": _X86, "AMD64": _X86, "i686": _X86, "x86": _X86, "aarch64":
 
 
 def is_wanted(arguments_path):
-    """Return whether the arguments in a file ask for it."""
+    """Return whether an arguments file asks for portable results."""
     try:
         return arguments.agreement(arguments_path) == outcome.PORTABLE
     except FormatError:
@@ -31,7 +31,8 @@ def is_wanted(arguments_path):
 def variables(thread_variables):
     """Return the environment variables. They work only in a process that is started with them, not in a fork.
 
-    thread_variables: names of those that set the number of threads, on which sums depend.
+    Args:
+        thread_variables: names of those that set the number of threads, on which sums depend.
     """
     result = dict(_VARIABLES)
     machine = hasattr(os, "uname") and os.uname()[4] or os.environ.get("PROCESSOR_ARCHITECTURE")

@@ -63,7 +63,8 @@ _WINDOWS_CAUSES = {
 def describe(status):
     """Return a description of how a process ended, with the likely cause.
 
-    status: as subprocess has it, negative for a signal.
+    Args:
+        status: as subprocess has it, negative for a signal.
     """
     if status < 0:
         name = _signal_name(-status)

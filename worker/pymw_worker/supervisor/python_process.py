@@ -12,9 +12,14 @@ from pymw_worker.supervisor import environment, portable, workspace
 class PythonProcess(object):
     """The part of the supervisor that is specific to tasks in a Python process; compare WasiProcess.
 
-    options: of the command line. slot, files, client: the supervisor's Slot, Workspace and client. start:
-    starts the task's process, as Starter.start does. layers: the JobLayers. grace: seconds in which the task
-    may end by itself.
+    Args:
+        options: of the command line.
+        slot, files, client: the supervisor's Slot, Workspace and client.
+        start: starts the task's process, as Starter.start does.
+        layers: the JobLayers.
+
+    Attributes:
+        grace: seconds in which the task may end by itself.
     """
 
     def __init__(self, options, slot, files, client, start, layers):
@@ -32,7 +37,11 @@ class PythonProcess(object):
             workspace.place(self._slot.resolve(source), self._files.task_folder, name)
 
     def start(self, bundle, arguments, scratch):
-        """Start the task and return its Tree. bundle, arguments, scratch: paths. Raises EnvironmentError."""
+        """Start the task and return its Tree. Raises EnvironmentError.
+
+        Args:
+            bundle, arguments, scratch: paths.
+        """
         processors = self._client.processors
         if processors is not None:
             processors = self._options.nthreads or processors
@@ -78,7 +87,7 @@ class PythonProcess(object):
         return card and dict(environment.of_drivers(os.environ), **{names.CARD_VARIABLE: card.line()}) or {}
 
     def _python_for_drivers(self, python, variables):
-        """Return the words that start a Python which can load drivers, in place of these or of None."""
+        """Return the command of a Python that can load drivers; `python` (even None) if that one can."""
         from pymw_worker.gpu import system_libc
 
         words, folder = python or [sys.executable], os.path.join(self._slot.path(names.SCRATCH), "pymw_bin")

@@ -50,7 +50,11 @@ def start():
 
 
 def main(loaded):
-    """Run tasks until the master has ended, then exit. loaded: as in environment.starter."""
+    """Run tasks until the master has ended, then exit.
+
+    Args:
+        loaded: as in environment.starter.
+    """
     interruption = Interruption()
     try:
         interruption.listen()
@@ -132,7 +136,8 @@ def _starter(interruption, loaded):
 class Master(object):
     """The master. Create it once, before anything uses stdin or stdout, which it takes over.
 
-    gone: whether the master has closed its end or died.
+    Attributes:
+        gone: whether the master has closed its end or died.
     """
 
     previous_cpu = 0.0

@@ -62,7 +62,11 @@ _INTERRUPTIONS = (INTERRUPTED, clients.QUIT, clients.GONE)
 
 
 class Postponed(Exception):
-    """The job cannot continue now, but may later. seconds: until the client should try again."""
+    """The job cannot continue now, but may later.
+
+    Args:
+        seconds: until the client should try again.
+    """
 
     def __init__(self, seconds, reason):
         Exception.__init__(self, reason)
@@ -72,9 +76,11 @@ class Postponed(Exception):
 class Supervisor(object):
     """Runs the task of one slot.
 
-    options: of the command line. interruption: the Interruption of this process. start: starts the task's
-    process, as Starter.start does. python: the EmbeddedPython that runs this process, None if the Python is
-    the computer's own.
+    Args:
+        options: of the command line.
+        interruption: the Interruption of this process.
+        start: starts the task's process, as Starter.start does.
+        python: the EmbeddedPython that runs this process, None if the Python is the computer's own.
     """
 
     def __init__(self, slot, client, clock, options, interruption, start, python=None):
@@ -119,7 +125,7 @@ class Supervisor(object):
         return code
 
     def _run_once(self):
-        """Do the same with one process; return None if another one must follow."""
+        """Run one process of the job; return the exit code, or None if another process must follow."""
         misnamed = trust.misnamed(self._slot, self._options)
         if misnamed:
             say_unloadable(message_of(misnamed), misnamed.kind)
@@ -358,7 +364,7 @@ class Supervisor(object):
         return self._finish(facts)
 
     def _conclude_late(self):
-        """Deliver that the task was stopped, in the same words on all computers; return the exit code."""
+        """Deliver the outcome of a timeout, which is the same on all computers; return the exit code."""
         self._stopwatch.stop()
         outcome.write(
             self._workspace.path(names.OUTCOME),

@@ -18,7 +18,12 @@ _IMPORTABLE = (".py", ".pyc", ".pyo", ".pyw", ".so", ".sl", ".pyd", ".dll", ".dy
 
 
 class Trust(object):
-    """The keys that may sign. keys: dictionary of public keys (bytes) by id. revoked: ids of former keys."""
+    """The keys that may sign.
+
+    Args:
+        keys: dictionary of public keys (bytes) by id.
+        revoked: ids of former keys.
+    """
 
     def __init__(self, keys, revoked=()):
         self.revoked = list(revoked)
@@ -27,8 +32,10 @@ class Trust(object):
     def check(self, bundle_path, arguments_path, task="", run="", data=()):
         """Raise Untrusted or FormatError unless the files may be run here.
 
-        task, run: the names that the workunit gives; the signed arguments must have the same. data: pairs of
-        name and path of further files for the task. These are not signed, so they must not be code.
+        Args:
+            task, run: the names that the workunit gives; the signed arguments must have the same.
+            data: pairs of name and path of further files for the task. These are not signed, so they must not
+                be code.
         """
         bundle_box = container.read(bundle_path, bundle.KIND)
         arguments_box = container.read(arguments_path, arguments.KIND)
@@ -76,10 +83,10 @@ def parse(keys, revoked=None):
 
 
 def misnamed(slot, options):
-    """Return None, or an Untrusted that says which name in the task's command line is not in the slot.
+    """Return an Untrusted if the task's command line names a file outside the slot, else None.
 
-    The server writes that line. The worker writes to some of these files, so then it must not even write a
-    result.
+    The server writes that line, and the worker writes to some of these files. So it must not even write a
+    result then.
     """
     if options.trust is None or not slot.has_client:
         return None
@@ -94,7 +101,8 @@ def misnamed(slot, options):
 def refusal(slot, options, bundle_path, arguments_path):
     """Return None, or an Unloadable that says why the job must not be run.
 
-    options: of the task's command line.
+    Args:
+        options: of the task's command line.
     """
     if options.trust is None:
         return None

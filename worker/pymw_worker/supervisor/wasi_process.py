@@ -52,9 +52,12 @@ _VARIABLES = {
 class WasiProcess(object):
     """The part of the supervisor that is specific to tasks in the wasi runtime; compare PythonProcess.
 
-    options: of the command line. They name the program, whose folder also has Python's library. slot, files,
-    client, clock: the supervisor's Slot, Workspace, client and Clock. grace: seconds in which the program may
-    end by itself; `stop` has given it time already.
+    Args:
+        options: of the command line. They name the program, whose folder also has Python's library.
+        slot, files, client, clock: the supervisor's Slot, Workspace, client and Clock.
+
+    Attributes:
+        grace: seconds in which the program may end by itself; `stop` has given it time already.
     """
 
     grace = 0.0
@@ -89,7 +92,9 @@ class WasiProcess(object):
     def start(self, bundle, arguments, scratch):
         """Start or continue the task, and return its Tree. Raises EnvironmentError.
 
-        bundle, arguments: paths. scratch: not used, as the temporary files belong to the snapshot.
+        Args:
+            bundle, arguments: paths.
+            scratch: not used, as the temporary files belong to the snapshot.
         """
         inputs = [("worker.zip", environment.archive()), ("bundle", bundle), ("arguments", arguments)]
         command = [self._program, "--library", os.path.join(os.path.dirname(self._program), "library.zip")]
@@ -127,7 +132,8 @@ class WasiProcess(object):
     def stop(self, captures):
         """Let the task write a last snapshot and end; return whether it can continue later.
 
-        captures: of its output.
+        Args:
+            captures: of its output.
         """
         if not self._client.can_resume:
             return False
@@ -151,9 +157,10 @@ class WasiProcess(object):
         return os.path.exists(os.path.join(self._files.checkpoint + ".old", "exit"))
 
     def settle(self, status, stderr):
-        """Return the exit status; 0 if this has written the outcome of a task that the program has ended.
+        """Return the exit status; 0 if the runtime has ended the task and this has written the outcome.
 
-        stderr: the end of it. Its last line says why.
+        Args:
+            stderr: its last bytes, whose last line has the reason.
         """
         if status not in _STATUSES or self._has_own_status():
             return status

@@ -39,11 +39,18 @@ _NEWER = ("reported", "memory")  # missing in the state of an older worker
 class JobState(object):
     """The state of a job.
 
-    job: identity of the job that the slot's files belong to. cpu, elapsed: seconds up to the last checkpoint.
-    memory: the most bytes that the task's processes have had together. starts: how many times the task was
-    started. kills: how many times in a row it was killed from outside without a new checkpoint. started: unix
-    time of the first start. reported: number of the last report that was sent. secret: the part of the names
-    of the task's folder and checkpoint that no server can know; "" if they need none.
+    Args:
+        job: identity of the job that the slot's files belong to.
+
+    Attributes:
+        cpu, elapsed: seconds up to the last checkpoint.
+        memory: the most bytes that the task's processes have had together.
+        starts: how many times the task was started.
+        kills: how many times in a row it was killed from outside without a new checkpoint.
+        started: unix time of the first start.
+        reported: number of the last report that was sent.
+        secret: the part of the names of the task's folder and checkpoint that no server can know; "" if they
+            need none.
     """
 
     def __init__(self, job, sealed=False):
@@ -68,15 +75,18 @@ class JobState(object):
 
 
 def can_be_sealed(folder):
-    """Return whether this computer can tell its own files in a folder from those of others."""
+    """Return whether the worker can tell its own files in a folder from those that a server has sent."""
     return system_seals().can_be_left(folder)
 
 
 def read_state(path, job, sealed=False):
     """Read the State of a job; return a new one if it is missing, damaged or another job's.
 
-    sealed: whether only a note of `seals` is accepted, with a secret. Raises EnvironmentError if the file
-    cannot be read now: without the state, the job's checkpoint would be removed.
+    Raises EnvironmentError if the file cannot be read now: without the state, the job's checkpoint would be
+    removed.
+
+    Args:
+        sealed: whether only a note of `seals` is accepted, with a secret.
     """
     state = JobState(job, sealed)
     if not os.path.lexists(path):
@@ -116,18 +126,21 @@ def _secret():
 class Workspace(object):
     """Files of one job in one slot folder.
 
-    state: the record of earlier runs. has_checkpoint: whether the task can continue from one.
-    task_folder, checkpoint: paths of the task's current folder and of its checkpoint. outbox: path of the
-    folder in which the task writes its outcome and other files for the supervisor.
+    Attributes:
+        state: the record of earlier runs.
+        has_checkpoint: whether the task can continue from one.
+        task_folder, checkpoint: paths of the task's current folder and of its checkpoint.
+        outbox: path of the folder in which the task writes its outcome and other files for the supervisor.
     """
 
     def __init__(self, slot, bundle, arguments, sealed=False, has_runtime=False):
-        """bundle, arguments: paths of the job's input files, whose contents tell one job from another.
+        """Find a job's files in a slot.
 
-        sealed: whether to ignore files that the server may have sent. It can have files copied into a slot
-        under any name, and before each start, but it cannot know the secret names in the state.
-        has_runtime: whether the task runs in the wasi runtime, whose checkpoint has these folders in it as
-        well.
+        Args:
+            bundle, arguments: paths of the job's input files, whose contents tell one job from another.
+            sealed: whether to ignore files that the server may have sent. It can have files copied into a
+                slot under any name, before each start, but it cannot know the secret names in the state.
+            has_runtime: whether the task runs in the wasi runtime, whose checkpoint includes these folders.
         """
         self._slot = slot
         self.state = read_state(slot.path(names.STATE), _job(bundle, arguments), sealed)
@@ -163,8 +176,9 @@ class Workspace(object):
     def prepare(self, may_resume=True):
         """Make the folders for a run of the task. Raises EnvironmentError.
 
-        may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
-        those of an earlier run of this job are kept if there is a checkpoint.
+        Args:
+            may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
+                those of an earlier run of this job are kept if there is a checkpoint.
         """
         durable.sweep(self._slot.folder)
         if self.state.starts == 0 or not may_resume:

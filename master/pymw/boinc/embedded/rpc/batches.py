@@ -32,7 +32,12 @@ class BatchState(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """A batch. created, expires: unix time; expires 0: never. jobs, failed, succeeded: how many."""
+    """A batch.
+
+    Attributes:
+        created, expires: unix times; `expires` is 0 for never.
+        jobs, failed, succeeded: numbers of its jobs.
+    """
 
     id: int
     name: str
@@ -45,7 +50,7 @@ class Batch:
 
 
 def create(db: sqlite3.Connection, name: str, expires: float, now: float) -> int | None:
-    """Make a batch; returns its id, None if there is one of that name."""
+    """Create a batch and return its id; None if the name is taken."""
     inserted = db.execute(
         "INSERT INTO batch (name, created, expires, state) VALUES (?, ?, ?, ?) ON CONFLICT (name) DO NOTHING",
         (name, now, expires, BatchState.INIT),
@@ -66,7 +71,7 @@ def every(db: sqlite3.Connection) -> list[Batch]:
 
 
 def expired(db: sqlite3.Connection, now: float) -> list[str]:
-    """Return the names of batches whose time is over."""
+    """Return the names of the batches that have expired."""
     rows = db.execute("SELECT name FROM batch WHERE expires > 0 AND expires < ?", (now,))
     return [row["name"] for row in rows]
 

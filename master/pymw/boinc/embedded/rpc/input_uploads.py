@@ -40,7 +40,7 @@ _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 
 @dataclass(frozen=True)
 class Part:
-    """A field of a form. content: its bytes, to be read before the next part is asked for."""
+    """A field of a form. Read its content before asking for the next part."""
 
     name: str
     content: AsyncIterator[bytes]
@@ -104,10 +104,10 @@ class _Source:
 
 
 class InputFiles:
-    """Takes input files."""
+    """Receives the input files that programs upload."""
 
     def __init__(self, layout: Layout, reserve: float, writer: Writer, disk: Disk) -> None:
-        """reserve: megabytes of free disk that these files leave."""
+        """Store files only while `reserve` megabytes of the disk stay free."""
         self._layout = layout
         self._reserve = reserve
         self._writer = writer
@@ -170,7 +170,7 @@ class InputFiles:
 
 
 def _keep(new: NewFile, path: Path, staged: Staged) -> None:
-    """Give the file its name, which may never mean another one. Raises Refusal, OSError."""
+    """Give an upload its final name, unless that name has other content. Raises Refusal, OSError."""
     if path.is_file():
         existing = uploads.digest_of(path)
         if (existing.nbytes, existing.md5) != (staged.nbytes, staged.md5):

@@ -23,8 +23,11 @@ _HOSTS = "SELECT id, cards FROM host WHERE cards != '' AND last_rpc > ?"
 class Cards(NamedTuple):
     """A computer's cards of one type, which its client treats as equal.
 
-    type: the client's name for them. name, driver, memory (bytes; 0 if unknown): of the best one. kinds: the
-    values of the option gpu that they serve. seconds, instances: the work that the client asks for.
+    Attributes:
+        type: the client's name for them.
+        name, driver, memory (bytes; 0 if unknown): of the best one.
+        kinds: the values of the option gpu that they serve.
+        seconds, instances: the work that the client asks for.
     """
 
     type: str
@@ -38,11 +41,11 @@ class Cards(NamedTuple):
 
     @property
     def want_work(self) -> bool:
-        """Whether the client asks for work: it does not for cards that the volunteer keeps from us."""
+        """Whether the client asks for work for them; it does not for excluded cards."""
         return self.seconds > 0 or self.instances > 0
 
     def fit(self, workunit: Workunit) -> bool:
-        """Return whether one of them can run a workunit."""
+        """Return whether these cards can run a workunit."""
         return workunit.gpu in self.kinds.split() and self.memory >= workunit.gpu_memory
 
 
@@ -74,7 +77,7 @@ def read(coprocs: str) -> tuple[Cards, ...]:
 
 
 def to_text(all_cards: tuple[Cards, ...]) -> str:
-    """Return a computer's cards for the table `host`, without its request."""
+    """Serialize a computer's cards for the table `host`, without the work that it asks for."""
     return json.dumps([cards[:-2] for cards in all_cards]) if all_cards else ""
 
 
@@ -84,7 +87,7 @@ def from_text(text: str) -> list[Cards]:
 
 
 def fitting_hosts(db: sqlite3.Connection, workunit: Workunit, since: float) -> Iterator[int]:
-    """Yield the computers with a card for a workunit that have asked since this time."""
+    """Yield the ids of the computers that were seen since this time and have a card for a workunit."""
     for host, text in db.execute(_HOSTS, (since,)):
         if any(cards.fit(workunit) for cards in from_text(text)):
             yield host

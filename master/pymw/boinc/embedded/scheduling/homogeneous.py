@@ -26,14 +26,16 @@ _MODEL = re.compile(r"Family \d+ Model \d+")
 
 
 def add(db: sqlite3.Connection, workunit: int, alike: bool | str) -> None:
-    """Mark a new workunit as needing computers of one kind. alike: as in Workunit."""
+    """Restrict a new workunit's replicas to computers of one kind, as Workunit.alike asks."""
     db.execute("INSERT INTO alike VALUES (?, ?)", (workunit, _VERSION if alike == VERSION else ""))
 
 
 def kind_of(request: SchedulerRequest, version: int, cards: Cards | None = None) -> str:
-    """Return the kind of a computer. version: id of its app version, which also identifies the system.
+    """Return the kind of a computer.
 
-    cards: those that would run the task.
+    Args:
+        version: id of its app version, which also identifies the system.
+        cards: the graphics cards that would run the task, if any.
     """
     features = request.computer.processor_features.split()
     used = [feature for feature in _FEATURES if feature in features]
@@ -45,10 +47,13 @@ def kind_of(request: SchedulerRequest, version: int, cards: Cards | None = None)
 
 
 def suits(db: sqlite3.Connection, workunit: int, kind: str | None, computer: str) -> bool:
-    """Return whether a computer may have a replica.
+    """Return whether a computer may have a replica of a workunit.
 
-    kind: of the workunit; None if all may. computer: its kind. A workunit is free again when no computer
-    works on it and no result has come back.
+    A workunit is free again when no computer works on it and no result has come back.
+
+    Args:
+        kind: that the workunit is bound to; None if any computer may have it.
+        computer: the computer's kind.
     """
     return (
         kind in (None, "", _VERSION, computer, _version_of(computer))

@@ -40,7 +40,12 @@ ON CONFLICT (function, host) DO UPDATE SET
 
 @dataclass(frozen=True, slots=True)
 class _Figures:
-    """The needs of a function on one computer. operations: floating-point, estimated. memory: bytes, or 0."""
+    """The needs of a function on one computer.
+
+    Attributes:
+        operations: floating-point, estimated.
+        memory: bytes, or 0.
+    """
 
     operations: float
     memory: int
@@ -67,7 +72,10 @@ def note(
 ) -> None:
     """Note a task that has succeeded.
 
-    seconds: its run time. memory: the most bytes that it used; 0 if unknown. nbytes: of its result.
+    Args:
+        seconds: its run time.
+        memory: the most bytes that it used; 0 if unknown.
+        nbytes: of its result.
     """
     if not (function := function_of(workunit)):
         return
@@ -76,7 +84,7 @@ def note(
 
 
 def forget(db: sqlite3.Connection, now: float) -> None:
-    """Forget functions that have had no task for long."""
+    """Forget the functions that have had no task for a long time."""
     db.execute("DELETE FROM learned WHERE day < ?", (int(now // _DAY) - _KEPT,))
 
 
@@ -88,9 +96,10 @@ class Estimates:
         self._functions = dict[str, _Figures | None]()
 
     def apply(self, workunit: Workunit, is_retry: bool = False) -> Workunit:
-        """Return a workunit with learned values for those that its program did not set.
+        """Return the workunit with learned estimates in place of those that its program did not set.
 
-        is_retry: whether other computers have failed with it, or were late.
+        Args:
+            is_retry: whether it has failed or timed out on other computers.
         """
         function = function_of(workunit)
         if function not in self._functions:

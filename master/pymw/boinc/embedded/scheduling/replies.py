@@ -20,19 +20,24 @@ TITLE = "PyMW"
 
 @dataclass(frozen=True, slots=True)
 class ProjectUrls:
-    """The URLs for clients. url: the master URL. files: the same for files, if others serve them."""
+    """The URLs for clients.
+
+    Attributes:
+        url: the master URL.
+        files: the same for files, if others serve them.
+    """
 
     url: str
     files: str = ""
 
     @property
     def scheduler(self) -> str:
-        """Where they ask for work."""
+        """The URL at which clients ask for work."""
         return self.url + "cgi"
 
     @property
     def upload(self) -> str:
-        """Where they upload. A client knows an upload URL by just this word."""
+        """The URL for uploads. Clients recognize it by the name file_upload_handler."""
         return (self.files or self.url) + "file_upload_handler"
 
     def download(self, name: str) -> str:
@@ -51,7 +56,7 @@ def named(tag: str, names: Iterable[str]) -> str:
 
 
 def app() -> str:
-    """Return the application."""
+    """Return the <app> element."""
     return block("app", element("name", APP), element("user_friendly_name", TITLE))
 
 
@@ -72,9 +77,10 @@ def app_files(versions: Iterable[AppVersion], urls: ProjectUrls) -> str:
 
 
 def app_version(assigned: Assignment, flops: float) -> str:
-    """Return the app version for tasks with the processors and the graphics card of this one.
+    """Return the <app_version> element for an assignment's processors and graphics card.
 
-    flops: of one processor of the computer that gets it, as estimates are of a task's run time.
+    Args:
+        flops: the speed of one of the computer's processors, to which estimates of run times refer.
     """
     version, cores = assigned.version, assigned.workunit.cores
     references = "".join(
@@ -97,7 +103,7 @@ def app_version(assigned: Assignment, flops: float) -> str:
 
 
 def input_file(staged: Staged, sticky: bool, urls: ProjectUrls) -> str:
-    """Return an input file."""
+    """Return the <file_info> element of an input file."""
     return block(
         "file_info",
         element("name", staged.name),
@@ -109,7 +115,7 @@ def input_file(staged: Staged, sticky: bool, urls: ProjectUrls) -> str:
 
 
 def workunit(job: Workunit) -> str:
-    """Return a workunit."""
+    """Return the <workunit> element."""
     return block(
         "workunit",
         element("name", job.name),
@@ -124,7 +130,7 @@ def workunit(job: Workunit) -> str:
 
 
 def result(assigned: Assignment, secret: bytes, urls: ProjectUrls) -> str:
-    """Return a result, with its outputs and the certificates that allow to upload them."""
+    """Return the <result> element, with its output files and their upload certificates."""
     job, version, files, references = assigned.workunit, assigned.version, "", ""
     for position, output in enumerate(job.outputs):
         name = jobs.output_name(assigned.name, assigned.nonce, position)
@@ -157,7 +163,11 @@ def work(
     secret: bytes,
     urls: ProjectUrls,
 ) -> str:
-    """Return everything that a client needs for these results. staged: the inputs of their workunits."""
+    """Return everything that a client needs for these results.
+
+    Args:
+        staged: the inputs of their workunits.
+    """
     versions = {assignment.version.id: assignment.version for assignment in assigned}
     parts, sent = [app(), app_files(versions.values(), urls)], set[str]()
     kinds = {(each.version.id, _plan_class(each)): each for each in assigned}
@@ -172,9 +182,9 @@ def work(
 
 
 def _plan_class(assigned: Assignment) -> str:
-    """Return the plan class: to a client, that makes another app version of the same files.
+    """Return the <plan_class> element, by which a client tells apart app versions with the same files.
 
-    Each number of cores and each type of card needs its own: to a client, they belong to the app version.
+    Clients take the number of cores and the type of card from the app version, so each needs its own class.
     """
     job, card = assigned.workunit, assigned.card
     needs = job_names.card_class(job.gpu, card, job.cores) if card else job_names.plan_class(job.cores)

@@ -57,12 +57,11 @@ def take(
     now: float,
     settings: Settings,
 ) -> None:
-    """Record the results that a computer reports, except repeated ones; successes raise its quota.
+    """Record the results that a computer reports, except repeated ones. Call it in a transaction.
 
-    A computer may have another identity now than when it got a task. Then the names of its outputs show that
-    it has the task: only the computer that got it knows them. An error has none, and is not taken.
-
-    digests: of the reports' files. Call it in a transaction.
+    Successes raise the computer's quota. Its identity may have changed since it got a task. The names of the
+    outputs then prove that it had the task, because no other computer knows them. A failed task has no
+    outputs, so its report is ignored in that case.
     """
     reports = request.reports[request.taken :]
     if not reports:
@@ -139,7 +138,7 @@ def _learn(
     digests: Mapping[str, Digest],
     now: float,
 ) -> None:
-    """Learn from a success what the function needs."""
+    """Update the estimates of a function from a successful result."""
     outputs = (
         digests.get(jobs.output_name(report.name, row["nonce"], position))
         for position in range(len(workunit.outputs))
@@ -152,7 +151,7 @@ def _learn(
 def _may_differ(
     nonce: int, workunit: Workunit, report: ReportedResult, digests: Mapping[str, Digest]
 ) -> bool:
-    """Return whether a result may agree with others that are not equal. Of several outputs, all must be."""
+    """Return whether a result may agree with unequal ones. Results with several outputs must be equal."""
     first = digests.get(jobs.output_name(report.name, nonce, 0))
     states_agreement = first is not None and first.has_agreement
     has_one_output = sum(output.validated for output in workunit.outputs) == 1

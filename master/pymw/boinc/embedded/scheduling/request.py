@@ -29,7 +29,11 @@ _END, _REPORT_END = "</scheduler_request>", "</result>"
 
 @dataclass(frozen=True, slots=True)
 class UploadedFile:
-    """An output as the client reports it. refused: whether the server refused the upload."""
+    """An output as the client reports it.
+
+    Attributes:
+        refused: whether the server refused the upload.
+    """
 
     nbytes: int
     md5: str
@@ -38,7 +42,13 @@ class UploadedFile:
 
 @dataclass(frozen=True, slots=True)
 class ReportedResult:
-    """A finished task. state: 5 if its files are uploaded. cpu, elapsed: seconds. files: by name."""
+    """A finished task.
+
+    Attributes:
+        state: 5 if its files are uploaded.
+        cpu, elapsed: seconds.
+        files: by name.
+    """
 
     name: str
     exit_status: int
@@ -53,12 +63,16 @@ class ReportedResult:
 class Computer:
     """The client's computer as it describes itself.
 
-    cpid: the client's own id of it. ncpus: its processors, of which the volunteer gives `processors`, for
-    `on_fraction` of the time. fpops: floating-point operations per second of a processor. memory:
-    bytes. processor_vendor, processor_model, processor_features: in the system's words, "GenuineIntel",
-    "Intel(R) Core(TM) i7 [Family 6 Model 158 Stepping 10]" and "fpu vme de sse2". lent_memory, lent_disk:
-    bytes that the volunteer gives to the project's tasks; 0 if the client does not report them. cards: its
-    graphics cards, with the work that it asks for them.
+    Attributes:
+        cpid: the client's own id of it.
+        ncpus: its processors, of which the volunteer gives `processors`, for `on_fraction` of the time.
+        fpops: floating-point operations per second of a processor.
+        memory: bytes.
+        processor_vendor, processor_model, processor_features: in the system's words, "GenuineIntel",
+            "Intel(R) Core(TM) i7 [Family 6 Model 158 Stepping 10]" and "fpu vme de sse2".
+        lent_memory, lent_disk: bytes that the volunteer gives to the project's tasks; 0 if the client does
+            not report them.
+        cards: its graphics cards, with the work that it asks for them.
     """
 
     cpid: str
@@ -81,13 +95,18 @@ class Computer:
 class SchedulerRequest:
     """A request to the scheduler.
 
-    platforms: the client's own first, then others that it accepts. wants_work: whether it asks for tasks; for
-    its processors `seconds` of run time, or enough for `instances` idle ones. others: names of the tasks that
-    it has besides those it reports; None if it does not list them. files: the project's sticky files that it
-    has. trickles: how many trickle-up messages it sends. messages: those about running tasks, with the tasks'
-    names, oldest first. multiple_clients: whether several clients may run on this computer; each counts as a
-    computer. no_new_tasks: whether the volunteer wants no tasks, not even lost ones again. taken: how many of
-    the reports the database has already. has_other_projects: whether any has a resource share.
+    Attributes:
+        platforms: the client's own first, then others that it accepts.
+        wants_work: whether it asks for tasks; for its processors `seconds` of run time, or enough for
+            `instances` idle ones.
+        others: names of the tasks that it has besides those it reports; None if it does not list them.
+        files: the project's sticky files that it has.
+        trickles: how many trickle-up messages it sends.
+        messages: those about running tasks, with the tasks' names, oldest first.
+        multiple_clients: whether several clients may run on this computer; each counts as a computer.
+        no_new_tasks: whether the volunteer wants no tasks, not even lost ones again.
+        taken: how many of the reports the database has already.
+        has_other_projects: whether any has a resource share.
     """
 
     authenticator: str
@@ -127,7 +146,7 @@ def read_beginning(body: bytes) -> SchedulerRequest:
 
 
 def _whole_reports(text: str) -> str:
-    """Return all up to the last whole report. One that is cut in its stderr may contain any end tag."""
+    """Cut a request after its last complete report. A truncated stderr may contain any end tag."""
     last = text.rfind(markup.STDERR_END)
     for stderr_end in (last, text.rfind(markup.STDERR_END, 0, max(0, last))):
         end = text.find(_REPORT_END, max(0, stderr_end))

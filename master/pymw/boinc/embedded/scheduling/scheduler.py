@@ -119,7 +119,7 @@ class Scheduler:
         address: str,
         now: float,
     ) -> str:
-        """Return the reply to a request. Call it in a transaction. digests: see reports.digests."""
+        """Return the reply to a request, given reports.digests of its reports. Call it in a transaction."""
         account = accounts.authenticate(db, request.authenticator)
         if account is None:
             log.warning("%s sent an unknown account key", address)
@@ -208,7 +208,7 @@ class Scheduler:
     def _work(
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float
     ) -> str:
-        """Return the reply's tasks. pause: seconds before which the client cannot ask for more."""
+        """Return the reply's tasks for a client that must wait `pause` seconds before it asks again."""
         versions = app_versions.choose(self._all_versions(db), request.platforms)
         if not versions:
             if not request.wants_work or not self._versions:
@@ -260,7 +260,7 @@ class Scheduler:
     def _take(
         self, db: sqlite3.Connection, wanted: WorkRequest, is_idle: bool, now: float
     ) -> list[Assignment]:
-        """Assign waiting results; to idle processors or cards also those that silent computers have."""
+        """Assign queued results; if there are none and it is idle, copies of those on silent computers."""
         new, most = self._queue.take(db, wanted, now), min(wanted.limit, wanted.workload.processors)
         if (
             is_idle
@@ -339,7 +339,7 @@ def _workload(
     estimates: Estimates,
     now: float,
 ) -> Workload:
-    """Return the workload of processors or cards. rows: of _IN_PROGRESS. resent: have new deadlines."""
+    """Return the workload of processors or cards from rows of _IN_PROGRESS; `resent` has new deadlines."""
     deadlines = {assignment.name: assignment.deadline for assignment in resent}
     needed = [row for row in rows if row["error_mask"] == ErrorMask.NONE and row["canonical"] is None]
     tasks, unknown = [], 0
@@ -354,7 +354,7 @@ def _workload(
 
 
 def _client_identity(account: Account, host: Host) -> str:
-    """Return who the client is. A host id that it knows is left out: with one, it takes a new identity."""
+    """Return the elements about account and host. A known host id is left out: it would reset the client."""
     return "".join(
         [
             element("userid", account.id),
@@ -367,7 +367,7 @@ def _client_identity(account: Account, host: Host) -> str:
 
 
 def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
-    """Name the tasks of the client that are not needed any more."""
+    """Return the elements that abort the client's tasks which are no longer needed."""
     names = sorted(filter(None, request.others or ()))[:_MOST_TASKS]
     values = (json.dumps(names), host.id, host.account)
     rows = {row["name"]: row for row in db.execute(_HELD, values)} if names else {}
@@ -382,7 +382,7 @@ def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host
 
 
 def _unused_files(db: sqlite3.Connection, names: Sequence[str]) -> str:
-    """Name the input files that the client keeps and the project has removed."""
+    """Return the elements that make the client delete input files which the project has removed."""
     if not names:
         return ""
     removed = db.execute(_REMOVED, (json.dumps(names[:_MOST_TASKS]),))

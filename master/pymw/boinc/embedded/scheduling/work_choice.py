@@ -86,9 +86,12 @@ GROUP BY workunit.id ORDER BY min(held.deadline) LIMIT :limit"""
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """A result that a computer gets. deadline: unix time. version: the app version for it.
+    """A result that a computer gets.
 
-    card: the type of its graphics card; "" for none.
+    Attributes:
+        deadline: unix time.
+        version: the app version for it.
+        card: the type of its graphics card; "" for none.
     """
 
     name: str
@@ -213,7 +216,7 @@ class ResultQueue:
 
 
 def _lacks(wanted: WorkRequest, workunit: Workunit) -> bool:
-    """Return whether a computer lacks something for a workunit, and remember what."""
+    """Return whether a computer cannot run a workunit, and note the reason for its volunteer."""
     shortage = lacking(wanted.request.computer, workunit, wanted.cards)
     wanted.workload.lacking = shortage or wanted.workload.lacking
     return bool(shortage)
@@ -256,6 +259,6 @@ class SilentHosts:
         return now - seconds if time.monotonic() - self._started >= seconds else 0.0
 
     def withdraw(self, db: sqlite3.Connection, names: Sequence[str]) -> None:
-        """Remove those that the computer did not take."""
+        """Remove the results of `replace` that the computer did not take."""
         statement = f"DELETE FROM result WHERE name = ? AND state = {State.UNSENT:d}"
         db.executemany(statement, [(name,) for name in names])

@@ -38,7 +38,13 @@ SELECT 1 FROM host WHERE last_rpc > :since AND (lent_memory = 0 OR lent_memory >
 
 
 class Task(NamedTuple):
-    """A task. deadline, seconds: of run time; both from now. cores: processors that it uses at once."""
+    """A task of a workload.
+
+    Attributes:
+        deadline: seconds from now.
+        seconds: its run time.
+        cores: processors that it uses at once.
+    """
 
     deadline: float
     seconds: float
@@ -46,20 +52,21 @@ class Task(NamedTuple):
 
 
 def width(workunit: Workunit) -> int:
-    """Return how many processors a workunit takes in a Workload; or cards, which have their own."""
+    """Return how many units of a Workload a workunit occupies: its cores, or one graphics card."""
     return 1 if workunit.gpu else workunit.cores
 
 
 class Workload:
     """The tasks of a computer, which is taken to begin them in the order of their deadlines, as clients do.
 
-    cores, seconds: of all tasks; where one uses several processors, its seconds count for each. unknown: how
-    many tasks have an unknown run time. lacking: what the computer lacks for a task that it did not get, in a
-    sentence.
+    Attributes:
+        cores, seconds: of all tasks; where one uses several processors, its seconds count for each.
+        unknown: how many tasks have an unknown run time.
+        lacking: what the computer lacks for a task that it did not get, in a sentence.
     """
 
     def __init__(self, processors: int, tasks: Iterable[Task] = (), on_fraction: float = 1.0) -> None:
-        """Take the tasks that it has. on_fraction: of the time, in which the computer computes."""
+        """Start with the tasks of a computer that computes for `on_fraction` of the time."""
         self.processors = max(1, processors)
         self.unknown = 0
         self.lacking = ""
@@ -97,9 +104,10 @@ class Workload:
         return free, late
 
     def _place(self, task: Task, free: list[float]) -> float:
-        """Let a task begin when enough processors are free, and return when it ends.
+        """Start a task when enough processors are free, and return when it ends.
 
-        free: when each is free, a heap; it is changed.
+        Args:
+            free: a heap of the times at which the processors become free; it is updated.
         """
         cores = min(task.cores, self.processors)
         start = [heapq.heappop(free) for _ in range(cores)][-1]
@@ -120,7 +128,10 @@ class Workload:
 class Share:
     """A computer's share of the waiting work.
 
-    tasks: how many. processors: that it has. soon: seconds until it asks again.
+    Attributes:
+        tasks: the number of tasks that it may have.
+        processors: the number that it lends.
+        soon: seconds until it asks again.
     """
 
     tasks: float
@@ -130,10 +141,9 @@ class Share:
     def allows_more(self, tasks: int, seconds: float) -> bool:
         """Return whether a computer with this many tasks, and this much run time, may have another one.
 
-        A task that uses several processors counts as one task for each.
-
-        It always may have enough to be busy until it gets more; and if its tasks are short, one that waits
-        for each that runs, as it would get the next one only after a pause.
+        A task that uses several processors counts once for each. Whatever its share, a computer may have
+        enough to stay busy until its next request. If its tasks are short, it may also have a spare one for
+        each processor, which would otherwise be idle during the next transfer.
         """
         if tasks < max(self.tasks, self.processors):
             return True
@@ -144,8 +154,10 @@ class Share:
 def share(waiting: int, held: int, part: float) -> float:
     """Return how many tasks a computer may have.
 
-    waiting: tasks that no computer has. held: that it has. part: its part of the power of all computers; 1 if
-    it is the only one.
+    Args:
+        waiting: the number of unsent tasks.
+        held: the number that it has.
+        part: its fraction of the speed of all computers.
     """
     return (waiting + held) * part / (2 if part < 1 else 1)
 
@@ -154,7 +166,7 @@ class Shares:
     """Tracks the total speed of the active computers."""
 
     def __init__(self, next_rpc_delay: float) -> None:
-        """next_rpc_delay: seconds after which idle clients ask again."""
+        """Track computers that ask every `next_rpc_delay` seconds while they are idle."""
         self._soon = 2 * next_rpc_delay + _TRANSFERS
         self._present = max(_PRESENT, _PERIODS * next_rpc_delay)
         self._seen: tuple[int, int] = (0, 0)
@@ -163,7 +175,13 @@ class Shares:
     def of(
         self, db: sqlite3.Connection, power: float, processors: int, held: int, pause: float, now: float
     ) -> Share:
-        """Return the share of a computer. power: operations a second. held: tasks. pause: its minimum."""
+        """Return the share of a computer.
+
+        Args:
+            power: its operations per second.
+            held: the number of its tasks.
+            pause: the least seconds until its next request.
+        """
         # Counted once a second, and when there is a new computer.
         seen = int(now), db.execute("SELECT max(id) FROM host").fetchone()[0]
         if seen != self._seen:
@@ -187,7 +205,7 @@ def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None) 
 
 
 def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
-    """Return why no computer seen since this time can take a workunit; "" if one can."""
+    """Return what a workunit needs that no computer seen since this time has; "" if one can take it."""
     if workunit.gpu and not any(fitting_hosts(db, workunit, since)):
         return card(workunit.gpu, workunit.gpu_memory)
     values = {"memory": workunit.memory_bound, "disk": workunit.disk_bound, "cores": workunit.cores}

@@ -57,7 +57,11 @@ _LOOK = "see the web server's error log, and the project's *.httpd.conf"
 
 
 def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
-    """Check a project. task_dir: the assimilator's expected folder; None accepts any folder."""
+    """Check a project.
+
+    Args:
+        task_dir: the assimilator's expected folder; None accepts any folder.
+    """
     for findings in (
         _host(home),
         _daemons(home),
@@ -312,7 +316,7 @@ def _get(url: str, *, whole: bool = True) -> str:
 
 @contextlib.contextmanager
 def _opened(url: str) -> Iterator[http.client.HTTPResponse]:
-    """Ask for a URL. Raises ProjectError, also if the answer breaks off."""
+    """Open a URL. Raises ProjectError, also if the response is cut off."""
     request = urllib.request.Request(url, headers={"User-Agent": "pymw_setup"})
     try:
         with urllib.request.urlopen(request, timeout=_TIMEOUT) as response:

@@ -178,7 +178,7 @@ def _cores(options: argparse.Namespace, state: Installation, runtime: str) -> in
 
 
 def _gpu(options: argparse.Namespace, state: Installation, runtime: str) -> tuple[str, int]:
-    """Return Plan.gpu and Plan.gpu_memory: the options', or the same as before."""
+    """Return Plan.gpu and Plan.gpu_memory from the options; those that are left out stay as they were."""
     # Clients don't look for WebGPU: drivers for OpenCL bring it.
     gpu = {None: state.gpu, NO_GPU: "", CUDA: CUDA}.get(options.gpu, OPENCL)
     if gpu and runtime:
@@ -276,7 +276,7 @@ def _version(option: str | None, state: Installation, names: set[str]) -> str:
 
 
 def _is_unfinished(state: Installation, names: set[str]) -> bool:
-    """Return whether a setup was interrupted while it created the newest version. names: of its folders."""
+    """Return whether a setup was interrupted while it created these folders of the newest version."""
     number = state.newest
     folders = {name for version, name in state.folders if version == number} & names
     versions = {name: state.version(number, name) for name in names}

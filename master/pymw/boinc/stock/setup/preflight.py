@@ -36,7 +36,11 @@ _NEEDED = ("bin", "apps", "html/user", "html/inc")
 
 
 def find_project(path: Path | None) -> ServerHome:
-    """Open a project by its folder or its bin/. Raises ProjectError. path: None for the current folder."""
+    """Open a project by its folder or its bin/. Raises ProjectError.
+
+    Args:
+        path: None for the current folder.
+    """
     start = (path or Path.cwd()).absolute()
     folder = start
     if not (folder / "config.xml").exists() and folder.name == "bin":

@@ -67,10 +67,7 @@ def put_program(path: Path, text: str) -> bool:
 
 
 def add_plan_class(project: Path, name: str, entries: Mapping[str, str]) -> bool:
-    """Add a plan class with these entries; return False if it exists. Raises ProjectError.
-
-    project: its folder. Other classes in the file are kept.
-    """
+    """Add a plan class to the file in a project's folder; return False if it exists. Raises ProjectError."""
     path = project / NAME
     with error_context(path, "read"):
         data = path.read_bytes() if path.exists() else b"<plan_classes>\n</plan_classes>\n"
@@ -106,9 +103,9 @@ def with_only(project: XmlText, wanted: Container[str]) -> bytes:
 
 
 def add_application(project: XmlText, platforms: Iterable[Platform]) -> list[str]:
-    """Add the application and these platforms where they are missing. Raises ProjectError.
+    """Add the application and these platforms to project.xml in memory; return a description of the changes.
 
-    project: changed in memory. Returns a description of the changes.
+    Raises ProjectError.
     """
     changes = []
     present = names(project, "platform")

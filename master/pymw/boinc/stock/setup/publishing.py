@@ -30,9 +30,9 @@ _INCLUDED = Path("html", "inc")
 
 
 def add_application(home: ServerHome, project: XmlText, platforms: Collection[str]) -> str:
-    """Add the application and its platforms to the database; return the output of bin/xadd.
+    """Add the application and its platforms from project.xml to the database; return bin/xadd's output.
 
-    Raises ProjectError. project: project.xml.
+    Raises ProjectError.
     """
     return _run(home, "xadd", project=project_files.with_only(project, {APP, *platforms}))
 
@@ -40,7 +40,10 @@ def add_application(home: ServerHome, project: XmlText, platforms: Collection[st
 def add_versions(home: ServerHome, folders: Iterable[Path]) -> str:
     """Publish app versions; return the output of bin/update_versions.
 
-    Raises ProjectError. folders: apps/pymw/VERSION/PLATFORM.
+    Raises ProjectError.
+
+    Args:
+        folders: apps/pymw/VERSION/PLATFORM.
     """
     versions = list(folders)
     for folder in versions:
@@ -99,7 +102,12 @@ def _run(
 
 
 def write_browser_page(home: ServerHome, name: str, version: Path) -> None:
-    """Write the page. Raises ProjectError. name: the project's. version: folder of the app version."""
+    """Write the page. Raises ProjectError.
+
+    Args:
+        name: the project's.
+        version: folder of the app version.
+    """
     from pymw.boinc.embedded.web import browser  # noqa: PLC0415  it imports a web server
 
     downloads = [path for path in version.iterdir() if path.name != VERSION_XML and path.suffix != ".sig"]

@@ -122,7 +122,11 @@ class Kinds(NamedTuple):
         return bool(self.everywhere or self.ours) and self.version
 
     def changed(self, alike: bool | None) -> Kinds:
-        """Return the required rules. alike: None leaves them unchanged, unless the feeder would exit."""
+        """Return the required rules.
+
+        Args:
+            alike: None leaves them unchanged, unless the feeder would exit.
+        """
         if alike is None and not (self.everywhere and self.ours):
             return self
         if alike is False:
@@ -136,7 +140,7 @@ class Kinds(NamedTuple):
 
 
 def read_kinds(config: XmlText, database: Database) -> Kinds:
-    """Read a project's rules. Raises ProjectError. config: config.xml."""
+    """Read a project's rules from config.xml and the database. Raises ProjectError."""
     everywhere = setting(config, "homogeneous_redundancy") or ""
     rows = database.rows(_LEVELS, (APP,))
     levels = {str(name): (int(level), bool(version)) for name, level, version in rows}
@@ -146,7 +150,7 @@ def read_kinds(config: XmlText, database: Database) -> Kinds:
 
 
 def let_differ(config: XmlText) -> list[str]:
-    """Let feeders run although applications differ. Return a description of the changes in config.xml."""
+    """Give the feeders --allapps, without which they exit; return a description of the changes."""
     changes = []
     for daemon in daemons_of(config):
         if daemon.program == "feeder" and not _takes_all(daemon.command):

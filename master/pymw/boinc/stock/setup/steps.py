@@ -325,7 +325,7 @@ class Setup:
 
 
 def check_assimilator(project: Path) -> None:
-    """Check that bin/pymw_assimilator starts. Raises ProjectError. project: its folder."""
+    """Check that bin/pymw_assimilator starts in a project's folder. Raises ProjectError."""
     status, output = tools.run(project, ASSIMILATOR, "--help", seconds=_HELP_SECONDS)
     if status != 0:
         raise ProjectError(f"{project / 'bin' / ASSIMILATOR} does not run: {tools.error_line(output)}")

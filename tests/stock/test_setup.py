@@ -76,7 +76,7 @@ def test_a_dry_run_names_each_step_and_changes_nothing(
         assert words in output
 
 
-def test_called_again_it_changes_the_folder_alone(
+def test_a_second_setup_changes_only_the_task_folder(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, *QUICK)
@@ -220,7 +220,9 @@ def test_the_version_continues_from_what_others_have_installed(
     assert (105, "windows_intelx86") in fresh_project.versions()
 
 
-def test_two_at_the_same_time_and_a_restart(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:
+def test_two_setups_exclude_each_other_and_one_restarts_the_daemons(
+    fresh_project: FreshProject, key: Path, tmp_path: Path
+) -> None:
     handle = os.open(fresh_project.folder / "apps", os.O_RDONLY)
     fcntl.flock(handle, fcntl.LOCK_EX)
     output = fresh_project.setup("-p", tmp_path / "tasks", "--key", key, status=2)

@@ -124,7 +124,7 @@ def test_a_fresh_project_has_all_faults(fresh_project: FreshProject) -> None:
     )
 
 
-def test_what_the_file_deleter_calls_critical_though_it_is_in_order_is_no_complaint(
+def test_harmless_critical_lines_of_the_file_deleter_are_not_faults(
     project: FreshProject, tmp_path: Path
 ) -> None:
     log = project.folder / f"log_{project.host}" / "file_deleter.log"
@@ -151,7 +151,7 @@ def test_what_the_file_deleter_calls_critical_though_it_is_in_order_is_no_compla
         assert grave in faults
 
 
-def test_what_went_wrong_since_is_found(project: FreshProject, web: Web, tmp_path: Path) -> None:
+def test_damage_after_the_setup_is_found(project: FreshProject, web: Web, tmp_path: Path) -> None:
     log = project.folder / f"log_{project.host}" / "pymw_validator.log"
     log.write_text(
         "2026-11-20 [CRITICAL] long ago\n[2026/11/25 10:00:00] Executing command: sample_trivial_validator\n"
@@ -218,7 +218,7 @@ def test_daemons_that_died_and_a_stopped_project_are_found(project: FreshProject
         other.kill()
 
 
-def test_a_database_that_is_stopped_ends_the_check_in_order(project: FreshProject, mariadb: MariaDB) -> None:
+def test_a_stopped_database_ends_the_check_cleanly(project: FreshProject, mariadb: MariaDB) -> None:
     mariadb.stop()
     try:
         assert any("cannot be reached as boincadm" in each for each in project.faults())

@@ -64,7 +64,7 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
 
 
 @pytest.mark.parametrize("what", SPOILT)
-def test_what_is_wrong_before_is_one_sentence_and_nothing_is_changed(
+def test_a_failed_precondition_is_one_sentence_and_changes_nothing(
     what: str,
     fresh_project: FreshProject,
     key: Path,
@@ -80,7 +80,7 @@ def test_what_is_wrong_before_is_one_sentence_and_nothing_is_changed(
     assert fresh_project.database.rows("SELECT id FROM app UNION SELECT id FROM platform") == []
 
 
-def test_a_stopped_database_and_a_folder_that_is_no_project(
+def test_a_stopped_database_and_a_folder_without_a_project_are_reported(
     fresh_project: FreshProject,
     mariadb: MariaDB,
     key: Path,
@@ -148,7 +148,7 @@ FAULTS: dict[str, tuple[tuple[Spoil, Spoil], str]] = {
 
 
 @pytest.mark.parametrize("fault", [*list(FAULTS)[1::2], *more(*list(FAULTS)[::2])])
-def test_a_tool_that_fails_with_status_0_is_seen_through_and_the_same_call_continues(
+def test_a_tool_s_failure_with_status_0_is_detected_and_the_setup_can_be_repeated(
     fault: str,
     fresh_project: FreshProject,
     key: Path,
@@ -199,7 +199,7 @@ def test_killed_in_the_middle_the_same_call_continues(
     assert fresh_project.versions().keys() == {(100, platform) for platform in DEFAULT_PLATFORMS}
 
 
-def test_what_is_interrupted_says_what_stands_and_leaves_no_process(
+def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:
     begun = fresh_project.folder / "begun"
@@ -232,7 +232,7 @@ def test_an_upgrade_killed_in_the_middle_continues(
     assert "version 1.02" in fresh_project.setup("--upgrade", *QUICK)
 
 
-def test_what_was_signed_elsewhere_needs_no_key_here(
+def test_versions_that_were_signed_elsewhere_need_no_key(
     fresh_project: FreshProject,
     key: Path,
     tmp_path: Path,

@@ -14,7 +14,7 @@ from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.stock_project import StockProject
 
 
-def test_what_others_have_not_finished_is_not_published(
+def test_unfinished_versions_of_other_applications_are_not_published(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:
     """BOINC's tools publish all that is in apps/ and project.xml."""
@@ -58,7 +58,9 @@ def test_half_a_file_in_download_is_found_and_repaired(
     assert not [fault for fault in fresh_project.faults() if "damaged" in fault]
 
 
-def test_what_was_retired_comes_back(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:
+def test_a_retired_application_is_offered_again(
+    fresh_project: FreshProject, key: Path, tmp_path: Path
+) -> None:
     """On BOINC's page for administrators one retires an application, or each of its versions."""
     arguments = ("-p", tmp_path / "tasks")
     fresh_project.setup(*arguments, "--key", key, *QUICK)

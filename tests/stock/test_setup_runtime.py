@@ -131,7 +131,7 @@ def test_browsers_need_the_runtime_and_get_a_page(
         (["--package", "scipy"], "the wasi runtime supports numpy, but not scipy"),
     ],
 )
-def test_what_the_runtime_cannot_have_is_refused_before_the_first_change(
+def test_options_that_conflict_with_the_runtime_are_refused_before_any_change(
     fresh_project: FreshProject, key: Path, tmp_path: Path, options: list[object], words: str
 ) -> None:
     before = fresh_project.fingerprint()

@@ -47,7 +47,7 @@ def test_without_a_client_pid_thirty_seconds_without_heartbeat_are_the_end(jobs:
     assert not job.succeeded()
 
 
-def test_the_real_patience_is_that_of_the_stock_runtime() -> None:
+def test_the_heartbeat_timeout_is_that_of_boinc_s_runtime() -> None:
     from pymw_worker.boinc import client, slot
 
     assert (client.ALIVE_CHECK_PERIOD, client.HEARTBEAT_TIMEOUT, slot.LOCK_TIMEOUT) == (10.0, 30.0, 35.0)
@@ -61,7 +61,7 @@ def test_the_real_patience_is_that_of_the_stock_runtime() -> None:
         pytest.param("binary", marks=pytest.mark.fault("init_data.xml is not UTF-8")),
     ],
 )
-def test_an_init_data_that_cannot_be_read_costs_the_talk_but_not_the_work(jobs: Jobs, damage: str) -> None:
+def test_with_unreadable_init_data_the_task_runs_without_the_client(jobs: Jobs, damage: str) -> None:
     job = jobs(RETURN, 5)
     path = job.slot / "init_data.xml"
     data = path.read_bytes()
@@ -82,7 +82,7 @@ def test_an_init_data_that_cannot_be_read_costs_the_talk_but_not_the_work(jobs: 
         pytest.param("system v", marks=pytest.mark.fault("shared memory by a System V key")),
     ],
 )
-def test_shared_memory_that_is_not_there_costs_the_talk_but_not_the_work(jobs: Jobs, memory: str) -> None:
+def test_without_shared_memory_the_task_runs_without_the_client(jobs: Jobs, memory: str) -> None:
     job = jobs(RETURN, 5, memory=False, fields={"shm_key": 4711} if memory == "system v" else {})
     if memory in ("empty", "short"):
         (job.slot / "boinc_mmap_file").write_bytes(b"" if memory == "empty" else bytes(100))

@@ -81,7 +81,7 @@ def test_any_init_data_is_read_or_unreadable(tmp_path: Path, held: Held) -> None
 
 @pytest.mark.soak
 @pytest.mark.fault("channel messages of any bytes")
-def test_any_message_is_a_wish_or_skipped(tmp_path: Path, held: Held) -> None:
+def test_any_message_is_a_request_or_ignored(tmp_path: Path, held: Held) -> None:
     tried = 0
     alive = init_data.InitData(f"<client_pid>{os.getpid()}</client_pid>")
     known = {client.SUSPEND, client.RESUME, client.QUIT, client.ABORT}

@@ -74,7 +74,7 @@ def test_a_time_limit_counts_only_the_time_in_which_the_task_runs(jobs: Jobs) ->
     assert 2.0 < float(job.log().facts["elapsed"]) < 4.0
 
 
-def test_runs_of_which_nothing_is_left_do_not_count_for_the_time_limit(jobs: Jobs) -> None:
+def test_runs_without_a_checkpoint_do_not_count_for_the_time_limit(jobs: Jobs) -> None:
     # The client still counts them, as they had reached a checkpoint; then another Python began anew.
     source = "import time\ndef task():\n    time.sleep(1)\n    return 1\n"
     job = jobs(source, timeout=30.0, fields={"starting_elapsed_time": 29.9})

@@ -1,15 +1,25 @@
 """Fixtures that define pip's settings in these tests."""
 
+import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests.bench.warm_pip import Run, warm_pip
 from tests.packager.interpreters import small_wheels
 
 
+@pytest.fixture(scope="module")
+def run_with_warm_pip() -> Iterator[Run]:
+    with warm_pip() as run:
+        yield run
+
+
 @pytest.fixture
-def wheels(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def wheels(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, run_with_warm_pip: Run) -> Path:
     """A folder that is all that pip knows."""
+    monkeypatch.setattr(subprocess, "run", run_with_warm_pip)
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_NO_BUILD_ISOLATION", "0")  # pip's way to say yes; it saves a second

@@ -13,6 +13,7 @@ INTRODUCTION = """\
 
 The systems on which PyMW's programs for volunteers were run, and when. `make reach` does it again and writes
 this page. What is not here was not tried: no Mac, no Windows but Wine, and ARM processors only in QEMU.
+Rows of 64-bit platforms from 2026-12-19 had Debian's or a wheel's Python embedded, not conda-forge's.
 
 The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. For 2.5, which can no longer be installed,
 only its syntax and the modules that it imports are checked. 3.0 to 3.5 were not tried.

@@ -5,12 +5,16 @@ import os
 import subprocess
 import sys
 import time
-from concurrent.futures import ProcessPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
 from pathlib import Path
 
 import pymw
+from pymw.interfaces.boinc import BOINCInterface
 from pymw.interfaces.executor import ExecutorInterface
 from pymw.interfaces.generic import GenericInterface
+
+RUN = "\\\\server\\share\\прогон"
 
 
 def add(a, b):  # type: ignore[no-untyped-def]
@@ -23,7 +27,7 @@ def interfaces() -> None:
     """Each interface that needs no project runs a task, and brings what it has printed."""
     with ProcessPoolExecutor(2) as pool:
         masters = {
-            "multicore": pymw.Master(run="прогон"),
+            "multicore": pymw.Master(run=RUN),
             "generic": pymw.Master(GenericInterface(2)),
             "executor": pymw.Master(ExecutorInterface(pool)),
         }
@@ -39,12 +43,14 @@ def endings() -> None:
         print(len(master.submit(bytes, 3_000_000).result()), sum(master.map(abs, range(1000))))
         print(type(master.submit(os._exit, 3).exception()).__name__)
         print(type(master.options(timeout=0.5).submit(time.sleep, 100).exception()).__name__)
+        print(child_ends("cancelled", master.submit(start_child, "cancelled").cancel))
     pymw.Master("multicore", 2).submit(time.sleep, 100)
 
 
 def begin(shared, queue):  # type: ignore[no-untyped-def]
     """Keep what the processes share."""
-    globals().update(total=shared, told=queue)
+    globals().update(total=shared)
+    queue.put("begun")
 
 
 def count(number):  # type: ignore[no-untyped-def]
@@ -53,45 +59,65 @@ def count(number):  # type: ignore[no-untyped-def]
         globals()["total"].value += number
 
 
-def start_child():  # type: ignore[no-untyped-def]
-    """Start a program that runs for long, and tell its process id."""
+def start_child(file):  # type: ignore[no-untyped-def]
+    """Start a program that runs for long, and write its process id into a file."""
     child = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(1000)"])
-    globals()["told"].put(child.pid)
+    Path("new").write_text(str(child.pid))
+    Path("new").rename(file)
     child.wait()
 
 
-def executor() -> None:
-    """Workers inherit a value and a queue, survive a crash, and take their programs along when killed."""
+def child_ends(file: str, action: Callable[[], object]) -> bool:
+    """Return whether the program of `start_child` ends after an action."""
     import _winapi
 
+    wait_for(file)
+    child = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, int(Path(file).read_text()))
+    action()
+    return bool(_winapi.WaitForSingleObject(child, 60_000) == _winapi.WAIT_OBJECT_0)
+
+
+def wait_for(file: str) -> None:
+    while not Path(file).exists():
+        time.sleep(0.1)
+
+
+def executor() -> None:
+    """An Executor does what tests/master/test_executor.py asks of it, as far as Windows could differ."""
     total, queue = multiprocessing.Value("i", 0), multiprocessing.Queue()
     with pymw.Executor(2, initializer=begin, initargs=(total, queue)) as pool:
         list(pool.map(count, range(100)))
-        print(total.value, type(pool.submit(os._exit, 3).exception()).__name__)
-        pool.submit(start_child)
-        child = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, queue.get(timeout=150))
-        pool.kill_workers()
-    print(_winapi.WaitForSingleObject(child, 60_000) == _winapi.WAIT_OBJECT_0)
+        print("shared:", total.value, queue.get(timeout=100))
+        print("raised:", type(pool.submit(int, "x").exception()).__name__)
+        print("died:", type(pool.submit(os._exit, 3).exception()).__name__)
+        pool.submit(start_child, "killed")
+        print("child ended:", child_ends("killed", pool.kill_workers))
+    with pymw.Executor(1, max_tasks_per_child=2) as pool:
+        print("processes:", len({pool.submit(os.getpid).result() for _ in range(3)}))
+    with pymw.Executor(1, initializer=int, initargs=("x",)) as pool:
+        print("broken:", isinstance(pool.submit(abs, 1).exception(), BrokenExecutor))
+    pymw.Executor(1).submit(print, "the end waits")
 
 
 def boinc(folder: str, url: str) -> None:
     """A project's owner serves it, and submits by its folder and by its URL.
 
-    The server ends when the volunteers have gone, of which the file `gone` tells.
+    The test writes the files `built`, when there is an app version, and `gone`, when volunteers have left.
     """
     os.environ["PYMW_ACCOUNT_KEY"] = Path(folder, "keys", "owner_key").read_text(encoding="ascii")
+    os.environ["CONDA_CHANNEL_ALIAS"] = Path("mirror").absolute().as_uri()
     command = [sys.executable, "-m", "pymw.project", "serve", folder]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as server:
-        assert server.stderr is not None
-        while "startup complete" not in server.stderr.readline():
-            assert server.poll() is None
-        for project in (folder, url):
-            with pymw.Master("boinc", project=project) as master:
-                print(list(master.map(add, range(3), range(3))))
-        Path("done").touch()
-        while not Path("gone").exists():
-            time.sleep(0.1)
-        server.kill()
+    with Path("server.log").open("wb") as log, subprocess.Popen(command, stderr=log) as server:
+        try:
+            wait_for("built")
+            by_url = BOINCInterface(url, key=Path(folder, "keys", "task.pem"))
+            for master in (pymw.Master("boinc", project=folder), pymw.Master(by_url)):
+                with master:
+                    print(list(master.map(add, range(3), range(3))))
+            Path("done").touch()
+            wait_for("gone")
+        finally:
+            server.kill()
 
 
 if __name__ == "__main__":

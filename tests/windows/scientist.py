@@ -46,11 +46,7 @@ def scientist(chroot: Chroot, wheel: Path, packages: Sequence[str] = ()) -> Iter
         windows = pymw_platforms.load("windows_intelx86")
         needed = [*requirements(wheel), "pip", *packages]
         interpreters.build(windows, "auto", None, needed, python, lambda text: None)
-        # Windows has it, Wine 8 not: what cryptography takes random numbers from.
-        names = {"ProcessPrng": "advapi32.SystemFunction036"}
-        (python / "bcryptprimitives.dll").write_bytes(
-            stable_abi.leading(names, MACHINE, "bcryptprimitives.dll")
-        )
+        (python / RANDOM).write_bytes(stable_abi.leading({"ProcessPrng": PRNG}, MACHINE, RANDOM))
         shutil.copy(wheel, wine.c)
         computer = Scientist(wine)
         # Without an index: all that the wheel needs on Windows must be there.

@@ -4,16 +4,22 @@ from __future__ import annotations
 
 import json
 import shutil
+import socket
+import struct
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
 
 import httpx
 import pytest
+from pymw_packager import payload, usual
 from pymw_packager.client_process import free_port
+from pymw_packager.interpreters import runtime
 
 from tests.bench.chroot import Chroot
+from tests.packager.conda_mirror import mirror
 from tests.remote.volunteers import volunteers
 from tests.windows import programs
 from tests.windows.scientist import Scientist, scientist
@@ -25,6 +31,7 @@ LINUX = "x86_64-pc-linux-gnu"
 def computer(chroot: Chroot, wheel: Path) -> Iterator[Scientist]:
     with scientist(chroot, wheel) as made:
         shutil.copy(programs.__file__, made.folder)
+        (made.wine.prefix / "dosdevices/unc/server/share").mkdir(parents=True)  # Wine's \\server\share
         yield made
 
 
@@ -33,31 +40,65 @@ def test_programs_use_all_cores_and_commands_show_their_runs(computer: Scientist
     expected = [f"{name} 3 {said}" for name in ("multicore", "generic", "executor")]
     assert computer.run("python", "programs.py", "interfaces").splitlines() == expected
     ended = computer.run("python", "programs.py", "endings").splitlines()
-    assert ended == ["3000000 499500", "WorkerDied", "TimeLimitExceeded"]
-    assert "прогон" in computer.run("pymw", "runs")
-    computer.run("pymw", "export", "прогон", "--output", "λ.jsonl")
+    assert ended == ["3000000 499500", "WorkerDied", "TimeLimitExceeded", "True"]
+    assert "прогон" in computer.run("pymw", "runs", "--folder", str(PureWindowsPath(programs.RUN).parent))
+    computer.run("pymw", "export", programs.RUN, "--output", "λ.jsonl")
     assert json.loads((computer.folder / "λ.jsonl").read_text(encoding="utf-8"))["value"] == 3
 
 
-def test_an_executor_shares_objects_and_ends_the_programs_of_its_tasks(computer: Scientist) -> None:
-    assert computer.run("python", "programs.py", "executor").splitlines() == ["4950 WorkerDied", "True"]
+def test_an_executor_keeps_its_promises(computer: Scientist) -> None:
+    assert computer.run("python", "programs.py", "executor").splitlines() == [
+        "shared: 4950 begun",
+        "raised: ValueError",
+        "died: WorkerDied",
+        "child ended: True",
+        "processes: 2",
+        "broken: True",
+        "the end waits",
+    ]
 
 
-def test_a_project_on_windows_has_its_tasks_done_by_volunteers(computer: Scientist, tmp_path: Path) -> None:
-    url = f"http://127.0.0.1:{free_port()}/pymw/"
-    project = computer.folder / "Проект"
-    assert project.name in computer.run("pymw", "project", "create", project.name, "--unsigned", "--url", url)
-    output = ["--output", f"{project.name}\\apps"]
-    computer.run("pymw-package", "--platform", LINUX, "--interpreter", "none", *output)
+def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
+    computer: Scientist, tmp_path: Path
+) -> None:
+    port = free_port()
+    url, project, log = (
+        f"http://127.0.0.1:{port}/pymw/",
+        computer.folder / "Проект",
+        computer.folder / "server.log",
+    )
+    assert project.name in computer.run("pymw", "project", "create", project.name, "--url", url)
     key = (project / "keys" / "owner_key").read_text("ascii").strip()
+    mirror(computer.folder / "mirror", LINUX)  # the builds for other platforms fail at once
     with ThreadPoolExecutor() as threads:
-        serving = threads.submit(computer.run, "python", "programs.py", "boinc", project.name, url)
-        with httpx.Client(trust_env=False) as http:
-            wait_for(lambda: answers(http, url), serving)
+        serving = threads.submit(
+            computer.run, "python", "programs.py", "boinc", project.name, url, timeout=550
+        )
+        try:
+            with httpx.Client(trust_env=False) as http:
+                wait_for(lambda: answers(http, url), serving)
+                reset_connections(port)
+                wait_for(lambda: b"(2 of " in log.read_bytes(), serving)
+                assert answers(http, url)
+        finally:
+            (computer.folder / "built").touch()
+        assert (project / "apps/pymw" / usual.VERSION / LINUX).is_dir(), log.read_text(errors="replace")
         with volunteers(url, key, 1, tmp_path):
             wait_for((computer.folder / "done").exists, serving)
         (computer.folder / "gone").touch()
         assert serving.result().splitlines()[-2:] == ["[0, 2, 4]"] * 2
+    (packed,) = project.glob(f"apps/pymw/*/{LINUX}/*.tar.zst")
+    for member, content in payload.read(packed):
+        if content:
+            runtime.write(tmp_path / "runtime" / member.name, content.read(), member.executable)
+    subprocess.run([tmp_path / "runtime/python", "-E", "-c", "import json, sqlite3, ssl"], check=True)
+
+
+def reset_connections(port: int) -> None:
+    """Connect and reset at once, as port scanners do; asyncio's server on Windows would stop accepting."""
+    for _ in range(20):
+        with socket.create_connection(("127.0.0.1", port), timeout=60) as connection:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
 
 def wait_for(condition: Callable[[], bool], program: Future[str]) -> None:

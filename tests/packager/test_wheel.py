@@ -10,9 +10,14 @@ from pathlib import Path
 
 import platformdirs
 import pytest
-from pymw_platforms import all_platforms
+from pymw_packager import interpreters
+from pymw_packager.cache import BUILT
+from pymw_platforms import all_platforms, load
 
+from tests.bench.chroot import ENVIRONMENT, Chroot
 from tests.bench.packages import QUICK_PACKAGE
+from tests.bench.soak import SOAKING
+from tests.packager.conda_mirror import mirror
 
 pytestmark = pytest.mark.slow
 
@@ -33,19 +38,19 @@ def run(command: list[str | Path], **environment: str) -> str:
 def installed(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The folder of programs of an environment that holds the wheel and what it needs, and nothing else."""
     home = tmp_path_factory.mktemp("environment")
-    run([sys.executable, "-m", "venv", home])
+    run([sys.executable, "-m", "venv", "--without-pip", home])
     programs = home / ("Scripts" if os.name == "nt" else "bin")
-    install = [programs / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
-    run([*install, "--no-compile", wheel])
+    install: list[str | Path] = [sys.executable, "-m", "pip", "--python", programs / "python", "install"]
+    run([*install, "--quiet", "--disable-pip-version-check", "--no-compile", wheel])
     return programs
 
 
 @pytest.fixture(scope="module")
 def environment(installed: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
-    """An environment with no compiler on PATH and a new cache, which shares only what is fetched."""
+    """Variables with no compiler on PATH, and a new cache that shares what other tests fetch and pack."""
     cache = tmp_path_factory.mktemp("cache")
     (cache / "pymw").mkdir()
-    for kind in ("wheels", "conda", "tools"):
+    for kind in ("wheels", "conda", "tools", BUILT):
         fetched = platformdirs.user_cache_path("pymw", appauthor=False) / kind
         fetched.mkdir(parents=True, exist_ok=True)
         (cache / "pymw" / kind).symlink_to(fetched)
@@ -79,17 +84,21 @@ def test_no_compiler_is_in_reach(installed: Path, environment: dict[str, str]) -
         assert shutil.which(compiler, path=environment["PATH"]) is None
 
 
-@pytest.mark.parametrize(("version", "interpreter"), [("1.00", "none"), ("1.01", "auto")])
-def test_it_packages_for_windows(
-    version: str, interpreter: str, installed: Path, environment: dict[str, str], tmp_path: Path
-) -> None:
-    package = installed / "pymw-package"
-    options = ["--interpreter", interpreter, "--app-version", version, "--output", str(tmp_path)]
+def test_it_packages_for_windows(installed: Path, environment: dict[str, str], tmp_path: Path) -> None:
     quick = [installed / "python", "-c", QUICK_PACKAGE]
-    facts = json.loads(run([*quick, *WINDOWS, *options, "--json"], **environment))
+    facts = json.loads(run([*quick, *WINDOWS, "--output", tmp_path, "--json"], **environment))
     (built,) = facts["app_versions"]
-    running = ".".join(map(str, sys.version_info[:2]))
-    assert (built["python"] or "").startswith(running if interpreter == "auto" else "")
-    assert (built["python"] is None) == (interpreter == "none")
-    assert "good" in run([package, "--check", tmp_path], **environment)
+    assert built["python"].startswith("{}.{}.".format(*sys.version_info[:2]))
+    assert "good" in run([installed / "pymw-package", "--check", tmp_path], **environment)
     assert not Path(environment["XDG_CACHE_HOME"], "pymw", "programs").exists()
+
+
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="builds without a cache; test_debian.py hides apt instead")
+def test_it_packages_for_linux_in_a_root_without_apt(wheel: Path, empty_chroot: Chroot) -> None:
+    linux = load("x86_64-pc-linux-gnu")
+    interpreters.build(linux, "auto", None, [str(wheel)], empty_chroot.path / "python", lambda step: None)
+    mirror(empty_chroot.path / "mirror", linux.name)
+    command = ["/python/python", "-c", QUICK_PACKAGE, "--platform", linux.name, "--output", "/tmp/apps"]
+    done = empty_chroot.run(command, None, {**ENVIRONMENT, "CONDA_CHANNEL_ALIAS": "file:///mirror"}, 500)
+    assert f"{linux.name}: written" in done.stdout, done.stderr

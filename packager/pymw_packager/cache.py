@@ -113,7 +113,7 @@ def settle(new: Path, place: Path) -> None:
 
 
 def forget_older(name: str, newest: Path) -> None:
-    """Remove all but the most recently used few of the built files of a name. newest: the one just used."""
+    """Mark a built file as just used, and keep only the `MOST_KEPT` most recently used ones of its name."""
     newest.touch()
     with suppress(OSError):  # another build is removing them
         files = sorted(folder(BUILT).glob(f"*/*/{glob.escape(name)}"), key=lambda file: -file.stat().st_mtime)

@@ -220,7 +220,7 @@ def _config_faults(subject: _Subject) -> Iterator[str]:
         yield f"{name} trusts keys that are all revoked, so that no task would run."
     if not subject.is_inside:
         subject.warnings.append(
-            f"{name} is a separate file, as earlier versions of pymw-package made it: a thief of the "
+            f"{name} is a separate file, as earlier versions of pymw-package made it: a compromised "
             "server can start this launcher with another one, and run anything on volunteers' computers, "
             "whatever keys it trusts; build a new version, and change the project's code signing key."
         )

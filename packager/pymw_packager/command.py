@@ -43,9 +43,10 @@ def add_version(parser: argparse.ArgumentParser) -> None:
 def run(program: str, work: Callable[[], int], expected: tuple[type[Exception], ...]) -> int:
     """Run a command, and return its exit status.
 
-    program: its name, which errors begin with. work: returns the status; it may be interrupted by Ctrl-C,
-    SIGTERM or a lost terminal, and cleans up then. expected: exceptions whose message is a sentence for the
-    user.
+    Args:
+        program: its name, which errors begin with.
+        work: returns the status. Ctrl-C, SIGTERM or a lost terminal interrupts it, so that it can clean up.
+        expected: exceptions whose message is a sentence for the user.
     """
     signal.signal(signal.SIGTERM, _terminated)
     if os.name != "nt" and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as nohup sets it

@@ -51,7 +51,7 @@ def version_text(number: int) -> str:
 
 
 def launcher_name(version: str, platform: Platform, runtime: str = "") -> str:
-    """Return the name of an app version's main program. runtime: what tasks run in, if that is no Python."""
+    """Return the name of an app version's main program."""
     kind = f"{runtime}_" if runtime else ""
     return f"{APP}_{version}_{kind}{platform.name}{platform.suffix}"
 

@@ -35,7 +35,7 @@ def interpreter_host(platform_name: str) -> Path:
 
 
 def file_name(kind: str, platform: Platform) -> str:
-    """Return the name of a program's file. kind: "launcher" or "python"."""
+    """Return the file name of a platform's program `launcher` or `python`."""
     return f"{kind}-{platform.name}{platform.suffix}"
 
 

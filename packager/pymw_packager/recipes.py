@@ -124,7 +124,7 @@ def add_runtime_options(parser: argparse.ArgumentParser) -> None:
 
 
 def add_runtime_sources(add: Callable[..., argparse.Action]) -> None:
-    """Add the options for the sources of the runtime. add: `add_argument` of a group."""
+    """Add the options for the runtime's sources, with a group's `add_argument`."""
     add(
         "--runtime-source",
         metavar="FILE",

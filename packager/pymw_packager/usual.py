@@ -55,10 +55,7 @@ def missing(output: Path, *, has_versions: bool) -> list[str]:
 
 
 def build_for_browsers(output: Path, key: Path | None) -> bool:
-    """Build the app version for browsers, which takes seconds, if there is none; return whether there is one.
-
-    key: the one that it trusts.
-    """
+    """Build an app version for browsers that trusts the key, if there is none; return whether one exists."""
     pattern = f"{APP}/[!.]*/{_FOR_BROWSERS}"
     if not any(output.glob(pattern)):
         _Builder(output, key).build([_FOR_BROWSERS])
@@ -67,7 +64,7 @@ def build_for_browsers(output: Path, key: Path | None) -> bool:
 
 @contextmanager
 def building(names: Sequence[str], output: Path, key: Path | None) -> Iterator[None]:
-    """Build these app versions while the block runs, and log the progress. key: the one that they trust."""
+    """Build app versions that trust the key while the block runs, and log the progress."""
     builder = _Builder(output, key)
     thread = threading.Thread(target=builder.build, args=(names,), name="builder")
     thread.start()

@@ -114,7 +114,7 @@ def verify(path: Path) -> None:
 
 
 def _files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
-    """Yield the source files of a folder by their names in the archive. name: the folder's name there."""
+    """Yield the source files of a folder, with their paths below ``name`` in the archive."""
     for file in folder.iterdir():
         if file.is_dir():
             yield from _files(file, f"{name}/{file.name}")

@@ -255,7 +255,7 @@ def test_a_python_of_another_machine_is_refused(tmp_path: Path) -> None:
     assert not (tmp_path / "output").exists()
 
 
-def test_an_output_that_is_no_folder_is_named(tmp_path: Path) -> None:
+def test_an_output_that_is_not_a_folder_is_refused(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(StorageError, match=r"file/pymw cannot be written: Not a directory"):
         build(tmp_path / "file")

@@ -139,9 +139,7 @@ def test_a_good_app_version_has_no_faults(platform: Platform, tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("platform", [WINDOWS, MAC], ids=lambda platform: platform.name)
-def test_one_whose_configuration_is_a_file_of_its_own_is_good_but_weaker(
-    platform: Platform, tmp_path: Path
-) -> None:
+def test_a_separate_configuration_file_passes_with_a_warning(platform: Platform, tmp_path: Path) -> None:
     verdict = check(plant(tmp_path, platform, None, is_old=True))
     assert verdict.faults == ()
     (warning,) = verdict.warnings
@@ -223,7 +221,7 @@ def test_a_library_that_windows_lacks_and_the_payload_too_is_named(
         ("arm64-apple-darwin", "@loader_path/libz.1.dylib", "/usr/lib/libSystem.B.dylib"),
     ],
 )
-def test_a_library_that_python_or_a_package_is_linked_to_and_nobody_brings_is_named(
+def test_a_missing_library_of_python_or_a_package_is_reported(
     name: str, library: str, system: str, tmp_path: Path
 ) -> None:
     platform = load(name)

@@ -48,7 +48,7 @@ def test_a_universal_program_fits_both_of_its_machines() -> None:
     ],
     ids=["empty", "cut PE", "cut ELF", "script", "DOS program", "Java class"],
 )
-def test_what_is_no_native_program_has_no_machine(content: bytes) -> None:
+def test_other_files_than_native_programs_have_no_machine_type(content: bytes) -> None:
     found = machine_types.machines_of(io.BytesIO(content))
     assert found == frozenset()
     assert machine_types.describe(found) == "no native program"

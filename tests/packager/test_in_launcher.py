@@ -74,7 +74,7 @@ def test_a_signature_still_fits_the_program(name: str) -> None:
         assert macho_signature.renewed(changed) not in (changed, configured)
 
 
-def test_a_signature_that_names_somebody_is_not_renewed() -> None:
+def test_a_signature_with_a_signer_is_not_renewed() -> None:
     plain = native_programs.launcher("arm64-apple-darwin").read_bytes()
     start = plain.rindex(struct.pack(">I", 0xFADE0CC0))
     more_parts = plain[: start + 8] + struct.pack(">I", 2) + plain[start + 12 :]

@@ -120,7 +120,7 @@ def test_only_files_and_folders_are_packed(kind: str, tmp_path: Path) -> None:
         pack(runtime, tmp_path / "out")
 
 
-def test_names_that_windows_cannot_tell_apart_are_refused_there_alone(tmp_path: Path) -> None:
+def test_names_that_differ_only_in_case_are_refused_except_on_linux(tmp_path: Path) -> None:
     runtime = plant(tmp_path / "runtime")
     (runtime / "lib" / "A.py").write_bytes(b"")
     pack(runtime, tmp_path / "out")
@@ -160,7 +160,7 @@ def test_a_cut_payload_is_noticed(tmp_path: Path) -> None:
         read_all(packed.path)
 
 
-def test_what_is_no_payload_is_refused(tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_payload_is_refused(tmp_path: Path) -> None:
     packed = pack(plant(tmp_path / "runtime"), tmp_path / "out")
     with pytest.raises(FormatError, match="is damaged"):
         read_all(damaged(packed, 0))

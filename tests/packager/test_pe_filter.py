@@ -42,7 +42,7 @@ def test_every_dll_of_cpython_for_windows_comes_back_to_the_bit(windows_python: 
     assert compressed(b"".join(stored)) < 0.9 * compressed(b"".join(plain))
 
 
-def test_what_is_no_program_for_x86_stays_as_it_is() -> None:
+def test_only_x86_programs_are_filtered() -> None:
     for content in (
         b"",
         b"M",

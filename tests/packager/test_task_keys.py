@@ -62,7 +62,7 @@ def test_keys_that_are_all_revoked_are_a_fault(
     assert "all revoked" in capsys.readouterr().err
 
 
-def test_what_is_no_key_is_one_sentence(
+def test_an_invalid_key_is_reported_in_one_sentence(
     files: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     secret = tmp_path / "one.pem"

@@ -224,7 +224,7 @@ def test_a_file_that_version_xml_names_must_be_there(app_version: Path, tmp_path
         Trial(tmp_path / "client", app_version, job())
 
 
-def test_a_folder_that_is_no_app_version_s_is_named(app_version: Path, tmp_path: Path) -> None:
+def test_a_folder_without_an_app_version_is_refused(app_version: Path, tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="must end in VERSION/PLATFORM"):
         Trial(tmp_path / "client", app_version.rename(tmp_path / "app"), job())
 

@@ -53,7 +53,7 @@ def test_without_a_client_it_says_what_to_install(apps: Path, tmp_path: Path) ->
     )
 
 
-def test_an_app_version_for_another_machine_alone_is_refused(apps: Path) -> None:
+def test_an_app_version_only_for_other_machines_is_refused(apps: Path) -> None:
     (folder,) = apps.glob("pymw/1.04/*")
     folder.rename(folder.with_name("windows_arm64"))
     done = run("--try", apps)

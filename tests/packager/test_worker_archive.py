@@ -64,7 +64,7 @@ def test_a_master_in_a_task_makes_the_same_one(tmp_path: Path, network: bool) ->
     assert done.stdout.strip() == name
 
 
-def test_without_a_compiler_the_sources_go_alone() -> None:
+def test_without_a_compiler_only_the_sources_are_packed() -> None:
     said: list[str] = []
     assert worker_archive.build_for("3.99", said.append) == worker_archive.build()
     assert "PATH has no python3.99" in said[0]

@@ -51,7 +51,7 @@ def forwarder(library: bytes, stem: str) -> bytes:
 
 
 def leading(names: Mapping[str, str], machine: int, file_name: str) -> bytes:
-    """Return a DLL of this name. names: each export and its target, such as ``python311.PyList_New``."""
+    """Return a DLL that forwards each of the names to its target, such as ``python311.PyList_New``."""
     encoded = {name.encode("latin-1"): target.encode("latin-1") for name, target in names.items()}
     table = _table(encoded, file_name)
     return _headers(machine, len(table)).ljust(HEADERS, b"\0") + _aligned(table)

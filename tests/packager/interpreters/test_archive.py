@@ -100,7 +100,7 @@ def test_a_runtime_of_ours_is_taken_as_it_is(x86_64_runtime: Runtime, tmp_path: 
     assert names[0] == names[1]
 
 
-def test_what_is_no_python_for_the_platform_is_one_sentence(
+def test_an_unsuitable_interpreter_is_refused_in_one_sentence(
     standalone: Path, x86_64_runtime: Runtime, tmp_path: Path
 ) -> None:
     (tmp_path / "empty").mkdir()

@@ -34,7 +34,7 @@ def test_links_are_those_that_readelf_sees(fixture: str, request: pytest.Fixture
         assert list(elf.links(file.read_bytes(), file.name).needed) == needed
 
 
-def test_the_loader_is_named_by_programs_alone(i686_runtime: Runtime) -> None:
+def test_only_programs_name_a_loader(i686_runtime: Runtime) -> None:
     program = elf.links((i686_runtime.folder / "bin/python").read_bytes(), "python")
     assert (program.machine, program.loader) == (3, "/lib/ld-linux.so.2")
     assert elf.links((i686_runtime.folder / "lib/libc.so.6").read_bytes(), "libz").machine == 3

@@ -27,7 +27,7 @@ Say = Callable[[str], None]
 
 
 class Pin(NamedTuple):
-    """A file of the channel. path: such as ``linux-64/libzlib-1.3.2-h25fd6f3_3.conda``."""
+    """A file of the channel, with a path such as ``linux-64/libzlib-1.3.2-h25fd6f3_3.conda``."""
 
     path: str
     sha256: str

@@ -18,6 +18,9 @@ PAYLOADS = [
     ("windows_intelx86", True, 3_000_000),
     ("windows_x86_64", False, 8_000_000),
     ("x86_64-pc-linux-gnu", False, 8_000_000),
+    ("aarch64-unknown-linux-gnu", False, 8_000_000),
+    ("x86_64-apple-darwin", False, 8_000_000),
+    ("arm64-apple-darwin", False, 8_000_000),
 ]
 
 

@@ -85,6 +85,7 @@ class TestProcesses(OnExecutor):
         return ProcessPoolExecutor(workers, multiprocessing.get_context("spawn"))
 
 
+@pytest.mark.sampled
 class TestLoky(OnExecutor):
     def executor(self, workers: int) -> Executor:
         executor: Executor = LokyExecutor(workers)

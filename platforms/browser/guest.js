@@ -26,7 +26,7 @@ export const SUSPENDED = 1;
 const SECOND = 1_000_000_000n,
   STEP = 1000n,
   DATE = 1_767_225_600n * SECOND; // 2026-01-01
-const MOST_FILES = 1024;
+const MAX_FILES = 1024;
 const CREATE = 1,
   FOLDER_ONLY = 2,
   NEW_ONLY = 4,
@@ -377,7 +377,7 @@ function openPath(guest, folderNumber, _, address, length, how, rights, __, flag
   }
   const number = Array.from(guest.files, (open) => open === undefined).indexOf(true);
   const next = number < 0 ? guest.files.length : number;
-  if (next >= MOST_FILES) refuse(error.tooManyFiles);
+  if (next >= MAX_FILES) refuse(error.tooManyFiles);
   guest.files[next] = {
     node,
     path: place.path,

@@ -16,7 +16,7 @@ from tests.embedded.site import OWNER, PRIVATE, Site, read
 pytestmark = pytest.mark.slow
 
 
-def test_without_the_key_there_is_nothing_of_the_owners(full: Site) -> None:
+def test_the_owner_s_pages_need_the_key(full: Site) -> None:
     for page in PRIVATE:
         answer = full.get(f"{OWNER}/{page}")
         assert (answer.status_code, answer.headers["location"], answer.text) == (303, OWNER, "")
@@ -24,7 +24,7 @@ def test_without_the_key_there_is_nothing_of_the_owners(full: Site) -> None:
     assert full.get(f"{OWNER}/running").status_code == 303
 
 
-def test_a_wrong_key_signs_nobody_in_and_often_is_too_often(full: Site) -> None:
+def test_wrong_keys_are_rejected_and_rate_limited(full: Site) -> None:
     for key in ("", "0" * 32, "\u20ac", full.project.owner_key()[:-1]):
         answer = full.post(f"{OWNER}/sign_in", key=key)
         assert answer.status_code == 403 and "not the owner" in html.unescape(answer.text)
@@ -34,14 +34,14 @@ def test_a_wrong_key_signs_nobody_in_and_often_is_too_often(full: Site) -> None:
     assert full.sign_in().status_code == 429
 
 
-def test_the_cookie_is_no_key_and_cannot_be_read_by_scripts_or_sent_by_others(full: Site) -> None:
+def test_the_cookie_is_not_the_key_and_is_hidden_from_scripts_and_other_sites(full: Site) -> None:
     cookie = full.sign_in().headers["set-cookie"]
     assert "HttpOnly" in cookie and "SameSite=strict" in cookie and "Path=/pymw/owner" in cookie
     assert full.project.owner_key() not in cookie and "Secure" not in cookie
     assert "Running tasks" in read(full, f"{OWNER}/running")
 
 
-def test_over_https_the_cookie_goes_nowhere_else(project: Project) -> None:
+def test_over_https_the_cookie_is_marked_secure(project: Project) -> None:
     site = Site(project, url="https://lab.example.org/pymw/")
     # The proxy's host is not the one that the browser sees.
     answer = site.post(f"{OWNER}/sign_in", "https://lab.example.org", key=project.owner_key())
@@ -49,7 +49,7 @@ def test_over_https_the_cookie_goes_nowhere_else(project: Project) -> None:
     assert answer.status_code == 303 and "Secure" in answer.headers["set-cookie"]
 
 
-def test_signing_out_ends_it_and_so_does_time(full: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_session_ends_by_signing_out_and_by_expiry(full: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     full.sign_in()
     kept = full.cookies[owner.COOKIE]
     full.post(f"{OWNER}/sign_out", form_token=full.form_token())
@@ -113,7 +113,7 @@ def test_a_failed_task_tells_why(full: Site) -> None:
 
 
 @pytest.mark.parametrize("content", [b"", b"\x1f\x8b garbage", b"0" * 5_000_000])
-def test_a_log_that_is_none_does_no_harm(full: Site, content: bytes) -> None:
+def test_a_damaged_log_does_no_harm(full: Site, content: bytes) -> None:
     filled.add_log(full.project, 23, b"", b"", "").write_bytes(content)
     full.sign_in()
     assert "The log " in read(full, f"{OWNER}/task/23")
@@ -142,7 +142,7 @@ def test_the_first_page_says_who_is_connected_and_stays_up_to_date(full: Site) -
     assert 'http-equiv="refresh"' not in read(full, f"{OWNER}/overview?still")
 
 
-def test_errors_are_not_listed_above_a_denial(full: Site) -> None:
+def test_a_page_with_errors_does_not_say_that_no_task_has_failed(full: Site) -> None:
     with full.project._writing() as db:
         db.execute("UPDATE workunit SET error_mask = 0")
     full.sign_in()
@@ -150,7 +150,7 @@ def test_errors_are_not_listed_above_a_denial(full: Site) -> None:
     assert "MemoryError: too much" in page and "No task has failed" not in page
 
 
-def test_what_a_task_has_raised_is_not_done(full: Site) -> None:
+def test_a_task_that_raised_is_not_shown_as_done(full: Site) -> None:
     with full.project._writing() as db:
         db.execute("UPDATE result SET problem = 'ValueError: <b>' WHERE id = 1")
     full.sign_in()
@@ -199,7 +199,7 @@ def test_pages_follow_one_another_to_the_end(
 
 
 @pytest.mark.parametrize("after", ["x", "-1", "9" * 30, "nan,1", "inf,inf", "1e999,", "\x00", "' OR 1=1"])
-def test_a_place_that_is_none_is_no_error(full: Site, after: str) -> None:
+def test_an_invalid_page_cursor_is_not_an_error(full: Site, after: str) -> None:
     full.sign_in()
     for page in PRIVATE:
         assert full.get(f"{OWNER}/{page}?{urlencode({'after': after})}").status_code == 200

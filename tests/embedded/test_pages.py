@@ -123,7 +123,7 @@ def test_every_page_forbids_scripts_and_frames(full: Site) -> None:
     assert full.get("/pymw/static/..%2fbase.html").status_code == 404
 
 
-def test_the_plot_stands_for_its_periods() -> None:
+def test_the_plot_shows_the_results_of_each_period() -> None:
     drawn = plots.Plot([tallies.Period(0, 30, 10), tallies.Period(3600, 0, 0)], "hour", 2, "hours")
     assert (drawn.top, drawn.height(10), drawn.height(30)) == (40, 25.0, 75.0)
     for most in range(3000):
@@ -164,11 +164,11 @@ def test_the_plot_has_the_finest_scale_that_shows_all_of_the_work(
         ("\ud800lone", "lone"),
     ],
 )
-def test_a_strangers_name_is_one_line_that_can_be_seen(name: str, shown: str) -> None:
+def test_an_untrusted_name_is_shown_on_one_line_without_invisible_characters(name: str, shown: str) -> None:
     assert display.line(name) == shown
 
 
-def test_of_a_long_text_its_end_is_shown() -> None:
+def test_the_end_of_a_long_text_is_shown() -> None:
     shown = display.block("begin" + "x\r\n" * 1_000_000 + "the end\x00", 100)
     assert shown.startswith("\u2026\n") and shown.endswith("the end ") and len(shown) <= 102
 

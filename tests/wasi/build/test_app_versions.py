@@ -113,7 +113,7 @@ def test_a_runtime_goes_to_another_machine(small_runtimes: None, tmp_path: Path)
         }
 
 
-def test_what_a_file_of_runtimes_lacks_is_named(small_runtimes: None, tmp_path: Path) -> None:
+def test_a_missing_platform_or_package_in_an_archive_is_named(small_runtimes: None, tmp_path: Path) -> None:
     archive = tmp_path / "runtimes.tar.zst"
     runtime.write([LINUX], (), archive, Progress())
     with pytest.raises(UsageError, match="has no runtime for windows_intelx86"):
@@ -144,7 +144,7 @@ def test_what_a_file_of_runtimes_lacks_is_named(small_runtimes: None, tmp_path: 
         ),
     ],
 )
-def test_options_that_make_no_sense(
+def test_contradictory_options_are_refused(
     options: list[str], sentence: str, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     assert main(["--platform", "windows_intelx86", "--output", str(tmp_path / "apps"), *options]) == 2

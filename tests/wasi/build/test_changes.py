@@ -20,7 +20,7 @@ def patch_of(old: list[str], new: list[str], name: str) -> str:
 
 
 @given(old=LINES, new=LINES)
-def test_what_diff_writes_gives_the_new_file(
+def test_applying_a_diff_gives_the_new_file(
     tmp_path_factory: pytest.TempPathFactory, old: list[str], new: list[str]
 ) -> None:
     folder = tmp_path_factory.mktemp("sources")
@@ -40,7 +40,7 @@ def test_another_version_of_the_file_is_refused(tmp_path: Path) -> None:
             sources.apply_patch(tmp_path / "change.patch", tmp_path)
 
 
-def test_a_new_file_and_what_is_not_there_to_change(tmp_path: Path) -> None:
+def test_a_patch_can_add_a_file_and_be_limited_to_a_folder(tmp_path: Path) -> None:
     patch = tmp_path / "change.patch"
     patch.write_text(
         "--- /dev/null\n+++ b/Lib/new.py\n@@ -0,0 +1,2 @@\n+one\n+two\n"

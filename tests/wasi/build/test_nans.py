@@ -23,7 +23,7 @@ NEGATIVE, NAN = struct.unpack("<d", struct.pack("<Q", 0xFFF8 << 48 | 5))[0], 0x7
 
 
 @pytest.mark.parametrize("value", [1.5, -0.0, float("inf"), NEGATIVE])
-def test_numbers_stay_and_nans_are_one(value: float) -> None:
+def test_numbers_are_unchanged_and_all_nans_have_the_same_bits(value: float) -> None:
     store = wasmtime.Store()
     module = wasmtime.Module(store.engine, nans.same(bytes(wasmtime.wat2wasm(TEXT))))
     nothing = wasmtime.Func(store, wasmtime.FuncType([], []), lambda: None)

@@ -8,7 +8,7 @@ import pytest
 from pymw_packager.wasi import facts
 
 from tests.wasi.guest.constructs import Constructs
-from tests.wasi.guest.starting import HERE, Start, played
+from tests.wasi.guest.starting import HERE, Start, emulated
 from tests.wasi.host.task import Task
 
 PROGRAMS = Path(__file__).with_name("programs")
@@ -25,13 +25,13 @@ def start(wasi_runtime: Path, tmp_path: Path) -> Start:
     def start_one(
         *arguments: str, options: tuple[str, ...] = (), fresh: bool = True, platform: str = HERE
     ) -> Task:
-        """fresh: False continues from the snapshot of the last task. platform: one of PLAYED, or HERE."""
+        """fresh: False continues from the snapshot of the last task. platform: one of EMULATED, or HERE."""
         snapshot = tmp_path / f"snapshot {next(numbers) if fresh else 'of all'}"
         library, folder = wasi_runtime.with_name(facts.LIBRARY), tmp_path / "work"
         common = ["--library", str(library), "--folder", f"/task={folder}"]
         common += ["--folder", f"/programs={tmp_path / 'programs'}", "--seed", "job"]
         common += ["--env", "PYTHONHASHSEED=0", "--env", "PYTHONDONTWRITEBYTECODE=1", "--env", "TMPDIR=/task"]
-        command = [str(wasi_runtime)] if platform == HERE else played(platform)
+        command = [str(wasi_runtime)] if platform == HERE else emulated(platform)
         return Task([*command, *common], list(arguments), ["--snapshot", str(snapshot), *options])
 
     return start_one

@@ -6,7 +6,7 @@ import pytest
 
 from tests.bench import soak
 from tests.wasi.guest.constructs import Constructs
-from tests.wasi.guest.starting import HERE, PLAYED
+from tests.wasi.guest.starting import EMULATED, HERE
 
 pytestmark = [*soak.only_soaking("three more programs are built"), pytest.mark.timeout(3600)]
 
@@ -16,8 +16,11 @@ CHAINS = 10  # over all platforms
 
 def test_a_task_continues_on_one_kind_of_computer_after_the_other(constructs: Constructs) -> None:
     expected, took = constructs.in_one_go(ROUNDS)
-    # Those that QEMU plays are slow, and get more time.
-    speeds = {HERE: 1, **{platform: 1 if processor is None else 10 for platform, processor in PLAYED.items()}}
+    # Those that QEMU emulates are slow, and get more time.
+    speeds = {
+        HERE: 1,
+        **{platform: 1 if processor is None else 10 for platform, processor in EMULATED.items()},
+    }
     moments = random.Random(4)
     pauses = [
         (platform, speed * moments.uniform(0, took / CHAINS / len(speeds)))

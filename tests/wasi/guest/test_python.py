@@ -14,7 +14,7 @@ def _script(folder: Path, content: bytes) -> str:
     return "script.py"
 
 
-def test_a_text_gets_its_arguments_and_ends_with_its_status(start: Start) -> None:
+def test_python_c_gets_its_arguments_and_ends_with_its_status(start: Start) -> None:
     task = start("-c", "import sys; print(sys.argv, sys.path[0] == '', __name__); sys.exit(3)", "a", "b c")
     assert task.end() == (3, ["['-c', 'a', 'b c'] True __main__"], "")
 
@@ -60,7 +60,7 @@ def test_modules_that_the_program_writes_can_be_imported(start: Start) -> None:
     assert start("-c", text).end() == (0, ["5", "5"], "")
 
 
-def test_variables_of_python_are_heeded(start: Start) -> None:
+def test_python_s_environment_variables_apply(start: Start) -> None:
     options = ("--env", "PYTHONPATH=/programs:/task", "--env", "PYTHONOPTIMIZE=1", "--env", "OTHER=2")
     text = "import sys, os; assert 0; print(sys.path[1:3], os.environ['OTHER'], hash('a'), os.getcwd())"
     status, lines, _ = start("-c", text, options=options).end()
@@ -94,7 +94,7 @@ def test_built_in_functions_and_their_equivalents_do_the_same(start: Start) -> N
         ("import sqlite3", "cannot load libraries of the computer, so the task cannot use sqlite3"),
     ],
 )
-def test_what_is_missing_says_so_in_a_sentence(start: Start, text: str, sentence: str) -> None:
+def test_an_unsupported_feature_is_explained(start: Start, text: str, sentence: str) -> None:
     status, _, complaints = start("-c", text).end()
     assert status == 1
     last = complaints.splitlines()[-1]

@@ -18,7 +18,9 @@ from tests.wasi.host.task import Bench
         ("outside", 79, "it used memory that it does not have"),
     ],
 )
-def test_an_end_has_a_status_and_a_sentence(bench: Bench, step: str, status: int, sentence: str) -> None:
+def test_each_failure_has_an_exit_status_and_a_message(
+    bench: Bench, step: str, status: int, sentence: str
+) -> None:
     ended, _, complaint = bench.start(step, options=["--memory", "66000000"]).end()
     assert ended == status
     assert sentence in complaint
@@ -34,7 +36,7 @@ def test_the_guest_s_own_status_is_told_from_the_host_s(bench: Bench, status: in
     assert not Path(f"{bench.snapshot}.old", "exit").exists()
 
 
-def test_a_guest_that_looks_can_live_with_little_memory(bench: Bench) -> None:
+def test_a_guest_that_checks_malloc_survives_the_memory_limit(bench: Bench) -> None:
     assert bench.run("fill 0", "say on x", options=["--memory", "66000000"]) == ["full 1", "on x"]
 
 
@@ -76,7 +78,7 @@ def test_random_bytes_follow_from_the_seed(bench: Bench) -> None:
     assert bench.run("random", "random", options=["--seed", "a"]) == first
 
 
-def test_the_guests_time_is_its_own(bench: Bench) -> None:
+def test_the_guest_s_clock_is_simulated(bench: Bench) -> None:
     steps = ("time", "sleep 3600", "time", "time 1")
     lines = bench.run(*steps)
     assert bench.run(*steps) == lines

@@ -12,7 +12,7 @@ from tests.wasi.host.task import Bench
 pytestmark = pytest.mark.slow
 
 
-def test_the_folder_is_the_guests(anywhere: Bench) -> None:
+def test_the_guest_can_use_files_in_its_folder(anywhere: Bench) -> None:
     lines = anywhere.run(
         "mkdir /w/d",
         "open /w/a 1",
@@ -125,7 +125,7 @@ def test_a_folder_with_open_files_can_be_renamed(anywhere: Bench) -> None:
     assert anywhere.files() == {"f": None, "f/e": None, "f/e/a": b"oldnew!"}
 
 
-def test_no_file_takes_the_place_of_one_whose_name_has_other_letters(anywhere: Bench) -> None:
+def test_a_rename_never_replaces_a_file_whose_name_differs_in_case(anywhere: Bench) -> None:
     lines = anywhere.run(
         *("open /w/a.txt 1", "write 1 old", "open /w/b 2", "write 2 new", "rename /w/b /w/A.txt"),
     )
@@ -136,7 +136,7 @@ def test_no_file_takes_the_place_of_one_whose_name_has_other_letters(anywhere: B
         assert anywhere.files() == {"a.txt": b"old", "b": b"new"}
 
 
-def test_a_name_can_get_other_letters(anywhere: Bench, request: pytest.FixtureRequest) -> None:
+def test_a_rename_can_change_the_case_of_a_name(anywhere: Bench, request: pytest.FixtureRequest) -> None:
     lines = anywhere.run("open /w/a.txt 1", "write 1 old", "rename /w/a.txt /w/A.TXT", "stat /w/a.txt")
     assert lines[2] == "rename 0"
     if "windows" in request.node.name:  # Wine says that it is done, and keeps the old letters
@@ -181,7 +181,7 @@ def test_a_removed_file_can_still_be_used(anywhere: Bench) -> None:
     assert not list((anywhere.home / "snapshot.old" / "open").iterdir())
 
 
-def test_there_is_a_file_that_takes_everything(bench: Bench) -> None:
+def test_dev_null_works(bench: Bench) -> None:
     steps = ["open /dev/null 1", "write 1 lost", "read 1 x", "open-empty /dev/null 2", "unlink /dev/null"]
     lines = ["open 0", "write 4", "read", "open-empty 0", "unlink: Permission denied"]
     assert [line.rstrip() for line in bench.run(*steps, "list /dev", "open /dev/x 3")] == [
@@ -227,7 +227,7 @@ def test_a_link_that_is_planted_while_a_task_runs_leads_nowhere(bench: Bench) ->
     assert {path.name: path.read_text() for path in outside.iterdir()} == {"a": "secret"}
 
 
-def test_a_link_that_is_planted_while_a_task_rests_leads_nowhere(bench: Bench) -> None:
+def test_a_link_that_is_planted_while_a_task_is_stopped_leads_nowhere(bench: Bench) -> None:
     outside = bench.home / "outside"
     outside.mkdir()
     (outside / "a").write_text("old")

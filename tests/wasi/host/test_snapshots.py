@@ -84,7 +84,7 @@ def forge(snapshot: bytes, change: Callable[[bytearray], object]) -> bytes:
     return changed + struct.pack("<Q", checksum(changed))
 
 
-def test_the_checksum_here_is_the_hosts(bench: Bench, snapshot: bytes) -> None:
+def test_the_tests_compute_the_same_checksum_as_the_host(bench: Bench, snapshot: bytes) -> None:
     assert struct.unpack("<Q", snapshot[-8:])[0] == checksum(snapshot[:-8])
     (bench.folder / "a").write_text("old")
     assert go_on(bench, forge(snapshot, lambda state: None)) == (0, "")
@@ -272,7 +272,7 @@ def traced(bench: Bench, calls: str, *more: str) -> Path:
     return trace
 
 
-def test_the_new_snapshot_has_its_name_on_the_disk_before_the_old_one_s_files_go(bench: Bench) -> None:
+def test_a_new_snapshot_is_synced_before_the_old_one_s_files_are_removed(bench: Bench) -> None:
     trace = traced(bench, "renameat,fsync,unlinkat")
     task = bench.start("open /w/a 1", "write 1 old", "pause", "seek 1 0", "write 1 new", "pause")
     for number in (1, 2):
@@ -302,7 +302,7 @@ def test_what_cannot_be_listed_is_not_taken_for_removed(bench: Bench) -> None:
     assert "could not be written" in complaint and not bench.snapshot.exists()
 
 
-def test_a_snapshot_goes_if_there_is_no_room_for_what_a_file_was(bench: Bench) -> None:
+def test_a_snapshot_is_removed_if_the_old_copy_of_a_file_does_not_fit(bench: Bench) -> None:
     (bench.folder / "a").write_bytes(b"-" * 600_000)
     steps = ["open /w/a 1", "pause", "write 1 x", "pause", "say on x"]
     task = bench.start(*steps, options=["--room", "1000000"])

@@ -1,4 +1,4 @@
-"""Programs of numpy in the runtime, on this computer and on others that are played here."""
+"""Programs of numpy in the runtime, on this computer and on others that are emulated here."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -12,8 +12,8 @@ from tests.reach import roots
 from tests.wasi.host.task import Task
 
 PROGRAMS = Path(__file__).with_name("programs")
-# BOINC's platforms whose programs run on this machine's processor, or on one that QEMU plays.
-PLAYED = {
+# BOINC's platforms whose programs run on this machine's processor, or on one that QEMU emulates.
+EMULATED = {
     "x86_64-pc-linux-gnu": None,
     "i686-pc-linux-gnu": None,
     "aarch64-unknown-linux-gnu": "arm64",
@@ -26,7 +26,7 @@ Start = Callable[..., Task]
 def command(platform: str) -> tuple[list[str], Path]:
     """Return what starts the runtime of a platform here, and its library."""
     program = wasi.program(platform, PlainProgress(), ("numpy",))
-    architecture = PLAYED[platform]
+    architecture = EMULATED[platform]
     emulator = [] if architecture is None else [str(roots.emulator(architecture))]
     return [*emulator, str(program)], program.with_name(facts.LIBRARY)
 

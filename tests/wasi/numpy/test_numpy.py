@@ -9,7 +9,7 @@ import pytest
 from tests.bench import soak
 from tests.reach import roots
 from tests.wasi.guest import on_windows
-from tests.wasi.numpy.conftest import PLAYED, PROGRAMS, Start
+from tests.wasi.numpy.conftest import EMULATED, PROGRAMS, Start
 
 pytestmark = [*soak.only_soaking("building numpy takes many minutes"), pytest.mark.timeout(3600)]
 
@@ -22,10 +22,10 @@ def test_numpy_does_what_it_does_elsewhere(start: Start) -> None:
 
 
 def test_all_computers_compute_the_same_bits(start: Start) -> None:
-    results = {platform: start("bits.py", platform=platform).end() for platform in PLAYED}
+    results = {platform: start("bits.py", platform=platform).end() for platform in EMULATED}
     status, expected, complaints = results["x86_64-pc-linux-gnu"]
     assert (status, complaints, len(expected)) == (0, "", 37)
-    assert results == dict.fromkeys(PLAYED, (0, expected, ""))
+    assert results == dict.fromkeys(EMULATED, (0, expected, ""))
 
 
 @pytest.mark.parametrize("platform", roots.WINDOWS)
@@ -50,8 +50,8 @@ def test_a_task_is_stopped_anywhere_and_continues_elsewhere(start: Start, tmp_pa
 
     moments, stops = random.Random(21), 0
     while True:
-        # Every eighth time on another computer: those that QEMU plays are slow.
-        platform = list(PLAYED)[stops // 8 % len(PLAYED) if stops % 8 == 7 else 0]
+        # Every eighth time on another computer: those that QEMU emulates are slow.
+        platform = list(EMULATED)[stops // 8 % len(EMULATED) if stops % 8 == 7 else 0]
         task = start("steps.py", "400", platform=platform)
         if stops < STOPS:
             time.sleep(moments.uniform(0, 2 * took / STOPS) * (1 if platform.startswith("x86_64") else 10))

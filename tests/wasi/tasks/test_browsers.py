@@ -319,7 +319,7 @@ def test_the_page_works_on_a_stock_server(lab: Lab, browser: Browser) -> None:
         wait_for(lambda: "only in a tab of its own" in browser.script(PRESS), 20, "the refusal", str)
 
 
-def test_a_task_that_nobody_has_signed_does_not_run(lab: Lab, browser: Browser) -> None:
+def test_an_unsigned_task_does_not_run(lab: Lab, browser: Browser) -> None:
     forged = work.workunit(lab.project, "forged", jobs.total, [1], runtime="wasi", max_total_results=1)
     lab.project.submit([forged])
     join(browser, lab)

@@ -19,7 +19,7 @@ LINUX = "x86_64-pc-linux-gnu"
 STEPS = 600
 
 
-def test_a_client_that_quits_and_a_worker_that_is_killed_cost_a_moment(
+def test_a_task_continues_after_its_client_quits_and_its_worker_is_killed(
     boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:
     """In the middle of a loop, and without any checkpoint in the program."""

@@ -16,7 +16,7 @@ from pymw_packager.wasi.facts import PYTHON
 from pymw_worker import names, reporting
 
 
-def test_what_a_program_defines_is_there_as_here() -> None:
+def test_a_program_s_definitions_work_in_the_runtime() -> None:
     program = Path(__file__).with_name("definitions.py")
     run = subprocess.run([sys.executable, program], capture_output=True, text=True, timeout=300, check=False)
     assert (run.stdout, run.stderr, run.returncode) == ("", "", 0)

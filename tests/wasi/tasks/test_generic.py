@@ -30,7 +30,7 @@ def test_a_task_computes_prints_reports_and_leaves_files(master: pymw.Master) ->
     assert (future.log["sandbox"], future.log["python"].startswith("3.13.")) == ("wasi", True)
 
 
-def test_progress_is_heard_while_it_runs_and_a_cancelled_task_ends(master: pymw.Master) -> None:
+def test_a_running_task_reports_progress_and_can_be_cancelled(master: pymw.Master) -> None:
     future = master.submit(programs.walk, 100_000)
     deadline = time.monotonic() + 30
     while not (0 < future.progress < 1 and future.reports):
@@ -50,7 +50,7 @@ def test_each_task_draws_other_numbers(master: pymw.Master) -> None:
     assert len(set(drawn)) == 3
 
 
-def test_a_task_sees_its_own_folders_alone(master: pymw.Master) -> None:
+def test_a_task_sees_only_its_own_folders(master: pymw.Master) -> None:
     seen = master.submit(programs.seen).result(30)
     assert {path.split("/")[1] for path in seen} == {"task", "slot", "in", "lib"}
     assert "/in/arguments" in seen
@@ -89,7 +89,7 @@ def test_what_the_runtime_cannot_do_is_missing(
         master.submit(function).result(30)
 
 
-def test_memory_has_an_end(master: pymw.Master) -> None:
+def test_memory_is_limited(master: pymw.Master) -> None:
     with pytest.raises(errors.OutOfMemory):
         master.submit(programs.greedy).result(60)
 
@@ -121,7 +121,7 @@ def test_short_calls_of_a_map_come_in_order(master: pymw.Master) -> None:
 
 
 @pytest.mark.parametrize("options", [{"network": True}, {"cores": 2}, {"memory": 5e9}])
-def test_options_that_cannot_be_are_refused(options: dict[str, Any]) -> None:
+def test_unsupported_options_are_refused(options: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match='does not go with runtime="wasi"'):
         pymw.Master("generic", runtime="wasi", **options)
 

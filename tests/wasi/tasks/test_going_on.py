@@ -175,7 +175,7 @@ def _state(pid: int) -> str:
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
 
 
-def test_with_keys_a_snapshot_lies_where_no_server_can_put_one(make_job: MakeJob, program: Path) -> None:
+def test_with_keys_a_server_cannot_plant_a_snapshot(make_job: MakeJob, program: Path) -> None:
     job = make_job(programs.walk, 100, fields={"checkpoint_period": 0.1})
     sign_files(job)
     job.start("--runtime", str(program), *TRUST, *TASK)

@@ -45,7 +45,7 @@ _ATTEMPTS = 10  # of a workunit on a page, each with a log that may be large
 
 
 SESSION_SECONDS = 12 * 3600.0  # that a session lasts
-_MOST_SESSIONS = 100  # sessions, after which the oldest ends
+_MAX_SESSIONS = 100  # sessions, after which the oldest ends
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ class Sessions:
         """Begin a session; return the token that the browser must keep."""
         token = secrets.token_urlsafe(32)
         self._open[_digest(token)] = Session(secrets.token_urlsafe(32), now + SESSION_SECONDS)
-        if len(self._open) > _MOST_SESSIONS:
+        if len(self._open) > _MAX_SESSIONS:
             self._open.popitem(last=False)
         return token
 

@@ -50,7 +50,6 @@ export class Processor {
   // task: as in the scheduler's reply. limits: what the volunteer lends. tell(message): gets the task's news.
   constructor(name, task, limits, tell) {
     Object.assign(this, { name, task, limits, tell });
-    this.deadline = Infinity;
     this.stopped = new Promise((resolve) => (this.onStop = resolve));
   }
 
@@ -91,6 +90,7 @@ export class Processor {
   }
 
   compute(start) {
+    this.deadline = Infinity; // that of an overdue run must not end the next one, which reports it
     return new Promise((resolve, reject) => {
       this.worker = new Worker("task.js", { type: "module" });
       // Without a message, the script could not be fetched.

@@ -188,24 +188,31 @@ def spin_in_c() -> int:
     return sum(range(10**15))
 
 
+def test_a_time_limit_ends_compiled_code_on_a_slow_phone(lab: Lab, browser: Browser) -> None:
+    slow_start = {"task.js": "for (const end = Date.now() + 600; Date.now() < end; );"}
+    with stock_page.served(lab.project.settings.url, slow_start) as page, master_of(lab) as master:
+        join(browser, lab, page.replace("127.0.0.1", "lab.test"))
+        future = master.options(timeout=0.5).submit(spin_in_c)
+        wait_for(future.done, SECONDS, "the time limit", telling(lab, browser))
+        assert isinstance(future.exception(), pymw.TimeLimitExceeded)
+
+
 def test_share_snapshots_and_time_limits_hold_over_plain_http(lab: Lab, browser: Browser) -> None:
     tell, limit = telling(lab, browser), 2
     with master_of(lab) as master:
         join(browser, lab, by_plain_http(lab))
         assert browser.script("return isSecureContext") is False
-        stuck = master.options(timeout=0.5).submit(spin_in_c)
-        wait_for(stuck.done, SECONDS, "the time limit", tell)
         choose(browser, "share", 0.25)
         began, future = time.monotonic(), master.options(timeout=limit).submit(spin)
         wait_for(lambda: "saved at" in browser.script(TEXT), SECONDS, "a saved task", tell)
         wait_for(future.done, SECONDS, "the time limit", tell)
         assert time.monotonic() - began > 4 * limit
-        assert all(isinstance(each.exception(), pymw.TimeLimitExceeded) for each in (stuck, future))
+        assert isinstance(future.exception(), pymw.TimeLimitExceeded)
     first, second = browser.tab(), browser.new_tab()
     browser.show(second)
     browser.open(by_plain_http(lab))
     assert browser.script("return document.getElementById('share').value") == "0.25"
-    assert browser.text("#done") == "2"
+    assert browser.text("#done") == "1"
     browser.script(JOIN)
     browser.sees("Another tab of this browser helps already")
     browser.close_tab()

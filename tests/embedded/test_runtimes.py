@@ -70,6 +70,15 @@ def test_the_newest_version_of_each_kind_counts(project: Project, play: Play, su
     assert version.value("version_num") == "300"
 
 
+def test_a_project_for_browsers_names_its_page_while_none_has_joined(
+    project: Project, submit: Submit
+) -> None:
+    add(project, "wasm32-browser__wasi")
+    submit("wasi", runtime="wasi")
+    with serve.only_server(Layout(project.folder)):
+        assert f"open {project.settings.url}browser/" in project.reasons(["wasi"])["wasi"].text
+
+
 def test_why_a_task_waits_for_a_wasi_app_version(project: Project, play: Play, submit: Submit) -> None:
     submit("wasi", runtime="wasi")
     submit("native")

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
+from pymw_packager.names import BROWSER_PAGE
 from pymw_platforms import BROWSER
 from pymw_worker.gpu.cards import TITLES
 
@@ -147,7 +148,9 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
         text = f"the project has no {kind}app version: build one with pymw-package{option}"
         yield Reason("version", text, True)
     if project.last_request is None:
-        yield Reason("computers", no_computer(project.url), True)
+        invitation = f"no browser has joined yet: open {project.url}{BROWSER_PAGE} and press its button"
+        text = invitation if set(project.versions) == {BROWSER} else no_computer(project.url)
+        yield Reason("computers", text, True)
         return
     if project.versions and project.computers and set(project.versions).isdisjoint(chain(*project.computers)):
         platforms = ", ".join(sorted({platforms[0] for platforms in project.computers if platforms})[:5])

@@ -102,7 +102,7 @@ def test_a_conda_file_has_requests_for_conda_and_for_pip(index: Index, tmp_path:
         "dependencies: [python=3.9, conda-forge::vina=1.2, a=1=h_0, pip, pip: [tint==1.0, -e .]]"
     )
     wanted = stated.read(tmp_path / "e.yaml", [])
-    assert (wanted.conda, wanted.versions) == (("vina=1.2", "a 1 h_0"), {"tint": "1.0"})
+    assert (wanted.conda, wanted.versions) == (("vina=1.2", "a ==1 h_0"), {"tint": "1.0"})
     assert Path(wanted.arguments[1]).read_text().split() == ["tint==1.0", tmp_path.as_uri()]
 
 

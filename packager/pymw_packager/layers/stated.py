@@ -78,7 +78,7 @@ def _written(lines: Iterable[str], original: Path) -> Path:
 
 
 def read(file: Path, requests: Sequence[str]) -> Wanted:
-    """Return the packages that a file states, and more that the user has named. Raises as above."""
+    """Return the packages that a file states, and more that the user has named. Raises PackagerError."""
     conda = list[str]()
     if file.suffix.lower() in _CONDA:
         conda, for_pip = _of_conda(file.absolute())
@@ -90,6 +90,7 @@ def read(file: Path, requests: Sequence[str]) -> Wanted:
     pins = [match for line in lines if (match := _PINNED.fullmatch(line))]
     versions = {str(canonicalize_name(pin["name"])): pin["version"] for pin in pins if not pin["marker"]}
     roots = {str(canonicalize_name(name[0])) for line in lines + conda if (name := _NAME.match(line))}
+    # A range of versions may mean a newer release tomorrow, so only a file of exact ones is cached.
     key = "\n".join(lines) if len(pins) == len(lines) else None
     arguments = ("-r", str(converted), *requests) if lines else ()
     more = {str(canonicalize_name(name[0])): line for line in requests if (name := _NAME.match(line))}
@@ -124,7 +125,7 @@ def _of_conda(file: Path) -> tuple[list[str], list[str]]:
     if others := [name for name in channels if str(name).rstrip("/").rpartition("/")[2] not in _CHANNELS]:
         raise FormatError(f"{file} names the channel {others[0]}, but only conda-forge is supported.")
     own = [
-        _EXPORTED.sub(r"\1 \2 \3", spec) for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)
+        _EXPORTED.sub(r"\1 ==\2 \3", spec) for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)
     ]
     return own, [_beside(file, line) for line in for_pip if not _PYMW.match(line)]
 

@@ -68,14 +68,7 @@ async def _install(
     say: Callable[[str], None],
 ) -> Any:
     subdir, system, _ = update.TARGETS[platform.name]
-    virtual = [
-        rattler.GenericVirtualPackage(
-            rattler.PackageName(name),
-            rattler.Version(_GLIBC if name == "__glibc" else value),
-            rattler.BuildString("0"),
-        )
-        for name, value in system.items()
-    ]
+    virtual = update.virtual_packages(rattler, system | ({"__glibc": _GLIBC} if "__glibc" in system else {}))
     sources = channel.addresses(channel.conda_settings(), say)[:1]
     records = await rattler.solve(
         sources, specs, platforms=[subdir, "noarch"], virtual_packages=virtual, constraints=pins

@@ -1,7 +1,7 @@
 """Pins the newest Pythons of conda-forge: `python -m pymw_packager.interpreters.conda.update`."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pymw_packager import tools
@@ -40,21 +40,25 @@ HEADING = (
 )
 
 
-async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, python: str) -> list[Any]:
-    """Return the records of the packages that a Python, such as ``3.11.*``, needs."""
-    subdir, system, more = TARGETS[platform]
-    virtual = [
+def virtual_packages(rattler: Any, system: Mapping[str, str]) -> list[Any]:
+    """Describe a system to the solver, by versions as in TARGETS."""
+    return [
         rattler.GenericVirtualPackage(
             rattler.PackageName(name), rattler.Version(value), rattler.BuildString("0")
         )
         for name, value in system.items()
     ]
+
+
+async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, python: str) -> list[Any]:
+    """Return the records of the packages that a Python, such as ``3.11.*``, needs."""
+    subdir, system, more = TARGETS[platform]
     records = await rattler.solve(
         sources,
         [f"python {python}", *(spec.format(subdir=subdir) for spec in more)],
         gateway=gateway,
         platforms=[subdir, "noarch"],
-        virtual_packages=virtual,
+        virtual_packages=virtual_packages(rattler, system),
         constraints=CONSTRAINTS,
     )
     # On Linux the program has all of CPython in it.

@@ -1,7 +1,8 @@
 """Packs wheels, or a Python, into layers. Equal wheels give equal bytes, so that programs share layers.
 
 A layer is a tar archive of files, compressed with xz: every embedded Python can read that, while only the
-launcher has zstd. With the filter for x86 code, xz's fastest setting is smaller than zstd's level 9.
+launcher has zstd, and `generic` runs without a launcher. With the filter for x86 code, xz's fastest setting
+is a little smaller than zstd's level 9, but takes three times as long.
 """
 
 import lzma

@@ -267,8 +267,8 @@ def _closure(packages: dict[str, Package], requirements: Iterable[Requirement]) 
 def _plugins(packages: dict[str, Package], closure: set[str], own: set[str]) -> set[str]:
     """Return further packages that the program has loaded, and that those of a closure may load themselves.
 
-    These are their optional dependencies, and packages with an entry point for them. own: PyMW's
-    dependencies, which are loaded anyway.
+    These are their optional dependencies, and packages with an entry point for them. PyMW's dependencies
+    (`own`) don't count, as they are loaded anyway.
     """
     optional = {
         canonicalize_name(requirement.name)

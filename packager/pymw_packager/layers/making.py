@@ -74,6 +74,7 @@ def packages(wanted: Wanted, platform: Platform, version: str, built_in: Mapping
         NoWheelError: a package does not exist for the platform.
         PackagerError: the index does not answer, or the disk is full.
     """
+    # With another index, a name may mean another package.
     settings = sorted(item for item in os.environ.items() if item[0].startswith("PIP_"))
     named = wanted.named if wanted.named is None else sorted(wanted.named)
     request = wanted.key, wanted.arguments, sorted(wanted.versions.items()), named, sorted(wanted.withheld)
@@ -115,7 +116,7 @@ def _packages(
     pins = {} if wanted.named is None else {name: f"=={number}" for name, number in _for_pip(wanted.versions)}
     for name, number in _for_pip(built_in) if wanted.conda else ():
         if wanted.versions.get(name, number) == number:
-            pins[name] = _as_installed(name, number, work)
+            pins[name] = _empty_wheel(name, number, work)
     (work / "versions.txt").write_text("".join(f"{name}{pin}\n" for name, pin in pins.items()), "utf-8")
     arguments = [*wanted.arguments, "-c", str(work / "versions.txt")]
     public = set[tuple[str, str]]()
@@ -141,7 +142,7 @@ def _for_pip(versions: Mapping[str, str]) -> Iterator[tuple[str, str]]:
             yield name, number
 
 
-def _as_installed(name: str, number: str, folder: Path) -> str:
+def _empty_wheel(name: str, number: str, folder: Path) -> str:
     """Return a constraint that gives pip an empty wheel for a package of conda, which PyPI may lack."""
     stem = f"{name.replace('-', '_')}-{Version(number)}"
     wheel = folder / f"{stem}-py3-none-any.whl"

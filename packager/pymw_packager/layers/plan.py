@@ -37,7 +37,7 @@ class Environment:
 
     @property
     def all_layers(self) -> list[Layer]:
-        """All that a computer downloads."""
+        """All layers that a computer downloads, the Python's first."""
         return [*filter(None, [self.python]), *self.layers]
 
 
@@ -72,7 +72,7 @@ class Plan:
 
     @cached_property
     def fact(self) -> str:
-        """Return the list for the code bundle."""
+        """The text of the code bundle's fact `layers`: a line for each platform."""
         return "\n".join(
             listing.Entry(
                 name,
@@ -85,7 +85,7 @@ class Plan:
         )
 
     def launchers_python(self, pythons: str) -> str:
-        """Return the versions of Python that may start the worker. pythons: those that can run the task."""
+        """Return the versions of Python that may start the worker, given those that can run the task."""
         return _ANY_PYTHON if self.brings_python else pythons
 
     def added_to(self, code: bytes, modules: Mapping[str, bytes]) -> bytes:

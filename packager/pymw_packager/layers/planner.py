@@ -25,10 +25,12 @@ log = logging.getLogger("pymw")
 
 
 class Planner:
-    """Plans for one program, and says each thing once.
+    """Makes the plans of one program, and prints each message once.
 
-    here: the program's minor version of Python. remedy: the command that builds packages into the project's
-    app versions. said: what the program has been told.
+    Args:
+        here: the program's minor version of Python.
+        remedy: the command that builds packages into the project's app versions.
+        said: the messages that were printed already; new ones are added.
     """
 
     def __init__(self, here: str, remedy: str, said: set[str]) -> None:
@@ -103,6 +105,7 @@ class Planner:
         fits = bool(target.python) and _accepts(pythons, target.minor)
         as_it_is = Environment(target.minor or self._here)
         has_all = wanted.roots <= wanted.versions.keys() and wanted.key is not None
+        # The app version already has the program's versions, so its computers need no download.
         if fits and (
             (not wanted.arguments and not wanted.roots) or (has_all and not _differences(wanted, target))
         ):
@@ -148,7 +151,7 @@ class Planner:
         return Environment(minor, next(iter(python.layers), None), made.layers, versions, is_made=True)
 
     def _go_without(self, wanted: Wanted, target: Target, why: str, is_failure: bool = False) -> None:
-        """Warn that a platform runs tasks with what it has. is_failure: whether to do so in any case."""
+        """Warn that a platform gets no layers, if its packages differ or making the layers has failed."""
         differences = _differences(wanted, target)
         if not differences and not is_failure:
             return

@@ -20,7 +20,7 @@ KEPT_SECONDS = 14 * 86_400
 
 
 class Layer(NamedTuple):
-    """An archive in the cache. size: its bytes. unpacked: the bytes of the files in it."""
+    """An archive in the cache. `size` and `unpacked` are its bytes before and after unpacking."""
 
     sha256: str
     size: int
@@ -60,14 +60,14 @@ def new_file() -> Iterator[Path]:
 
 
 def keep(file: Path, unpacked: int) -> Layer:
-    """Give an archive that was written to a `new_file` its name."""
+    """Rename an archive from `new_file` after its hash, and return it as a layer."""
     layer = Layer(sha256_of(file), file.stat().st_size, unpacked)
     file.replace(layer.path)
     return layer
 
 
 def remember(key: str, value: Any) -> None:
-    """Keep a value that JSON can hold. key: a hash of all that it depends on. Raises StorageError."""
+    """Cache a JSON value under a hash of all that it depends on. Raises StorageError."""
     with new_file() as file:
         file.write_text(json.dumps(value), encoding="utf-8")
         file.replace(folder() / f"{key}.json")

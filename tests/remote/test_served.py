@@ -166,6 +166,7 @@ def test_the_project_s_facts_are_public(http: httpx.Client, tmp_path: Path) -> N
         "output_files": True,
         "cores": 0,
         "runtimes": ["", "wasi"],
+        "gpus": ["", "opencl", "webgpu", "cuda"],
         "targets": [asdict(Target("x86_64-pc-linux-gnu", takes_layers=True))],
     }
     assert http.get("pymw.json").json() == {**facts, **offered}

@@ -179,13 +179,16 @@ class Transport(HardEnds, LongTasks, Files):
     # Order.
 
     @pytest.mark.needs("in_order")
-    def test_higher_priorities_go_first(self, narrow: pymw.Master, tmp_path: Path) -> None:
-        blocker = narrow.submit(wait_for, tmp_path / "go")
-        eventually(blocker.running)
-        low = [narrow.submit(moment) for _ in range(20)]
-        high = [narrow.options(priority=5).submit(moment) for _ in range(20)]
-        (tmp_path / "go").touch()
-        blocker.result(SOON)
+    def test_higher_priorities_go_first(self, tmp_path: Path) -> None:
+        # A new master: one that has seen quick tasks hands more of them to a worker in advance.
+        interface = self.make(1)
+        with pymw.Master(interface) as narrow:
+            blocker = narrow.submit(wait_for, tmp_path / "go")
+            eventually(blocker.running)
+            low = [narrow.submit(moment) for _ in range(20)]
+            high = [narrow.options(priority=5).submit(moment) for _ in range(20)]
+            (tmp_path / "go").touch()
+        self.release(interface)
         began = sorted(future.result(SOON) for future in low)
         assert sorted(future.result(SOON) for future in high)[10] < began[10]
 

@@ -49,7 +49,7 @@ def glance(array: Any) -> int:
 
 
 def by_column(table: Any) -> int:
-    """Read a table whose columns are arrays of their own, as those of read_csv are."""
+    """Read a table whose columns are separate arrays, as those of read_csv are."""
     assert sum(table[name].to_numpy().sum() for name in table) == NUMBERS
     return own_memory()
 

@@ -36,7 +36,7 @@ BUILD_SECONDS = 1800
 
 
 class Built(NamedTuple):
-    """A line of `built.txt`: a program, the hash of what it was made from, and its own."""
+    """A line of `built.txt`: a program, the hash of its inputs, and its own hash."""
 
     name: str
     inputs: str
@@ -62,7 +62,7 @@ def _command(source: str, platform: Platform) -> list[str]:
 
 
 def inputs(command: list[str]) -> str:
-    """Return the hash of all that makes a program: sources, compiler, arguments, for an object our linker."""
+    """Return the hash of a program's inputs: sources, compiler, arguments, and our linker if it is used."""
     digest = hashlib.sha256(" ".join([zig_version(), *command]).encode())
     files = _imported(SOURCES / word.partition("=")[2] for word in command if word.startswith("-M"))
     if command[0] == OBJECT:
@@ -117,7 +117,7 @@ def outdated() -> dict[str, str]:
 
 
 def main() -> None:
-    """Build what is outdated, several at a time. What is done stays done when this is interrupted."""
+    """Build the outdated programs in parallel. Finished ones are kept after an interruption."""
     names = outdated()
     built = {name: line for name, line in read_built().items() if name in commands()}
     with ThreadPoolExecutor(os.cpu_count()) as pool:

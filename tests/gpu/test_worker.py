@@ -1,4 +1,4 @@
-"""The worker with a graphics card, under a client that a test plays."""
+"""The worker with a graphics card, under a fake client."""
 
 import errno
 import random

@@ -59,7 +59,7 @@ def windows(wine: Wine) -> WindowsApplication:
 
 @pytest.fixture
 def mac32(tmp_path: Path) -> Application:
-    """An application with the launcher for 32-bit Macs, on a Mac that is played."""
+    """An application with the launcher for 32-bit Macs, on an emulated Mac."""
     made = Application(tmp_path / "app", "pymw_1.00_i686-apple-darwin", MAC)
     made.install(native_programs.launcher("i686-apple-darwin"))
     made.configure()

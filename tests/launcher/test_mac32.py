@@ -1,4 +1,4 @@
-"""The launcher for 32-bit Macs unpacks its Python, on a Mac that is played (tests/mac32)."""
+"""The launcher for 32-bit Macs unpacks its Python, on an emulated Mac (tests/mac32)."""
 
 import random
 import shutil

@@ -1,4 +1,4 @@
-"""The launcher trusts no file that a stolen server makes a client write into the project folder.
+"""The launcher trusts no file that a compromised server makes a client write into the project folder.
 
 He chooses name and content of files there, before the first start and between two. He cannot make symbolic
 links, choose the times of files, or change a signed program.

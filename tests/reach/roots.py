@@ -45,7 +45,7 @@ _MASK = b"\xff" * 7 + b"\0" + b"\xff" * 8 + b"\xfe\xff\xff\xff"
 
 @dataclass(frozen=True)
 class Foreign(Chroot):
-    """A root for another processor, which QEMU plays. rule: how the kernel knows its programs."""
+    """A root for another processor, which QEMU emulates. rule: how the kernel knows its programs."""
 
     rule: str
 
@@ -73,7 +73,7 @@ def within(path: Path, architecture: str) -> Chroot:
 
 
 def emulator(architecture: str) -> Path:
-    """Return the QEMU that plays the processor of a foreign architecture."""
+    """Return the QEMU that emulates the processor of a foreign architecture."""
     # A newer QEMU puts the embedded C library where an armhf program belongs, which no kernel does.
     return (
         _made("debian-root", "bookworm", "amd64", "qemu-user-static")

@@ -30,7 +30,7 @@ def on_linux(root: Chroot, folder: Path, version: Path, function: Callable[..., 
 
 
 def on_windows(system: Chroot, python: Path, version: Path, function: Callable[..., Any], *args: Any) -> Ran:
-    """Run the task on a fresh Windows in a system with Wine. python: what plays the client there."""
+    """Run the task on a fresh Windows in a system with Wine. `python` runs the fake client there."""
     with system.folder() as folder:
         windows = Windows(Wine.create(system, folder / "windows"), python, version)
         assert windows.play("run", function, *args) == {"exit": 0}, windows.stderr()

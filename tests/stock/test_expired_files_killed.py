@@ -93,7 +93,7 @@ def killed(project: StockProject, files: JobFiles, call: str, count: int) -> lis
 
 
 def sent(project: StockProject) -> list[str]:
-    """What the daemon has sent, or removed, as strace wrote it down."""
+    """Return the daemon's messages and removals from strace's log."""
     lines = (project.task_dir.parent / "trace").read_text().splitlines()
     return [line for line in lines if line.startswith(("sendto", "unlink"))]
 

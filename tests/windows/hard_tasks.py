@@ -1,4 +1,4 @@
-"""Functions that try the worker's patience. Each travels as its source: it imports what it needs itself."""
+"""Functions that are hard on the worker. Each travels as its source: it imports what it needs itself."""
 
 
 def crash():  # type: ignore[no-untyped-def]

@@ -1,7 +1,7 @@
-"""Plays a BOINC client inside Windows: `python scenarios.py FILE`, where the JSON in FILE says what to do.
+"""A fake BOINC client inside Windows: `python scenarios.py FILE`, where the JSON in FILE says what to do.
 
 FILE holds a list, each with `scenario` (the name of a function below), `slot`, `fields` (of init_data.xml),
-`memory` (whether there is some to share), `links` (logical name: path) and `command`. They are played one
+`memory` (whether there is some to share), `links` (logical name: path) and `command`. They run one
 after the other; what they saw is printed as a list in JSON.
 """
 

@@ -1,4 +1,4 @@
-"""The fault matrix on Windows, as far as Wine shows it. All scenarios are played in one Windows."""
+"""The fault matrix on Windows, as far as Wine shows it. All scenarios run in one Windows."""
 
 from collections.abc import Iterator
 from pathlib import Path

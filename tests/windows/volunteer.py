@@ -1,4 +1,4 @@
-"""A Windows volunteer: a BOINC folder on C: with the package in it, and a client played inside."""
+"""A Windows volunteer: a BOINC folder on C: with the package in it, and a fake client inside."""
 
 import json
 import shlex
@@ -46,7 +46,7 @@ class Windows:
         self.project.mkdir(parents=True)
         for name in version.files:
             shutil.copyfile(app_version / name, self.project / name)
-        # Where no launcher looks: what plays the client must not be what the launcher finds.
+        # Where no launcher looks: it must not find the Python that runs the fake client.
         self.install_python(self.bench / "python")
         (self.bench / "tests" / "bench").mkdir(parents=True)
         shutil.copy(fake_client.__file__, self.bench / "tests" / "bench")
@@ -54,7 +54,7 @@ class Windows:
 
     @property
     def bench(self) -> Path:
-        """Folder of what plays the client."""
+        """The folder of the fake client."""
         return self.wine.c / "bench"
 
     @property

@@ -88,7 +88,7 @@ def test_a_task_reaches_nobody(jobs: Jobs, neighbours: dict[str, Neighbour], kin
 
 @pytest.mark.only_if(landlock.version() < 9, reason="newer kernels forbid them")
 def test_older_kernels_let_it_reach_sockets_in_folders(jobs: Jobs, neighbours: dict[str, Neighbour]) -> None:
-    """docs/security.md says so: when this fails on a new kernel, it is better than that."""
+    """docs/security.md states this limit. If the test fails, a new kernel has lifted it."""
     assert ask(jobs, neighbours["path"]).outcome().status == "value"
 
 

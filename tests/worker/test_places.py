@@ -96,7 +96,7 @@ def test_python_s_variables_of_the_volunteer_reach_neither_worker_nor_task(
 def test_a_stale_temporary_exit_file_does_not_make_a_success_a_postponement(jobs: Jobs) -> None:
     """On Unix a client looks for that file first, whatever the exit code."""
     job = jobs(RETURN, 5)
-    # The client played here deletes the file, as the real one does.
+    # The fake client deletes the file, as the real one does.
     job.start(boot=f"open('boinc_temporary_exit', 'w').write('600\\nan earlier run\\n');{BOOT}")
     assert job.wait() == 0
     assert job.succeeded()

@@ -35,7 +35,9 @@ _RETRY = 300  # seconds; by then the computer may have free disk space, or whate
 def main(python=None, loaded=None):
     """Run the worker with the arguments of this process, and exit.
 
-    python: the EmbeddedPython that runs this process, or None. loaded: as in environment.starter.
+    Args:
+        python: the EmbeddedPython that runs this process, or None.
+        loaded: as in environment.starter.
     """
     open_stderr(os.getcwd())
     if hasattr(signal, "SIGCHLD"):  # if the parent has set it to be ignored, no process can be waited for
@@ -71,7 +73,7 @@ def parse(arguments):
 
 
 def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None, loaded=None):
-    """Run the task in a Slot; return the exit code for this process. python, loaded: as in `main`."""
+    """Run the task in a Slot, and return the exit code. The other arguments are those of `main`."""
     code = slot.finish_code()
     if code is not None:
         say("this job has already finished")

@@ -16,11 +16,13 @@ _GPU = "gpu"  # likewise: they would run it without a card
 class Arguments(object):
     """The contents of an arguments file.
 
-    bundle: SHA-256 of the manifest of the code bundle that they belong to. task, run: the master's names of
-    the task and of its run. pickle: bytes of the pickled pair (args, kwargs). network: whether the task may
-    use the network on a volunteer's computer. agreement: when two results agree, as the master writes it; ""
-    if they must be equal. The result repeats it. live: a Live if the program wants messages while the task
-    runs, or None.
+    Attributes:
+        bundle: SHA-256 of the manifest of the code bundle that they belong to.
+        task, run: the master's names of the task and of its run.
+        pickle: bytes of the pickled pair (args, kwargs).
+        network: whether the task may use the network on a volunteer's computer.
+        agreement: when two results agree; "" if they must be equal. The result repeats it.
+        live: a Live if the program wants messages while the task runs, or None.
     """
 
     def __init__(self, bundle, task, pickle, run="", network=False, agreement="", live=None):
@@ -36,8 +38,9 @@ class Arguments(object):
 class Live(object):
     """The messages that the program wants from a running task: its reports, and perhaps its output.
 
-    period: seconds between two messages from a volunteer's computer; 0 if the project accepts none. output:
-    whether messages include the end of stdout and stderr.
+    Attributes:
+        period: seconds between two messages from a volunteer's computer; 0 if the project accepts none.
+        output: whether messages include the end of stdout and stderr.
     """
 
     def __init__(self, period=0, output=False):
@@ -59,10 +62,13 @@ def pack(
     timeout=None,
     gpu=None,
 ):
-    """Return the bytes of an arguments file. Parameters as in Arguments and container.pack, and these:
+    """Return the bytes of an arguments file. See Arguments and container.pack for the other parameters.
 
-    outputs: patterns of the output files to return. most: bytes that these may have; None for no limit.
-    timeout: seconds that the task may run; None for no limit. gpu: as the function `gpu` returns it.
+    Args:
+        outputs: patterns of the output files to return.
+        most: the limit on their size in bytes; None for no limit.
+        timeout: seconds that the task may run; None for no limit.
+        gpu: as the function `gpu` returns it.
     """
     facts = {"bundle": bundle, "task": task}
     if run:

@@ -12,7 +12,7 @@ VIEWS = ("matrix", "recarray")
 
 
 def reducer(kind):
-    """Return the function that reduces instances of a numpy class to their form; None if it has none."""
+    """Return the reducer that pickles a numpy class canonically; None if the class has none."""
     numpy = sys.modules.get("numpy")
     if numpy is None or not hasattr(numpy, "ndarray"):
         return None
@@ -192,7 +192,7 @@ def make_scalar(described, data):
 
 
 def make(described, shape, data, view=None, order="C"):
-    """Return an array. data: its bytes, or the list of its objects. order: see order_of."""
+    """Rebuild an array from its bytes or the list of its objects. For `order`, see order_of."""
     numpy = import_numpy()
     dtype = to_dtype(described)
     if isinstance(data, list):

@@ -23,9 +23,13 @@ EXECUTABLE, TIMES, LARGE = "executable", "times", "large"
 class Bundle(object):
     """A code bundle whose head has been checked.
 
-    form: PICKLE or SOURCE. entry: name of the function. python: versions that it can run under ("3.11",
-    "3.6-", "2.7-3.12"). requires: list of modules that must be importable. digest: SHA-256 of the manifest.
-    file_facts: what it says about data files, for `pack`.
+    Attributes:
+        form: PICKLE or SOURCE.
+        entry: the name of the function.
+        python: the versions that it can run under ("3.11", "3.6-", "2.7-3.12").
+        requires: a list of modules that must be importable.
+        digest: SHA-256 of the manifest.
+        file_facts: its facts about data files, as `pack` takes them.
     """
 
     def __init__(self, box):
@@ -97,7 +101,7 @@ class Bundle(object):
         self._set_facts(written)
 
     def _set_facts(self, written):
-        """Give data files the permissions and times of the originals. written: their new paths, by path."""
+        """Give the data files in `written`, new paths by name, the permissions and times of the originals."""
         for path in self._lines(EXECUTABLE):
             if path in written:
                 os.chmod(written[path], os.stat(written[path]).st_mode | stat.S_IXUSR)
@@ -121,10 +125,13 @@ def pack(
 ):
     """Return the bytes of a code bundle, not compressed. Raises FormatError for names that are not allowed.
 
-    form, entry, python, requires: as in Bundle. function: bytes. modules, files: dictionaries of bytes by
-    relative path ("helper.py", "package/__init__.py"; "tables/a.csv"). cloudpickle: its version, for PICKLE.
-    imports: parts of the standard library that not every Python has; the launcher prefers one that does.
-    file_facts: text by EXECUTABLE, TIMES and LARGE.
+    Args:
+        form, entry, python, requires: as in Bundle.
+        function: its pickle or source, as bytes.
+        modules, files: bytes by relative path, such as "package/__init__.py" or "tables/a.csv".
+        cloudpickle: its version, for PICKLE.
+        imports: standard modules that not every Python has; the launcher prefers one that does.
+        file_facts: text by EXECUTABLE, TIMES and LARGE.
     """
     facts = {"form": form, "entry": entry, "python": python}
     if requires:
@@ -149,7 +156,7 @@ def read(source):
 
 
 def accepts(python, version=sys.version_info):
-    """Return whether a Python of this version can run what needs `python` ("3.11", "3.6-" or "2.7-3.12")."""
+    """Return whether a version of Python is in the range `python` ("3.11", "3.6-" or "2.7-3.12")."""
     oldest, newest = check_python(python)
     return oldest <= tuple(version[:2]) and (newest is None or tuple(version[:2]) <= newest)
 

@@ -90,15 +90,16 @@ def every(seconds=0, name=""):
 
 
 def begin_call(number, ended):
-    """From now on save and load the state of another call of the same job.
+    """Switch `save` and `load` to another call, in a job of several calls.
 
-    ended: the outcomes of the calls before it; the caller may change it until the next one begins.
+    Args:
+        ended: the outcomes of the earlier calls; the caller may change it until the next one begins.
     """
     _job.update({"call": str(number), "ended": ended, "pickled": None})
 
 
 def save_calls():
-    """Save the outcomes of the calls before this one, which has not begun. Raises as `save` does."""
+    """Save the outcomes of this job's finished calls, between two calls. Raises as `save` does."""
     if _path():
         _write_members(_path(), {}, _ended())
 
@@ -132,7 +133,7 @@ def _load(path, member, default):
 
 
 def _ended():
-    """Return the member of the checkpoint for the calls that have ended; none outside such a job."""
+    """Return the checkpoint's member with the finished calls; nothing in a job of one call."""
     if _job["pickled"] is None and _job["ended"] is not None:
         pickler = sys.modules.get("cloudpickle", pickle)
         _job["pickled"] = pickler.dumps(_job["ended"], pickle.HIGHEST_PROTOCOL)
@@ -165,7 +166,7 @@ def _name_in(path):
 
 
 def _write(path, facts, state, members=None):
-    """Write a state durably. members: more of the container, bytes by name. Raises anything."""
+    """Write a state durably, with further `members` (bytes by name). May raise any exception."""
     buffers = []
     pickler = sys.modules.get("cloudpickle", pickle)  # only cloudpickle can pickle classes sent by value
     if hasattr(pickle, "PickleBuffer"):
@@ -185,7 +186,7 @@ def _write(path, facts, state, members=None):
 
 
 def _write_members(path, facts, members, buffers=()):
-    """Write a checkpoint from existing pickles. buffers: of arrays."""
+    """Write a checkpoint from finished pickles and the buffers of their arrays."""
     pieces = dict([(name, [data]) for name, data in members.items()])
     if buffers:
         pieces[_BUFFERS] = buffers

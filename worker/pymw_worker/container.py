@@ -16,8 +16,11 @@ _LARGE_CHUNK = 1 << 22
 class Container(object):
     """A container whose head has been checked. Each member is checked when it is read.
 
-    facts: dictionary, text to text. members: dictionary of Member by name. digest: SHA-256 of the manifest,
-    which names every byte of the file. signatures: list of lines, unchecked.
+    Attributes:
+        facts: a dictionary of text by name.
+        members: a dictionary of Member by name.
+        digest: SHA-256 of the manifest, which covers every byte of the file.
+        signatures: a list of lines, unchecked.
     """
 
     def __init__(self, source, label, head):
@@ -62,10 +65,15 @@ class Container(object):
 
 
 def read(source, kind, limit=None):
-    """Read a container's head and check it against the file's size; returns a Container.
+    """Read a container's head, check it against the file's size, and return a Container.
 
-    source: path, or under Python 3 also the bytes themselves. kind: the kind that it must have. limit: bytes
-    that its decoded members may have together; None for no limit. Raises FormatError.
+    Args:
+        source: a path, or under Python 3 also the bytes themselves.
+        kind: the kind that it must have.
+        limit: bytes that its decoded members may have together; None for no limit.
+
+    Raises:
+        FormatError: the file cannot be used.
     """
     label = "the data"
     if not _is_data(source):
@@ -97,10 +105,12 @@ def _head(stream, most):
 
 
 def pack(kind, facts, members, compress=False):
-    """Return the bytes of a container.
+    """Return the bytes of a container. Raises FormatError for names that are not allowed.
 
-    facts: dictionary of text by name. members: dictionary of bytes by name. compress: whether to
-    compress members that become smaller. Raises FormatError for names that are not allowed.
+    Args:
+        facts: a dictionary of text by name.
+        members: a dictionary of bytes by name.
+        compress: whether to compress members that become smaller.
     """
     named = sorted([(text.to_bytes(name), data) for name, data in members.items()])
     bodies = [_encode(text.to_text(name), data, compress) for name, data in named]

@@ -15,7 +15,7 @@ _MANY = 1 << 18  # bytes from which OpenSSL, which is several times as fast, is 
 
 
 def sha256(size):
-    """Return a new SHA-256 object. size: about how many bytes it will hash."""
+    """Return a new SHA-256 object that is suitable for about `size` bytes."""
     if size < _MANY:
         return _own_sha256()
     import hashlib

@@ -129,7 +129,7 @@ def replace(src, dst):
 
 
 def sweep(folder, prefix=""):
-    """Remove temporary files that a killed process has left in `folder`. prefix: how their names begin."""
+    """Remove the temporary files with this prefix that a killed process has left in `folder`."""
     for name in os.listdir(folder):
         if name.startswith(prefix) and name.endswith(TEMPORARY):
             _remove_quietly(os.path.join(folder, name))

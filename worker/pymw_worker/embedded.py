@@ -39,8 +39,9 @@ def _be_independent():
 class EmbeddedPython(object):
     """An embedded Python that has started successfully.
 
-    doubt: path of the file that would tell the launcher next time that this start failed; it is removed.
-    launcher: path of the launcher.
+    Args:
+        doubt: the path of the launcher's marker for a failed start, which is now removed.
+        launcher: the path of the launcher.
     """
 
     def __init__(self, doubt, launcher):

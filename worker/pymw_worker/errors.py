@@ -19,8 +19,12 @@ class FormatError(ValueError):
 class Unloadable(Exception):
     """The function or its arguments cannot be loaded on this computer. Another computer may succeed.
 
-    kind: PYTHON, another version of Python is needed; MODULE, a module is missing; UNTRUSTED, as of
-    Untrusted; PROGRAM, the program's own code raises an exception, as it would everywhere; or OTHER.
+    Its `kind` is one of:
+        PYTHON: another version of Python is needed.
+        MODULE: a module is missing.
+        UNTRUSTED: see Untrusted.
+        PROGRAM: the program's own code raises an exception, as it would everywhere.
+        OTHER: any other reason.
     """
 
     PYTHON, MODULE, UNTRUSTED, PROGRAM, OTHER = "python", "module", "untrusted", "program", ""
@@ -42,7 +46,7 @@ class NoCard(Unloadable):
 
 
 class ModuleMissing(ImportError):
-    """The task uses something of a module that cannot be imported on this computer."""
+    """The task uses a module that cannot be imported on this computer."""
 
 
 class Unreturnable(Exception):

@@ -24,10 +24,14 @@ _CHANGEABLE = arrays.CHANGEABLE + tuple(tables.CHANGEABLE) + frames.CHANGEABLE +
 
 
 class Forms(object):
-    """The forms of the types in one pickle.
+    """The canonical reducers (forms) for the types in one pickle.
 
-    table: functions that reduce an object, by class, as a pickler's dispatch_table. can_pickle: as in
-    raised.by_name. restore: as in values.dumps.
+    Attributes:
+        table: the reducers by class, as in a pickler's dispatch_table.
+
+    Args:
+        can_pickle: as in raised.by_name.
+        restore: as in values.dumps.
     """
 
     def __init__(self, can_pickle=None, restore=True):
@@ -75,7 +79,7 @@ class Forms(object):
 
 
 def _moment(moment):
-    """Use protocol 4, because protocol 3 loses `fold`: which of two equal hours when clocks are set back."""
+    """Reduce a time with protocol 4: protocol 3 loses `fold`, which marks the repeated hour in autumn."""
     return moment.__reduce_ex__(4)
 
 

@@ -9,7 +9,7 @@ SIMPLE = (
 
 
 def reducer(kind):
-    """Return the function that reduces instances of a class of polars; None if it has none."""
+    """Return the reducer that pickles a polars class canonically; None if the class has none."""
     if kind.__module__.startswith("polars."):
         return {"DataFrame": _frame, "Series": _series}.get(kind.__name__)
     return None
@@ -30,7 +30,7 @@ def _series(value):
 
 
 def _column(column):
-    """Return the name, type and values of a column; None if these would lose a part of it."""
+    """Return a column's name, type and values; None if that would lose information."""
     kind = _kind(column.dtype, ("ms", "us", "ns"))
     if kind is None or _type(sys.modules["polars"], kind) != column.dtype:
         return None
@@ -41,9 +41,10 @@ def _column(column):
 
 
 def _kind(dtype, units=("ms", "us")):
-    """Return a type as its name and what else it consists of; None if this form does not support it.
+    """Return a dtype as a tuple of its name and parameters; None if it is unsupported.
 
-    units: of times. Values in lists are those of Python, which know no nanoseconds.
+    Args:
+        units: the supported time units. Values in lists are Python's, which have no nanoseconds.
     """
     name = type(dtype).__name__
     if name in SIMPLE:
@@ -70,7 +71,7 @@ CHANGEABLE = (_frame, _series)
 
 
 def series(name, kind, values):
-    """Return a Series. kind: its type's name, and what else it consists of."""
+    """Rebuild a Series; `kind` is its dtype as `_kind` returns it."""
     __import__("polars")
     polars = sys.modules["polars"]
     if kind[0] in ("Datetime", "Duration"):

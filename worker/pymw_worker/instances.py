@@ -79,7 +79,7 @@ class Copies(states.Comparison):
         return merged
 
     def instance(self, value):
-        """Take an object and its copy for the same: it has its own turn when it is written."""
+        """Treat an object and its copy as equal: the object is checked separately when it is written."""
         return id(self._memo.get(id(value), value)), {}
 
     def _array(self, value, plain):
@@ -105,7 +105,7 @@ def _with_keywords(value):
 
 
 def by_name(module):
-    """Reduce a module. Some objects refer to one, as a record of the kind of their arrays."""
+    """Reduce a module to its name. Some objects refer to the module of their array type."""
     return import_module, (module.__name__,)
 
 
@@ -132,7 +132,7 @@ def import_module(name):
 
 
 def with_unknown_part(name, make, args):
-    """Return an object that its own pickle makes, because its form would lose the part of this name."""
+    """Rebuild an object from its own pickle; `name` is the part that our form would have lost."""
     return make(*args)
 
 
@@ -142,7 +142,7 @@ def new(cls, args, keywords):
 
 
 def furnish(made, attributes):
-    """Give an instance its attributes: those of its dictionary, and of its slots."""
+    """Set an instance's attributes, in its dictionary and its slots."""
     if attributes[0]:
         made.__dict__.update(attributes[0])
     for name, value in attributes[1].items():

@@ -20,8 +20,11 @@ PIECE = 1 << 16
 class Log(object):
     """The contents of a log file.
 
-    facts: dictionary, text to text. stdout, stderr: bytes. traceback: text. reports: bytes of records
-    (reports.py).
+    Attributes:
+        facts: a dictionary of text by name.
+        stdout, stderr: bytes.
+        traceback: text.
+        reports: the bytes of records (reports.py).
     """
 
     def __init__(self, facts, stdout, stderr, traceback, reports=None):
@@ -59,7 +62,7 @@ def read(source, limit=None):
 
 
 class Tail(object):
-    """The last bytes that were added."""
+    """Keeps only the last bytes of a stream."""
 
     def __init__(self, kept=KEPT):
         self._kept = kept

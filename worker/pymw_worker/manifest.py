@@ -37,8 +37,12 @@ class Member(object):
 class Head(object):
     """The contents of a container's head.
 
-    facts: dictionary, text to text. members: list of Member. digest: SHA-256 of the manifest. signatures:
-    list of lines, unchecked. size: bytes of the head itself.
+    Attributes:
+        facts: a dictionary of text by name.
+        members: a list of Member.
+        digest: SHA-256 of the manifest.
+        signatures: a list of lines, unchecked.
+        size: the bytes of the head itself.
     """
 
     def __init__(self, facts, members, digest, signatures, size):
@@ -99,8 +103,10 @@ def is_whole(data):
 def parse(data, kind, label):
     """Parse the head of a container; return a Head. Raises FormatError.
 
-    data: the first max_head(kind) bytes of the container, or fewer. kind: the kind that it must have. label:
-    the file's name in messages.
+    Args:
+        data: the first max_head(kind) bytes of the container, or fewer.
+        kind: the kind that it must have.
+        label: the file's name in messages.
     """
     _check_first_line(data, kind, label)
     most = max_head(kind)

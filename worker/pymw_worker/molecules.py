@@ -4,7 +4,7 @@ import sys
 
 
 def reducer(kind):
-    """Return the function that reduces instances of a class of rdkit; None if it has none."""
+    """Return the reducer that pickles an rdkit class canonically; None if the class has none."""
     if kind.__module__ == "rdkit.Chem.rdchem" and kind.__name__ == "Mol":
         return _molecule
     if kind.__module__ == "rdkit.DataStructs.cDataStructs" and kind.__name__ == "ExplicitBitVect":
@@ -66,15 +66,17 @@ CHANGEABLE = (_fingerprint, _molecule)
 
 
 def fingerprint(bits):
-    """Return an ExplicitBitVect. bits: as text, such as "0110"."""
+    """Rebuild an ExplicitBitVect from a text such as "0110"."""
     __import__("rdkit.DataStructs")
     return sys.modules["rdkit.DataStructs"].CreateFromBitString(bits)
 
 
 def molecule(atoms, bonds, rings, shapes):
-    """Return a Mol.
+    """Rebuild a Mol.
 
-    rings: their atoms in order. shapes: of each conformer, its number, whether it is in space, and positions.
+    Args:
+        rings: the atoms of each ring, in order.
+        shapes: for each conformer its number, whether it is 3-D, and its positions.
     """
     __import__("rdkit.Chem")
     chem, numpy = sys.modules["rdkit.Chem"], sys.modules["numpy"]

@@ -34,14 +34,17 @@ UNWRITABLE = 74
 
 
 class Outcome(object):
-    """The contents of a result file.
+    """The contents of a result file. Strangers may have made its pickles: do not unpickle them directly.
 
-    status: one of STATUSES. type, message: name and text of the exception, or the reason in one sentence; ""
-    if the function returned; for UNLOADABLE the type is the kind of the Unloadable, for UNRETURNABLE it is
-    one of its types above or "". value_bytes: pickle of the value, for VALUE, else None. exception_bytes:
-    pickle of the exception, for EXCEPTION, if it could be pickled, else None. Strangers may have made these
-    pickles: do not unpickle them directly. agreement: that of the arguments. files: digest of the output
-    files (outputs.py), "" if none were asked for.
+    Attributes:
+        status: one of STATUSES.
+        type: the exception's name. For UNLOADABLE, the kind of the Unloadable; for UNRETURNABLE, one of
+            its types above, or "".
+        message: the exception's text, or the reason in one sentence. Like `type`, "" for a value.
+        value_bytes: the pickle of the value, for VALUE; otherwise None.
+        exception_bytes: the pickle of the exception, for EXCEPTION, if it has one; otherwise None.
+        agreement: that of the arguments.
+        files: the digest of the output files (outputs.py); "" if none were asked for.
     """
 
     def __init__(
@@ -82,7 +85,7 @@ def _shortened(words):
 
 
 def write_died(path, message):
-    """Write the result of a task whose process ended without an outcome. message: how, in one sentence."""
+    """Write the result of a task whose process ended without an outcome; `message` says how."""
     write(path, DIED, message=message)
 
 

@@ -49,7 +49,9 @@ def left_in(folder):
 def missed(folder, bundle_path, data=()):
     """Return the names of some files that a task has written, and that its user may expect back.
 
-    folder: the task's. data: names of files in it that came with the task, besides those of the bundle.
+    Args:
+        folder: the task's folder.
+        data: the names of input files in it, besides those of the bundle.
     """
     known = set([names.MAIN, _CACHE] + [name.split("/")[0] for name in data])
     try:
@@ -69,10 +71,12 @@ def missed(folder, bundle_path, data=()):
 
 
 def chosen(files, patterns, inputs):
-    """Return the files that are sent back.
+    """Return the files that are sent back. Raises IOError, OSError.
 
-    files: as left_in returns them. patterns: those that the program has requested. inputs: Member by name of
-    the files that came with the task, which are sent only if it has changed them. Raises IOError, OSError.
+    Args:
+        files: as left_in returns them.
+        patterns: those that the program has requested.
+        inputs: a Member by name for each input file, which is sent only if the task has changed it.
     """
     asked = [pattern.split("/") for pattern in patterns]
     return dict(
@@ -86,7 +90,7 @@ def chosen(files, patterns, inputs):
 
 
 def check(files, limit=None):
-    """Raise FormatError if these files cannot be sent. limit: bytes that they may have; None for no limit."""
+    """Raise FormatError if these files cannot be sent, or have more than `limit` bytes (None: any)."""
     member_names.check(list(files), "the task's folder")
     size = sum([os.path.getsize(path) for path in files.values()])
     if limit is not None and size > limit:
@@ -148,7 +152,7 @@ def unpack(path, folder, digest, limit=None):
 
 
 def _fits(parts, pattern):
-    """Return whether a file, or a folder that it is in, has a name like the pattern; both are lists."""
+    """Return whether a file or one of its parent folders matches a pattern; both are lists of parts."""
     if not pattern:
         return True
     if not parts:
@@ -191,7 +195,7 @@ def _add(stream, name, path):
 
 
 def _packer(piece):
-    """Return a list with a compressor for a file that begins like this; empty if compressing is useless."""
+    """Return a list with a compressor for a file, or an empty one if its first bytes don't compress."""
     try:
         import zlib
     except ImportError:  # some builds of Python lack it
@@ -221,9 +225,13 @@ def _digest(members):
 def packed(result, slot, folder, bundle_path, patterns, most):
     """Write the output files for the supervisor, if the task's outcome includes them.
 
-    result: how it ended, as keyword arguments of outcome.write. folder: the task's. patterns, most: as in the
-    arguments. Returns the result with the files' digest, or one that says why they cannot be sent. Raises
-    IOError, OSError.
+    Returns the result with the files' digest, or one that says why they cannot be sent. Raises IOError,
+    OSError.
+
+    Args:
+        result: how the task ended, as keyword arguments of outcome.write.
+        folder: the task's folder.
+        patterns, most: as in arguments.pack.
     """
     if result["status"] not in (outcome.VALUE, outcome.EXCEPTION):
         return result

@@ -39,7 +39,7 @@ def report(value):
 
 
 def host():
-    """Return what takes this task's messages in a process without a supervisor; None in a worker.
+    """Return the receiver of this task's messages in a process without a supervisor; None in a worker.
 
     It has `reporter`, `tell(fraction)` for the progress, and `dumps(value)`.
     """
@@ -53,15 +53,25 @@ def current():
 
 
 def begin(slot):
-    """From now on, write reports of this process to a file in the slot; slot None: discard them."""
+    """Write this process's further reports to a file in the slot; discard them if `slot` is None."""
     _reporter[0] = slot and Reporter(File(os.path.join(slot, names.REPORTS))) or None
 
 
 class Reporter(object):
-    """Writes the records of one task. calls: of `report` so far. size: bytes of records so far."""
+    """Writes the records of one task.
+
+    Attributes:
+        calls: how often `report` was called so far.
+        size: the bytes of records so far.
+    """
 
     def __init__(self, write, dumps=None):
-        """write: called with a record and the size of those before it. dumps: pickles a value."""
+        """Start without records.
+
+        Args:
+            write: called with a record and the size of those before it.
+            dumps: pickles a value.
+        """
         self.calls = self.size = 0
         self._write = write
         self._dumps = dumps
@@ -70,7 +80,7 @@ class Reporter(object):
         self._has_complained = False
 
     def go_on(self, calls, size):
-        """Continue where a checkpoint was made."""
+        """Continue counting reports from a checkpoint."""
         self.calls, self.size = calls, size
 
     def add(self, value):

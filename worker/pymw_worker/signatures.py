@@ -21,7 +21,7 @@ _KEY = re.compile("[0-9a-f]{64}\\Z")
 
 
 def message(kind, digest):
-    """Return the bytes that are signed. kind: of the container. digest: SHA-256 of its manifest, as text."""
+    """Return the bytes that are signed, for a container's kind and its manifest's hexadecimal SHA-256."""
     return text.to_bytes("PyMW signature 1\n%s\nsha256 %s\n" % (kind, digest))
 
 
@@ -36,7 +36,7 @@ def line(public, signature):
 
 
 def signers(box, kind, keys):
-    """Return the ids of the keys that have signed a Container. keys: public keys (bytes) by id."""
+    """Return the ids of those `keys` (public keys by id) that have signed a Container."""
     signer_ids = []
     matches = [match for match in [_LINE.match(each) for each in box.signatures] if match]
     for match in [match for match in matches if match.group(1) in keys][:MAX_VERIFIED]:

@@ -36,7 +36,7 @@ def attributes(value):
 
 
 class Comparison(object):
-    """Finds where two values differ. Subclasses say in `view` what does not count.
+    """Finds where two values differ. Subclasses override `view` to ignore some differences.
 
     exact: False if types of numbers and sequences do not count, nor how an array is stored.
     """
@@ -64,7 +64,7 @@ class Comparison(object):
         return None
 
     def view(self, value):
-        """Return what a value is without its parts, as data that `==` can compare, and its parts by name."""
+        """Split a value into a summary that `==` can compare, and its parts by name."""
         kind, numpy = type(value), sys.modules.get("numpy")
         if kind in ATOMS:
             if self.exact:
@@ -89,7 +89,7 @@ class Comparison(object):
         return self.instance(value)
 
     def instance(self, value):
-        """Return the view of any other object: what its pickle has."""
+        """Return the view of any other object, from the contents of its pickle."""
         reduced = value.__reduce_ex__(PROTOCOL)
         if not isinstance(reduced, tuple):  # the name by which it is found
             return reduced, {}

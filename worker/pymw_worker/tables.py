@@ -14,7 +14,7 @@ def _pandas():
 
 
 def reducer(kind):
-    """Return the function that reduces instances of a pandas class to their form; None if it has none."""
+    """Return the reducer that pickles a pandas class canonically; None if the class has none."""
     pandas = sys.modules.get("pandas")
     if pandas is None or not hasattr(pandas, "DataFrame"):
         return None
@@ -69,7 +69,7 @@ def _zone(zone):
 
 
 def _or_as_it_is(reduce):
-    """Return a reducer that leaves a value to pandas if its form would lose a part of it."""
+    """Wrap a reducer so that it falls back to pandas' own pickle if it would lose a part of the value."""
 
     def reduced(value):
         try:
@@ -89,7 +89,7 @@ class _Unknown(Exception):
 
 
 def _account(value, build):
-    """Raise _Unknown for a part that the form lacks, unless the value that `build` returns has it anyway."""
+    """Raise _Unknown for a part that our form omits, unless `build()` recreates it anyway."""
     parts = _parts(value)
     unknown = [name for name in parts if name not in _IN_FORMS and name not in _metadata(value)]
     rebuilt = unknown and _parts(build())
@@ -99,7 +99,7 @@ def _account(value, build):
 
 
 def _parts(value):
-    """Return what the pickle of a table, an index or an array has, by name."""
+    """Return the pickled state of a table, an index or an array, by name."""
     if isinstance(value, _pandas().Index):
         return value.__reduce__()[1][1]
     if isinstance(value, (_pandas().DataFrame, _pandas().Series)):
@@ -167,7 +167,7 @@ def _index(value):
 
 
 def _frequency(held):
-    """Return the frequency of an index or array: its name if that says all about it, or else the offset."""
+    """Return the frequency of an index or array: its name if that is complete, or else the offset."""
     name = getattr(held, "freqstr", None)
     if name is None or str(held.dtype).startswith("period["):
         return name

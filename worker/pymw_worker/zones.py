@@ -4,7 +4,7 @@ import sys
 
 
 def reducer(kind):
-    """Return the function that reduces instances of a class of dateutil; None if it has none."""
+    """Return the reducer that pickles a dateutil class canonically; None if the class has none."""
     if kind.__module__.startswith("dateutil.tz."):
         return {"tzutc": _utc, "tzoffset": _offset, "tzfile": _named}.get(kind.__name__)
     return None

@@ -217,7 +217,7 @@ class OutputFiles:
         if task.done() or (may_be_here and not (options.files or options.outputs)):
             return
         missed = file_hints.take_missed(end)
-        # If a volunteer's sandbox refuses a path, that is no result, as another computer may allow it.
+        # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
         raised = error if end.status == ending.EXCEPTION or isinstance(error, LoadError) else None
         if raised is not None or (missed and (task.work.name, "files") not in self._warned):
             hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task))

@@ -60,9 +60,9 @@ class CodeBundle:
         stored: The large data that the function refers to.
         speaks_of: The packages that its pickle names, or that it imports when it is called.
         function: The function itself.
-        for_settings: What the program's settings import, by package.
+        for_settings: The imports of the program's settings, by package.
         without_arguments: The function's own bundle, if this one also has large arguments.
-        program: What was pickled.
+        program: The pickled program.
         settings: The settings that count for its key.
     """
 
@@ -255,8 +255,8 @@ def pickled(
         sends_installed: See Modules.
         settings: The program's settings.
         audience: The workers; by default volunteers.
-        roots: What the arguments of its calls need.
-        known: What earlier bundles have read of the program, to use it as it was then.
+        roots: The needs of its calls' arguments.
+        known: The parts of the program that earlier bundles have read, to use them as they were then.
 
     Raises:
         FunctionError: The function cannot be sent.

@@ -46,7 +46,7 @@ class _Built(NamedTuple):
     """A bundle, and how to tell whether it still matches the program.
 
     Attributes:
-        reach: What the function referred to; None for a command.
+        reach: The function's dependencies; None for a command.
         settings: The program's settings at that time.
         files: The stamps of its data files.
         size: Its bytes before compression.

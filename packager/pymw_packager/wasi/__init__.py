@@ -25,9 +25,9 @@ def program(
     """Return the runtime's program for a platform, with `library.zip` beside it, from the cache or built.
 
     Args:
-        platform_name: BOINC's; None: this computer's.
+        platform_name: BOINC's name of the platform; None for this computer's.
         progress: shows the steps of a build, which takes minutes.
-        packages: that it has, of `facts.PACKAGES`.
+        packages: those of `facts.PACKAGES` to build in.
 
     Raises:
         PackagerError: it cannot be built.

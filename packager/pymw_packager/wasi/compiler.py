@@ -40,7 +40,7 @@ HEADERS = (".h", ".inc", ".c")
 
 @dataclass(frozen=True)
 class Unit:
-    """A C file, by its path below the folder of sources, with slashes, and its extra flags."""
+    """A C file to compile: its POSIX path in the source folder, and its extra flags."""
 
     source: str
     flags: tuple[str, ...] = ()
@@ -49,14 +49,14 @@ class Unit:
 def compile_units(
     folder: Path, units: Sequence[Unit], flags: Sequence[str], text: str, progress: Progress
 ) -> list[Path]:
-    """Return the object of each unit, in order.
+    """Compile the units, and return their object files in the same order.
 
     Args:
-        folder: of the sources.
-        units: what to compile.
-        flags: for all of them, the target among these.
-        text: what progress shows.
-        progress: shows the bytes of sources that are done.
+        folder: the source folder.
+        units: the files to compile.
+        flags: the flags for all of them, including the target.
+        text: the label of the progress display.
+        progress: shows how many bytes of source are done.
     """
     includes = _Includes(folder)
     sizes = {unit: (folder / unit.source).stat().st_size for unit in units}
@@ -88,7 +88,7 @@ def link(objects: Iterable[Path], flags: Sequence[str], program: Path) -> None:
 def build_program(
     folder: Path, source: str, objects: Iterable[Path], flags: Sequence[str], program: Path
 ) -> None:
-    """Build a program in Zig with objects of C."""
+    """Compile a Zig program and link it with C objects."""
     command = ["build-exe", *flags, source, *map(str, objects), f"-femit-bin={program}"]
     _zig(command, f"{program.name} could not be built", folder)
     program.chmod(0o755)
@@ -107,7 +107,7 @@ def _compile(folder: Path, unit: Unit, arguments: Sequence[str], result: Path) -
 
 
 def _zig(arguments: Sequence[str], problem: str, folder: Path | None = None) -> None:
-    """Run zig, which keeps the C libraries that it compiles, and nothing else."""
+    """Run zig, with a cache that keeps only the C libraries that it compiles."""
     with tempfile.TemporaryDirectory(prefix="pymw-zig-") as work:
         caches = {"ZIG_LOCAL_CACHE_DIR": work, "ZIG_GLOBAL_CACHE_DIR": str(zig_cache())}
         subprocesses.run(
@@ -153,7 +153,7 @@ class _Includes:
         return hashlib.sha256("".join(sorted(found.values())).encode()).hexdigest()
 
     def _facts(self, file: Path) -> tuple[str, list[str], bool]:
-        """Return a file's hash, the names that it includes, and whether it includes what a macro names."""
+        """Return a file's hash, the names that it includes, and whether any #include uses a macro."""
         if file not in self._read:
             content = file.read_bytes()
             matches = INCLUDE.findall(content)

@@ -37,12 +37,7 @@ C_LIBRARY = ("lib/libc/musl/COPYRIGHT", "lib/libc/wasi/LICENSE", "lib/libc/wasi/
 
 
 def build(packages: Sequence[str], progress: Progress) -> Path:
-    """Return the file, from the cache or written.
-
-    Args:
-        packages: with compiled parts, which the module has.
-        progress: shows the steps.
-    """
+    """Return the file with the licences of the runtime and these packages; write it unless it is cached."""
     names = (*SOURCES, *packages)
     pins = [sources.pinned()[name]["sha256"] for name in names]
     key = cache.digest([NAME, *pins, zig_version(), *C_LIBRARY, repr(LICENCES)])

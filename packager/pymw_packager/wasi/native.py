@@ -68,13 +68,7 @@ def _processor(platform: Platform) -> str:
 
 
 def build(platform: Platform, wasm: Path, progress: Progress) -> Path:
-    """Return the program for a platform, from the cache or built.
-
-    Args:
-        platform: that it shall run on.
-        wasm: the module.
-        progress: shows the steps.
-    """
+    """Return the program that runs the module `wasm` on a platform; build it unless it is cached."""
     if platform.name == BROWSER:  # it runs the module itself
         key = cache.digest([sha256_of(wasm), Path(nans.__file__).read_bytes()])
         return cache.made(PROGRAM, key, lambda result: _write_module(wasm, result))
@@ -83,7 +77,7 @@ def build(platform: Platform, wasm: Path, progress: Progress) -> Path:
 
 
 def inputs(platform: Platform, wasm: Path) -> str:
-    """Return the hash of all that a program is made of, apart from the compilers."""
+    """Return the hash of a program's sources and flags, without the compilers' versions."""
     other_system = "posix" if platform.system == "windows" else "windows"  # zig does not compile its files
     files = [path for path in HOST.rglob("*.*") if path.suffix != ".md" and other_system not in path.name]
     host = cache.digest_of_files(HOST, files)
@@ -142,7 +136,7 @@ def _translate(wasm: Path, platform: Platform, folder: Path) -> list[Path]:
 
 
 def _changes(platform: Platform) -> dict[str, str]:
-    """Return what to replace in the header that wasm2c writes, and by what."""
+    """Return the replacements to make in the header that wasm2c writes."""
     return CHANGES | CHANGES_32 if platform.bits == 32 else CHANGES
 
 
@@ -151,7 +145,7 @@ def _has_few_registers(platform: Platform) -> bool:
 
 
 def _change(header: Path, changes: Mapping[str, str]) -> None:
-    """Replace texts that must each be there once."""
+    """Apply replacements; each old text must occur exactly once."""
     text = header.read_text(encoding="utf-8")
     for old, new in changes.items():
         if text.count(old) != 1:

@@ -33,24 +33,18 @@ WITHOUT = frozenset(["i686-apple-darwin"])
 
 
 def exists(platform: Platform) -> bool:
-    """Return whether there can be a program for a platform."""
+    """Return whether the runtime can be built for a platform."""
     return platform.name not in WITHOUT
 
 
 def require(platform: Platform) -> None:
-    """Raise UsageError if there can be no program for a platform."""
+    """Raise UsageError if the runtime cannot be built for a platform."""
     if not exists(platform):
         raise UsageError(f"the wasi runtime has no program for {platform.title}; leave out {platform.name}.")
 
 
 def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> Path:
-    """Return the folder with the runtime for a platform, from the cache or built.
-
-    Args:
-        platform: that it shall run on.
-        packages: with compiled parts, which it has.
-        progress: shows the steps.
-    """
+    """Return the folder with a platform's runtime and these built-in packages; build it unless cached."""
     require(platform)
     wasm = built.unpacked(packages)
     files = [
@@ -104,7 +98,7 @@ def write(platforms: Sequence[Platform], packages: Sequence[str], archive: Path,
 
 
 def read(archive: Path, platform: Platform, packages: Sequence[str], destination: Path) -> None:
-    """Write the folder with the runtime for a platform, as another machine has built it.
+    """Unpack a platform's runtime from a file that `write` has made on another machine.
 
     Raises:
         FormatError: the file is damaged, or was not written by `write`.

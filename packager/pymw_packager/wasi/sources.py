@@ -38,17 +38,17 @@ HUNK = re.compile(r"@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@")
 
 
 def pinned() -> dict[str, dict[str, str]]:
-    """Return what `sources.toml` says of each source, by its name."""
+    """Return the entries of `sources.toml` by name."""
     text = resources.files(__package__).joinpath("sources.toml").read_text(encoding="utf-8")
     pins: dict[str, dict[str, str]] = tomllib.loads(text)
     return pins
 
 
 def take(archive: Path) -> None:
-    """Keep an archive that the user names, so that it need not be fetched.
+    """Copy an archive that the user names into the cache, so that it need not be fetched.
 
     Raises:
-        UsageError: it is not one of those that are needed.
+        UsageError: it is not one of the pinned archives.
     """
     sha256 = sha256_of(archive)
     needed = pinned()
@@ -70,7 +70,7 @@ def archive(name: str, progress: Callable[[str], None]) -> Path:
 
     Raises:
         MissingToolError: this machine has no apt, or no keys of Debian.
-        FetchError: it cannot be fetched, or is not the one that we know.
+        FetchError: it cannot be fetched, or has another hash than the pinned one.
     """
     source = pinned()[name]
     if kept := cache.find(KIND, source["file"], source["sha256"]):
@@ -127,12 +127,12 @@ def _download(source: Mapping[str, str], folder: Path) -> None:
 
 
 def unpack(archive: Path, folder: Path, is_wanted: Callable[[str], bool] = lambda name: True) -> None:
-    """Write the files of an archive into a folder, without the folder that all of them are in.
+    """Unpack an archive into a folder, without the archive's top-level folder.
 
     Args:
-        archive: with a single folder at its root.
-        folder: in which the files get their places.
-        is_wanted: whether a file is needed, by its path below that folder.
+        archive: a tar file with a single folder at its root.
+        folder: the destination.
+        is_wanted: says whether a file is needed, given its path below the top-level folder.
     """
     try:
         with tarfile.open(archive) as tar:

@@ -21,7 +21,7 @@ class Program:
     """A program or reactor for WASI, compiled for this machine."""
 
     def __init__(self, file: Path) -> None:
-        """Compile it."""
+        """Compile the WebAssembly module."""
         self._wasmtime = tools.load("wasmtime", "wasmtime")
         config = self._wasmtime.Config()
         config.max_wasm_stack = STACK
@@ -35,11 +35,11 @@ class Program:
         problem: str,
         environment: Mapping[str, str] | None = None,
     ) -> None:
-        """Run it to its end.
+        """Run the program until it exits.
 
         Args:
             arguments: with the program's name first.
-            folders: that it may read and write, by the names that it knows them by.
+            folders: those that it may read and write, by their names inside the program.
             problem: the beginning of the error's sentence.
             environment: its variables.
 

@@ -1,7 +1,7 @@
 """The interface boinc on a stock project keeps the promises of all interfaces.
 
 The database, the assimilator and the volunteers' worker are real. create_work, and what the server's other
-programs do to the database, are played (tests/stock/fake_server.py); tests/stock/test_real_server.py has
+programs do to the database, are fakes (tests/stock/fake_server.py); tests/stock/test_real_server.py has
 the real ones.
 """
 

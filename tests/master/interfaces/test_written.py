@@ -88,7 +88,7 @@ def test_only_files_in_the_current_folder_count(narrow, tmp_path):
 
 
 def test_a_second_process_begins_an_attempt_anew(tmp_path):
-    """The first one was killed, as its task before was cancelled."""
+    """The first process was killed because its previous task was cancelled."""
     wanted = Wanted(str(tmp_path / "1"), ("*",))
     (output_files.make(wanted) / "half").touch()
     output_files.keep(wanted, {})

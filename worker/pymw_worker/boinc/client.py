@@ -130,7 +130,7 @@ class Client(object):
         )
 
     def send(self, variety, message):
-        """Let the client send a message to the project; return False if that failed.
+        """Send the project a trickle-up message through the client; return False if that failed.
 
         Args:
             message: elements of XML in ASCII, less than 256 KiB. The client moves the file away within a

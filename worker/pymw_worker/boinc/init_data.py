@@ -41,7 +41,7 @@ def read(folder):
 
 
 def known(folder):
-    """Return the InitData of a folder; one without fields if the file is missing or cannot be used."""
+    """Return the InitData of a folder; an empty one if the file is missing or cannot be used."""
     try:
         return read(folder) or InitData("")
     except Unreadable:

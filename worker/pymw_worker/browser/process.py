@@ -33,7 +33,7 @@ def spawn(command, folder, environment, listens=False):
 
 
 class Tree(object):
-    """The task, as the supervisor knows it from other computers."""
+    """The task's process, with the same interface as the Tree of POSIX and Windows."""
 
     def __init__(self):
         self.status = None
@@ -50,7 +50,7 @@ class Tree(object):
         return self.status
 
     def tell(self, line):
-        """Ask for something before the task runs again."""
+        """Queue a request, which the page reads before the task runs again."""
         stream = open(_REQUESTS, "ab")
         try:
             stream.write((line + "\n").encode("ascii"))
@@ -71,13 +71,13 @@ class Tree(object):
         self.tell("resume")
 
     def kill(self, grace):
-        """End it."""
+        """End the task."""
         if self.poll() is None:
             self.tell("kill")
 
 
 class Capture(object):
-    """The last bytes that the task has printed to a file; they are taken out of it in `wait` and `finish`."""
+    """The end of the task's output. `wait` and `finish` move it from its file into memory."""
 
     closed = False
 

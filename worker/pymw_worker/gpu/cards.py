@@ -18,9 +18,9 @@ class Card(object):
     """A graphics card.
 
     Args:
-        type, number: which one it is.
+        type, number: its type as BOINC names it, and its number among the cards of that type.
         memory: bytes, 0 if unknown.
-        variables: those that make libraries choose it besides the ones of `environment`.
+        variables: environment variables that select it, besides those of `environment`.
         handle: the driver's object for it, in the process that has listed it.
     """
 

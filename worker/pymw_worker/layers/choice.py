@@ -15,8 +15,12 @@ _OLDEST = (3, 8)
 class Layers(object):
     """The layers of one job.
 
-    entry: their listing.Entry. archives: the path of each, by its SHA-256. slot: the job's. is_sealed:
-    whether this computer can leave seals. is_signed: whether the server must not be able to change code.
+    Args:
+        entry: their listing.Entry.
+        archives: the path of each, by its SHA-256.
+        slot: the job's Slot.
+        is_sealed: whether this computer can write seals.
+        is_signed: whether the server must not be able to change code.
     """
 
     def __init__(self, entry, archives, slot, is_sealed, is_signed):
@@ -38,7 +42,7 @@ class Layers(object):
         self._is_sealed = is_sealed
 
     def are_ready(self):
-        """Return whether all are unpacked and unchanged."""
+        """Return whether all layers are unpacked and unchanged."""
         return not [folder for folder in self._all if not folder.is_ready()]
 
     def paths(self):
@@ -54,14 +58,14 @@ class Layers(object):
         return variables
 
     def command(self):
-        """Return the words that start the task's Python; None if the worker's own does as it is."""
+        """Return the command that starts the task's Python; None to use the worker's own, unchanged."""
         if self._python:
             return [self._program()]
         # On the scientist's computer, without site-packages: what the layers lack must be missing there too.
         return not self._has_client and [sys.executable, "-S"] or None
 
     def unpack(self, folder, variables):
-        """Start the process that unpacks them, and return its Tree. Raises EnvironmentError."""
+        """Start the process that unpacks the layers, and return its Tree. Raises EnvironmentError."""
         words = [self._slot, self._program(), self._is_sealed and "sealed" or "plain"]
         for each in self._all:
             words += [each.digest, each.archive, each.path]

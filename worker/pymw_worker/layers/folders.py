@@ -19,13 +19,18 @@ _PIECE = 1 << 20
 
 
 def path_of(archive, minor, home=None):
-    """Return the folder of a layer for a version of Python. home: where it is; None: beside the archive."""
+    """Return a layer's folder for a version of Python: in `home`, or beside the archive if that is None."""
     name = os.path.basename(archive) + workspace.LAYER + minor.replace(".", "")
     return os.path.join(home or os.path.dirname(archive), name)
 
 
 class Folder(object):
-    """The folder of one layer. digest: SHA-256 of its archive. is_sealed: whether the note must be a seal."""
+    """The folder of one unpacked layer. A note describes its files, so that changes are noticed.
+
+    Args:
+        digest: SHA-256 of its archive.
+        is_sealed: whether the note must be a seal, which no server can forge.
+    """
 
     def __init__(self, digest, archive, path, is_sealed):
         self.digest = digest
@@ -34,7 +39,7 @@ class Folder(object):
         self._is_sealed = is_sealed
 
     def is_ready(self):
-        """Return whether a task can use it as it is."""
+        """Return whether a task can use the folder without verifying it again."""
         note = self._valid_note()
         if note is None:
             return False
@@ -42,7 +47,7 @@ class Folder(object):
         return 0 <= running < _FRESH and abs(time.time() - float(note[3]) - running) < _SAME_CLOCKS
 
     def verify(self):
-        """Read all of it; return whether it is whole, and then renew the note. Raises EnvironmentError."""
+        """Read all files; if they are intact, renew the note and return True. Raises EnvironmentError."""
         note = self._valid_note()
         if note is None or note[2] != _contents(self.path):
             return False
@@ -50,7 +55,7 @@ class Folder(object):
         return True
 
     def write_note(self, description):
-        """Vouch for the folder. description: as `describe` returns it. Raises EnvironmentError."""
+        """Record the folder as verified, with the result of `describe`. Raises EnvironmentError."""
         times = [repr(time.time()), repr(time.monotonic())]  # novm
         text = " ".join([self.digest] + description + times)
         if self._is_sealed:
@@ -59,7 +64,7 @@ class Folder(object):
             durable.write_bytes(self.path + NOTE, text.encode("ascii"))
 
     def _valid_note(self):
-        """Return the words of the note if the folder has the names, sizes and times that it says; or None."""
+        """Return the note's fields if the files' names, sizes and times still match it; otherwise None."""
         try:
             if self._is_sealed:
                 note = (workspace.system_seals().read(self.path + NOTE) or "").split()
@@ -73,7 +78,7 @@ class Folder(object):
 
 
 def describe(path):
-    """Return what a note says about the files of a folder; renaming it changes nothing of that."""
+    """Return the description of a folder's files for its note; renaming the folder does not change it."""
     return [_listing(path), _contents(path)]
 
 

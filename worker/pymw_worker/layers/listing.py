@@ -16,9 +16,12 @@ _LINE = re.compile("[\\w.-]+ [0-9]\\.[0-9]+( (python:)?[0-9a-f]{64}| [^ =]+==[^ 
 class Entry(object):
     """The environment of one platform.
 
-    platform: BOINC's name. minor: the version of Python, such as "3.11". python: SHA-256 of the layer with
-    that Python; "" if the worker's own runs the task. layers: SHA-256 of each layer with packages. packages:
-    what the task can import, as NAME==VERSION.
+    Attributes:
+        platform: BOINC's name.
+        minor: the version of Python, such as "3.11".
+        python: SHA-256 of the layer with that Python; "" if the worker's own runs the task.
+        layers: SHA-256 of each layer with packages.
+        packages: those that the task can import, as NAME==VERSION.
     """
 
     def __init__(self, platform, minor, python="", layers=(), packages=()):
@@ -33,7 +36,7 @@ class Entry(object):
         return (self.python and [self.python] or []) + self.layers
 
     def line(self):
-        """Return the entry as a line of the fact."""
+        """Return the entry as a line of the bundle's fact `layers`."""
         python = self.python and [_PYTHON + self.python] or []
         return " ".join([self.platform, self.minor] + python + self.layers + self.packages)
 
@@ -44,7 +47,7 @@ def file_name(digest):
 
 
 def parse(text):
-    """Return the entries of the fact. Raises Unloadable."""
+    """Return the entries of a bundle's fact `layers`. Raises Unloadable."""
     entries = []
     for line in text.split("\n"):
         if not _LINE.match(line):

@@ -38,7 +38,7 @@ for folder, _, files in os.walk(sys.argv[1]):
 
 
 def main():
-    """End with status 0 if the layers are ready, or after writing the outcome that says why they never are.
+    """Exit with 0 if the layers are ready, or after writing an outcome that says why they cannot be.
 
     The status outcome.UNWRITABLE means that a later attempt may succeed.
     """
@@ -58,7 +58,7 @@ def main():
 
 
 def _prepare(folder, python):
-    """First check, lock, second check, act."""
+    """Unpack a layer unless it is ready. Check again under the lock: another task may have done it."""
     if folder.is_ready():
         return
     lock, deadline = host.Lock(folder.path + folders.LOCK), Deadline(_PATIENCE)

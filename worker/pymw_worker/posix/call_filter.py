@@ -85,7 +85,7 @@ def program(machine, is_32_bit, network, gpu=False):
 
     Args:
         machine: as in os.uname.
-        is_32_bit: whether this Python is.
+        is_32_bit: whether this Python has 32 bits.
     """
     if sys.byteorder != "little":
         return ""

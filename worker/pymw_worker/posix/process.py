@@ -108,7 +108,7 @@ class Tree(object):
             pass
 
     def cpu_time(self):
-        """Return the CPU seconds of the whole tree so far, with those of ended processes. It never falls."""
+        """Return the CPU seconds of the whole tree so far, including ended processes. It never decreases."""
         started = time.time()
         if not 0.0 <= self._next_census - started < 3600.0:  # due, or the clock was changed
             self._take_census()

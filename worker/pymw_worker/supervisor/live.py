@@ -59,7 +59,7 @@ class Messages(object):
         self._suspended = self._clock.now()
 
     def tell_suspended(self):
-        """Send that the task is suspended, after a while: a throttling client suspends it for a second."""
+        """Report a suspension, but only after a while: a throttling client suspends for single seconds."""
         if self._has_sent_suspension or not (self._live and self._live.period and self._slot.has_client):
             return
         seconds = self._clock.now() - self._suspended

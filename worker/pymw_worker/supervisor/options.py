@@ -106,7 +106,7 @@ def _with_options(parser):
 
 
 def _trust(parser, keys, revoked):
-    """Return the Trust or None. If an option occurs twice, not only the launcher has set it."""
+    """Return the Trust or None. Refuse a repeated option, as the server may have added it."""
     for values in (keys, revoked):
         if values and len(values) > 1:
             parser.error("--trust and --revoked may be given only once, by the launcher")

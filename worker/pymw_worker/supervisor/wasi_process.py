@@ -157,7 +157,7 @@ class WasiProcess(object):
         return os.path.exists(os.path.join(self._files.checkpoint + ".old", "exit"))
 
     def settle(self, status, stderr):
-        """Return the exit status; 0 if the runtime has ended the task and this has written the outcome.
+        """Return the exit status; if the runtime has ended the task, write the outcome and return 0.
 
         Args:
             stderr: its last bytes, whose last line has the reason.

@@ -205,7 +205,7 @@ class Workspace(object):
                 os.mkdir(path)
 
     def remember(self):
-        """Write the state. Raises EnvironmentError."""
+        """Save the job's state. Raises EnvironmentError."""
         self.state.write(self._slot.path(names.STATE))
 
     def clear(self):

@@ -106,7 +106,7 @@ class Absent(_Meta):
         return missing
 
     def __call__(cls, *args, **kwargs):
-        """Make an object: as `_used`, but an object of another version is missed while it is loaded."""
+        """Act as `_used`, but raise even during loading if the library has another version."""
         if getattr(cls, _OTHER_VERSION):
             raise cls._missing()
         return cls._used()

@@ -84,21 +84,21 @@ def _cause(error, frames):
         return None
     import opcode
 
-    # An operation that fails in a handler is no rewording.
+    # An operation that fails in a handler is not a rewording.
     if frames.tb_frame.f_code.co_code[frames.tb_lasti] != opcode.opmap["RAISE_VARARGS"]:
         return None
     return handled
 
 
 def _field(error, name):
-    """Return what Python 3 has noted in an exception, without calling the exception's code; or None."""
+    """Return a built-in attribute of an exception without running the exception's code; or None."""
     if error is None or not hasattr(BaseException, name):
         return None
     return getattr(BaseException, name).__get__(error)
 
 
 def _fault(error, frames, slot, folder):
-    """Return an Unloadable if the computer caused this very exception, otherwise None."""
+    """Return an Unloadable if the computer caused this exception, ignoring its chain; otherwise None."""
     kind = type(error)
     if names.CARD_VARIABLE in os.environ and (kind is NoCard or re.search(_OF_CARD, text.message_of(error))):
         return NoCard("this computer's graphics card has failed: %s" % text.message_of(error))

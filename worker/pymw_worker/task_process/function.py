@@ -58,7 +58,7 @@ class Main(types.ModuleType):
     __slots__ = ("_pymw_path",)
 
     def __init__(self, path):
-        """path: a function that returns the path of this file."""
+        """Take a function, `path`, that returns the path of that file."""
         types.ModuleType.__init__(self, "__main__")
         self._pymw_path = path
 
@@ -79,7 +79,7 @@ def load_names(bundle_path, arguments_path, namespace):
 
 
 def load_names_of(code, pickled_arguments, namespace):
-    """Do the same with a Bundle and the pickle of the arguments."""
+    """Do what `load_names` does, with a Bundle and the pickle of the arguments."""
     loader = Loader(namespace)
     load_function(code, loader, namespace)
     try:

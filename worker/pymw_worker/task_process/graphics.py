@@ -33,7 +33,7 @@ def find(kind, memory, paths):
 
 
 def take(card, slot):
-    """Make libraries use what `find` has returned, and note it for the log. Raises NoCard, OSError."""
+    """Make libraries use the card that `find` has returned, and log it. Raises NoCard, OSError."""
     if isinstance(card, NoCard):
         raise card
     os.environ.update(cards.environment(card, os.environ))

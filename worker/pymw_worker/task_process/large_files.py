@@ -34,7 +34,7 @@ def check(code, folder):
 
 
 def protect(paths):
-    """Make Python refuse to open these files for writing, instead of those of the last call.
+    """Make Python refuse to open these files for writing; they replace those of an earlier call.
 
     This does not stop C code and other programs, and has no effect before Python 3.8.
     """

@@ -29,12 +29,12 @@ def marks(code):
 
 
 def code_of(text, path, wanted, position):
-    """Return a function's code object. wanted: its marks. position: among those with the same marks."""
+    """Return the code object with the marks `wanted`; `position` chooses among several."""
     return [code for code in compiled(text, path) if marks(code) == wanted][position]
 
 
 def finish_dataclass(set_state, options, fields, cls, state):
-    """Set attributes, and let `dataclass` add methods. fields: arguments of `field`, by name."""
+    """Set attributes, and let `dataclass` add methods; `fields` has the arguments of `field` by name."""
     import dataclasses  # novm
 
     set_state(cls, state)

@@ -17,8 +17,12 @@ _FLAGS = re.compile("-[bBdEiIOPqsSuvx]+\\Z")  # flags without an effect here
 def run(line, program, to_repeat):
     """Run a program; return its exit status, stdout and stderr, in bytes.
 
-    line: its words. program: path or name of the first one. to_repeat: whether to copy its output to the
-    task's own stdout and stderr. Raises errors.ModuleMissing if it is not a Python program.
+    Raises errors.ModuleMissing if it is not a Python program.
+
+    Args:
+        line: the words of its command line.
+        program: the path or name of the first one.
+        to_repeat: whether to copy its output to the task's own stdout and stderr.
     """
     words = line[1:]
     if _PYTHON.match(os.path.basename(program)):
@@ -42,7 +46,7 @@ def run(line, program, to_repeat):
 
 
 class _Output(io.BytesIO):
-    """Collects a program's output. stream: gets a copy; None: no copy."""
+    """Collects a program's output, and copies it to `stream` unless that is None."""
 
     def __init__(self, stream):
         io.BytesIO.__init__(self)

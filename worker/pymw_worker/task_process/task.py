@@ -48,7 +48,7 @@ def main(preloaded=()):
 
 
 def _run(bundle_path, arguments_path, slot, preloaded, card):
-    """Run the task; return its outcome as keyword arguments of outcome.write. card: from graphics.find."""
+    """Run the task with the card from graphics.find; return keyword arguments for outcome.write."""
     from pymw_worker import reports
     from pymw_worker.task_process import function
 
@@ -80,7 +80,7 @@ def _run(bundle_path, arguments_path, slot, preloaded, card):
 
 
 def _called(slot, folder, called, args, kwargs):
-    """Call the function; return its outcome as keyword arguments of outcome.write. folder: the task's."""
+    """Call the function in the task's folder; return keyword arguments for outcome.write."""
     from pymw_worker.task_process import function
 
     try:

@@ -37,8 +37,9 @@ def take_streams():
 class Lines(object):
     """The lines that the master writes; a thread reads them.
 
-    alarm: None, because Windows cannot wait for a pipe and something else. ended: whether the pipe is
-    closed.
+    Attributes:
+        alarm: None, because Windows cannot wait for a pipe and something else.
+        ended: whether the pipe is closed.
     """
 
     alarm = None
@@ -52,7 +53,7 @@ class Lines(object):
         functions.start_thread(self._read)
 
     def take(self, wait):
-        """Return the new lines. wait: whether to sleep for a moment if there are none."""
+        """Return the new lines; with `wait`, sleep for a moment if there are none."""
         if wait:
             self._wakeup.wait(_TIMEOUT)
         self._wakeup.clear()

@@ -78,15 +78,16 @@ _nt_resume = declare(_ntdll, "NtResumeProcess", ctypes.c_long, HANDLE)
 class Tree(object):
     """A process started by this one, and its descendants.
 
-    stdout, stderr: the pipes. status: None while the first process runs, then its
-    exit status.
+    Attributes:
+        stdout, stderr: the pipes.
+        status: None while the first process runs, then its exit status.
     """
 
     memory = property(lambda self: _peak_memory(self._job), doc="The tree's peak memory in bytes.")
     _job = None
 
     def __init__(self, command, folder, environment, listens=False):
-        """Start the process. listens: whether `tell` can be used. Raises EnvironmentError."""
+        """Start the process; with `listens`, `tell` can be used. Raises EnvironmentError."""
         self.status = None
         self._suspended = []
         self._cpu_of = {}

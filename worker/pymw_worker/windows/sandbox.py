@@ -126,7 +126,7 @@ def _can_work_with_low_integrity(token, folders):
 
 
 def _lower_this_process(token):
-    """Lower this process; processes that it starts must be able to open it, as multiprocessing's do."""
+    """Lower this process's integrity. Its children must still be able to open it, for multiprocessing."""
     process = _this_process()
     return _with_label(_LOW_PROCESS, lambda label: _label_object(process, _LABEL, label)) and _lower(token)
 

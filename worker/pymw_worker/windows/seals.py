@@ -32,7 +32,7 @@ def can_be_left(folder):
 
 
 def write(path, text):
-    """Write or replace a note. text: ASCII. Raises EnvironmentError."""
+    """Write or replace a note with an ASCII text. Raises EnvironmentError."""
     note = _converted(_protect, text.encode("ascii"))
     if note is None:
         raise EnvironmentError("Windows cannot encrypt %s" % os.path.basename(path))

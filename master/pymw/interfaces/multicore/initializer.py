@@ -1,4 +1,4 @@
-"""What each process of an Executor begins with: its initializer, and the objects that it inherits.
+"""The initializer of an Executor's processes, and the objects that they inherit.
 
 Arguments are sent like those of tasks. Objects that processes share, such as a lock or queue of
 multiprocessing, cannot be sent but only inherited: then multiprocessing starts the processes.

@@ -56,7 +56,7 @@ def start(
     """Start a process, and send it its setup (pymw.interfaces.pool.process.main).
 
     shared, crash, line: descriptors that it inherits. closed: the standard streams that this program lacks.
-    ours: the other end of the line. Raises OSError, or any exception from pickling an argument of the
+    ours: the other end of the socket. Raises OSError, or any exception from pickling an argument of the
     initializer.
     """
     setup = _setup(settings)
@@ -107,7 +107,7 @@ if sys.platform == "win32":
         handles = [msvcrt.get_osfhandle(file.fileno()) for file in (shared, crash)]
         for handle in handles:
             os.set_handle_inheritable(handle, True)
-        # In a virtual environment python.exe starts another process, which would not receive the line;
+        # In a virtual environment python.exe starts another process, which would not get the socket;
         # multiprocessing solves it in the same way.
         python = getattr(sys, "_base_executable", sys.executable)
         if python != sys.executable:

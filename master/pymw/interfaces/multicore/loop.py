@@ -21,7 +21,7 @@ from pymw.interfaces.pool import batch as pool_batch
 from pymw.interfaces.pool import logged
 
 # Seconds between checks: while a task with a time limit is about to start, while tasks are short, while long
-# ones run. If a process has ended, but its child keeps the line open, only such a check notices it.
+# ones run. If a process has ended, but its child keeps the socket open, only such a check notices it.
 _SOON, _OFTEN, _SELDOM, _NEVER = 0.002, 0.02, 0.5, 3600.0
 _STUCK = 0.05  # seconds in one task, after which the tasks behind it are given to other workers
 _SETTLED = 0.002  # seconds after which a worker has seen a limit that we wrote, or will see it
@@ -234,7 +234,7 @@ class Loop:
                     ended += self._pool.take_message(worker, message)
                     continue
                 process.cut_at = self._wakes_at = time.monotonic()
-        except Exception:  # a task has written to the line, or there is not enough memory for a message
+        except Exception:  # a task has written to the socket, or there is not enough memory for a message
             log.exception("%s sent an invalid message and is being replaced", worker.name)
             process.kill()
             process.cut_at = self._wakes_at = time.monotonic()
@@ -252,7 +252,7 @@ class Loop:
             if process is None or (process.cut_at is None and not worker.batches and not worker.is_worn):
                 continue
             if process.is_over:
-                if process.cut_at is None:  # a child of the task keeps the line open
+                if process.cut_at is None:  # a child of the task keeps the socket open
                     self._read(worker, process, ended)
                 self._forget(process)
                 ended += pool.take_death(worker, process)

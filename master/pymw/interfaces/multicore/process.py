@@ -164,7 +164,7 @@ class Process:
         self.state.close()
 
     def let_go(self) -> None:
-        """Close the lines to it. The last process with an open lifeline keeps it alive."""
+        """Close its connections. The last process with an open lifeline keeps it alive."""
         self.line.close()
         if self._popen.stdin is not None:
             with suppress(OSError):

@@ -127,7 +127,7 @@ class WorkerPool:
         return processes
 
     def let_go(self) -> None:
-        """Close the lines to the processes, which belong to the parent of this process."""
+        """Close the connections to the processes, which belong to the parent of this process."""
         self.lock = threading.RLock()  # another thread of the parent may have held it
         self.closed = True
         for process in [worker.process for worker in self.workers if worker.process is not None]:
@@ -264,7 +264,7 @@ class WorkerPool:
 
     def take_last_output(self, process: Process) -> None:
         """Take what a process has printed while the pool was being closed."""
-        with suppress(MemoryError, OverflowError):  # a task has written to the line
+        with suppress(MemoryError, OverflowError):  # a task has written to the socket
             for message in process.line.receive():
                 if message is not None and message[:1] in _SHOWN:
                     self.printed.append((bytes(message[:1]), bytes(message[1:])))

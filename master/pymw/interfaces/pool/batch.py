@@ -123,7 +123,7 @@ class Runner:
                 os._exit(0)  # pickling a value forked the process; a function's own forks exit by themselves
             self._check_line(report)
             packed = pickle.dumps(report, pickle.HIGHEST_PROTOCOL)
-            # The output and logs of a task went through the line, and must arrive before its end.
+            # The output and logs of a task went through the socket, and must arrive before its end.
             if _has_words(report) or not state.add_report(position, packed):
                 self._send(REPORTS, shared.pack(position, packed))
             began = report[-2] if began is None else began
@@ -145,7 +145,7 @@ class Runner:
             self._give_up()
 
     def _give_up(self) -> NoReturn:
-        """Exit, because a task has closed the line to the master."""
+        """Exit, because a task has closed the socket to the master."""
         self._state.keep_words(1, b"the task has closed the file descriptors of the process that ran it\n")
         os._exit(1)
 

@@ -26,7 +26,7 @@ def send(line: socket.socket, *parts: bytes) -> None:
 
 
 def receive(line: socket.socket) -> bytearray | None:
-    """Wait for the next message; return None if the other side has closed the line. Raises OSError."""
+    """Wait for the next message; return None if the other side has closed the socket. Raises OSError."""
     head = _exactly(line, _LENGTH.size)
     return None if head is None else _exactly(line, _LENGTH.unpack(head)[0])
 
@@ -57,7 +57,7 @@ class WorkerLine:
             send(self._line, *parts)
 
     def receive(self) -> bytearray | None:
-        """Wait for the next message; return None if the master has closed the line. Raises OSError."""
+        """Wait for the next message; return None if the master has closed the socket. Raises OSError."""
         return receive(self._line)
 
     @property
@@ -108,7 +108,7 @@ class Line:
         self.push()
 
     def push(self) -> None:
-        """Send waiting data. Ignores a cut line, which `receive` reports."""
+        """Send waiting data. Ignores a broken connection, which `receive` reports."""
         try:
             while self._out:
                 sent = self._line.send(self._out[0])
@@ -122,7 +122,7 @@ class Line:
             self._out.clear()
 
     def receive(self) -> Iterator[bytearray | None]:
-        """Yield the messages that have arrived; None at the end if the line is cut."""
+        """Yield the messages that have arrived; None at the end if the connection is broken."""
         while True:
             try:
                 if self._body is not None:

@@ -22,7 +22,7 @@ _lines: list[socket.socket] = []
 
 
 def hold(address: str) -> None:
-    """In a worker: keep a line to the master open, unless it is on another computer."""
+    """In a worker: keep a socket to the master open, unless it is on another computer."""
     if hasattr(socket, "AF_UNIX"):
         line = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         with suppress(OSError):

@@ -1,1 +1,1 @@
-"""What code bundles have besides a pickled function: files, source text, and parts for older workers."""
+"""The parts of a code bundle besides its pickled function: files, source text, code for older workers."""

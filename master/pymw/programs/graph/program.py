@@ -59,7 +59,7 @@ class Program:
 
     Attributes:
         sent: The variables in the groups, with their values.
-        imports: What loading them imports.
+        imports: The imports that loading them causes.
         versions: Tell the worker when to replace what its tasks have changed.
     """
 

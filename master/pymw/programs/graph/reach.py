@@ -55,7 +55,7 @@ class Reading(NamedTuple):
 
 
 class Roots(NamedTuple):
-    """What pickled values need besides themselves.
+    """The dependencies of pickled values.
 
     Attributes:
         named: The program's functions and classes that they refer to by name.
@@ -136,8 +136,8 @@ class Reach:
         """Visit it all.
 
         Args:
-            function: What the task calls.
-            roots: What its arguments need.
+            function: The task's function.
+            roots: The needs of its arguments.
             as_text: Whether functions are sent as text, for another version of Python.
             may_guess: Whether all of the program's modules count if code computes the name of one.
             known: Readings to use instead of new ones, and to add to.
@@ -177,7 +177,7 @@ class Reach:
         self.used = set(self.readings)
         self._covered = set(self._seen)
         self.imports = sorted(self._submodules())
-        # The rest of the program's modules is sent too, but is no reason for an error, a warning or a key.
+        # The rest of the program's modules is sent too, but affects no error, warning or key.
         self._is_using = False
         while self._members or self._queue:
             (self._queue.popleft() if self._queue else self._members.pop()[1])()

@@ -193,7 +193,7 @@ def dumps(
     stream = io.BytesIO()
     pickler = make(stream)
     if replaced:
-        # Pickle asks nobody about strings, but looks in its memo.
+        # Pickle calls no reducer for strings, but looks in its memo.
         _dump_before(pickler, stream, [other for _, other in replaced.values()])
         memo = pickler.memo.copy()
         memo.update({key: (memo.pop(id(other))[0], obj) for key, (obj, other) in replaced.items()})

@@ -21,7 +21,7 @@ from typing import IO, Any
 
 from pymw.programs.large_data.written_pages import Watch
 
-LEAST = 1 << 20  # bytes of data that get a file of their own
+LEAST = 1 << 20  # bytes of data that get their own file
 _MAX_OPEN_FILES = 100  # files at once: each needs two descriptors
 _BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
 _MAX_WRITE = 1 << 30  # bytes at once, as systems take no more than 2 GB

@@ -25,7 +25,7 @@ _imported: dict[str, Imported] = {}  # by name
 
 
 class Imported:
-    """What a module and its classes had after its import, or at `import pymw` if that came later.
+    """The state of a module and its classes after its import, or at `import pymw` if that came later.
 
     Attributes:
         root: The folder that has the module, or its outermost package.

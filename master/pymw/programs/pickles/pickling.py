@@ -54,7 +54,7 @@ def is_random(kind: type) -> bool:
 
 
 class References:
-    """What a pickle refers to.
+    """The references of a pickle.
 
     Attributes:
         modules: The modules that it names.

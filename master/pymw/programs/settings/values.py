@@ -125,7 +125,7 @@ class Packed:
 
     Attributes:
         pickles: The argument of library_settings.Settings.
-        imports: What loading them imports, by package.
+        imports: The imports that loading them causes, by package.
     """
 
     def __init__(

@@ -22,7 +22,7 @@ ORDER BY id"""
 
 
 class BatchState(IntEnum):
-    """BOINC's numbers. A retired batch (4) is removed here."""
+    """A batch's state, with BOINC's numbers. There is none for a retired batch (4), which is deleted."""
 
     INIT = 0
     IN_PROGRESS = 1
@@ -87,7 +87,7 @@ def remove(db: sqlite3.Connection, name: str) -> None:
 
 
 def statuses(db: sqlite3.Connection, name: str, since: float) -> dict[str, str]:
-    """Return the states of a batch's jobs, by name: at least those that have changed since then."""
+    """Return the states of a batch's jobs by name, including all that have changed since a time."""
     statuses = {}
     for row in db.execute(_STATUSES, {"batch": name, "since": since}):
         status = "IN_PROGRESS" if row["was_sent"] else "UNSENT"

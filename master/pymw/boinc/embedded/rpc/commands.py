@@ -28,10 +28,10 @@ Step = Callable[[sqlite3.Connection, float], tuple[str, Leftovers]]
 
 
 def prepared(command: str, request: str) -> Step:
-    """Read an RPC; return the writer's step for it, which returns the answer and the files to remove.
+    """Parse an RPC into a step for the database's writer. Raises Refusal, BadRequest.
 
-    The step must be repeated until the answer is not "": large batches are handled in portions. Raises
-    Refusal, BadRequest.
+    The step returns the answer and the files to remove. Large batches are handled in portions: repeat the
+    step while its answer is "".
     """
     fields = Fields(request)
     if command == "create_batch":
@@ -54,7 +54,7 @@ def prepared(command: str, request: str) -> Step:
 
 
 def expire(db: sqlite3.Connection, now: float) -> Leftovers | None:
-    """Remove the next workunits of batches whose time is over; return None if there are none."""
+    """Remove some workunits of expired batches; return None if there are none."""
     for name in batches.expired(db, now):
         return remove_some(db, name)
     return None
@@ -117,7 +117,7 @@ def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str
 
 
 class _Abortion:
-    """Aborts a batch, some of its jobs each time."""
+    """Aborts a batch in portions: each call cancels some of its jobs."""
 
     def __init__(self, fields: Fields) -> None:
         self._fields = fields
@@ -138,7 +138,7 @@ def _retire(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Le
 
 
 def remove_some(db: sqlite3.Connection, batch: str) -> Leftovers:
-    """Remove some jobs of a batch; the batch itself after the last ones."""
+    """Remove a portion of a batch's jobs, or the batch itself if none are left."""
     leftovers = removal.forget_some(db, batch)
     if not leftovers.workunits:
         batches.remove(db, batch)

@@ -50,12 +50,16 @@ _HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
 
 
 class RemoteHandler:
-    """Serves the owner's programs."""
+    """Answers the RPCs by which the owner's programs submit jobs and fetch results."""
 
     def __init__(
         self, layout: Layout, settings: Settings, writer: Writer, uploads: Uploads, disk: Disk, read: Reader
     ) -> None:
-        """Raises ProjectError. read: lets a function read from the database, in a thread."""
+        """Load the owner's key. Raises ProjectError.
+
+        Args:
+            read: Runs a function with a database connection, in a thread.
+        """
         self._layout = layout
         self._settings = settings
         self._writer = writer
@@ -70,7 +74,7 @@ class RemoteHandler:
         }
 
     def routes(self) -> list[Route]:
-        """Return the routes of its URLs."""
+        """Return the routes of the RPCs."""
         path = self._settings.path
         return [
             Route(f"{path}submit_rpc_handler.php", self._rpc, methods=["POST"]),
@@ -81,7 +85,7 @@ class RemoteHandler:
         ]
 
     async def tidy(self, now: float) -> None:
-        """Remove batches whose time is over. Raises ProjectError."""
+        """Remove expired batches. Raises ProjectError."""
         removed = False
         while leftovers := await self._writer.run(partial(commands.expire, now=now)):
             await self._remove(leftovers)
@@ -208,7 +212,7 @@ class RemoteHandler:
 
 
 def _output_name(db: sqlite3.Connection, result: str, number: int) -> str:
-    """Return the name of an output file of a result that is over; "" if it has none."""
+    """Return the name of a finished result's output file; "" if it has none."""
     row = db.execute(
         "SELECT result.*, workunit.job FROM result JOIN workunit ON workunit.id = result.workunit"
         " WHERE result.name = ? AND result.state = ?",
@@ -232,7 +236,7 @@ def _read_form(body: bytes) -> tuple[str, str]:
 
 
 def _split(text: str) -> tuple[str, str]:
-    """Return the command of a request, and what is inside; "" for the first if there is none."""
+    """Return the name and the content of a request's root element; two empty strings if it has none."""
     for command, content in markup.elements(text.strip()):
         return command, content
     return "", ""

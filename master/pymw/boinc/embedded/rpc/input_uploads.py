@@ -74,7 +74,7 @@ class _Source:
         self._buffer = b"\r\n"  # every boundary except the first follows the end of a line
 
     async def until_boundary(self) -> AsyncIterator[bytes]:
-        """Yield what comes before the next boundary, and skip that."""
+        """Yield the bytes up to the next boundary, and consume the boundary."""
         keep = len(self._delimiter) - 1
         while (end := self._buffer.find(self._delimiter)) < 0:
             if len(self._buffer) > keep:
@@ -86,7 +86,7 @@ class _Source:
             yield piece
 
     async def head(self) -> str:
-        """Return the head of the next part; "--" after the last."""
+        """Return the headers of the next part; "--" after the last."""
         while not self._buffer.startswith(b"--") and b"\r\n\r\n" not in self._buffer:
             if len(self._buffer) > _LONGEST_HEAD:
                 raise BadRequest("the head of a part of the form is too long")
@@ -114,7 +114,7 @@ class InputFiles:
         self._disk = disk
 
     async def query(self, request: str) -> str:
-        """Return which of these files are missing; the others are kept for some time. Raises Refusal."""
+        """Return the files that are missing, and keep the others for longer. Raises Refusal."""
         names = _names(request)
         absent = await self._writer.run(lambda db: self._keep(db, names))
         return block("absent_files", *(element("file", number) for number in absent))

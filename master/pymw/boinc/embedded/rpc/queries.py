@@ -41,7 +41,7 @@ _OUTCOME = {
 
 
 class Refusal(Exception):
-    """An RPC is refused; the message is for the client program."""
+    """Raised to refuse an RPC; the message goes to the program that has sent it."""
 
 
 Query = Callable[[sqlite3.Connection, Layout, str], str]
@@ -115,7 +115,7 @@ def query_job(db: sqlite3.Connection, layout: Layout, request: str) -> str:
 
 
 def query_completed_job(db: sqlite3.Connection, layout: Layout, request: str) -> str:
-    """Return how a job has ended, and what computers reported; of a failed job too."""
+    """Return how a job has ended, even if it failed, and its computers' reports."""
     name = Fields(request).name("job_name")
     finished = job_queries.finished(db, layout, [name])
     if not finished:

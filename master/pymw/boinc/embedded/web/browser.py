@@ -45,12 +45,12 @@ def download(db: sqlite3.Connection) -> int:
 
 @functools.cache
 def qr_code(url: str) -> str:
-    """Return the QR code of an address as SVG, black on white by night too: some cameras need that."""
+    """Return the QR code of an address as SVG, black on white in dark mode too: some cameras need that."""
     return segno.make_qr(url).svg_inline(omitsize=True, light="#fff", title="QR code of the address")
 
 
 class StockProject(NamedTuple):
-    """The page's facts about a project of the stock BOINC server. path: of its master URL."""
+    """The name, URL path and description of a stock BOINC project, for the browsers' page."""
 
     name: str
     path: str
@@ -58,7 +58,7 @@ class StockProject(NamedTuple):
 
 
 def site(project: StockProject, nbytes: int) -> dict[str, bytes]:
-    """Return the page and its files, by name, for another web server. nbytes: see `download`."""
+    """Return the page and its files by name, for another web server; `nbytes` is from `download`."""
     page = _page(Renderer(project, static=""), nbytes, "")
     files = {name: static_file(name) for name in STATIC}
     scripts = {file.name: file.read_bytes() for file in _files()}
@@ -84,13 +84,13 @@ class BrowserPage:
         self._files = {file.name: file for file in _files()}
 
     def page(self, nbytes: int) -> Response:
-        """Return the page. nbytes: see `download`."""
+        """Return the page, which announces a download of `nbytes`."""
         answer = _page(self._render, nbytes, EVERYBODY)
         answer.headers.update(_HEADERS)
         return answer
 
     def route(self, path: str) -> Route:
-        """Return the route of the scripts. path: of the master URL."""
+        """Return the route of the scripts, below the path of the project's URL."""
         return Route(f"{path}{names.BROWSER_PAGE}{{name}}", self._send)
 
     async def _send(self, http: Request) -> Response:

@@ -53,7 +53,7 @@ _UNITS = ((86_400.0, "d"), (3600.0, "h"), (60.0, "min"), (0.0, "s"))
 
 
 def line(text: str, longest: int = 60) -> str:
-    """Return a stranger's text on one line, shortened, without invisible characters."""
+    """Return untrusted text on one line, shortened, without invisible characters."""
     return _shortened(" ".join(_visible(_decoded(text[: 20 * longest])).split()), longest)
 
 
@@ -69,7 +69,7 @@ def cards(text: str) -> str:
 
 
 def block(text: str, longest: int) -> str:
-    """Return a stranger's text with its lines; of a long one, the end."""
+    """Return untrusted text with its line breaks; only the end if it is long."""
     ending = text[-4 * longest :]
     shown = _visible(ending.replace("\r\n", "\n").replace("\r", "\n")).strip("\n")
     if len(shown) > longest or len(text) > len(ending):
@@ -88,12 +88,12 @@ def _platform_titles() -> dict[str, str]:
 
 
 def batch(name: str, longest: int = 40) -> str:
-    """Return the program's or run's name of a batch, or the batch's own."""
+    """Return a batch's label: the name of its program or run, or else its own."""
     return line(label_of(name), longest)
 
 
 def mask(number: int, errors: int) -> str:
-    """Return why a workunit failed. errors: how many computers have failed with it."""
+    """Describe the error mask of a workunit that has failed on `errors` computers."""
     words = [text for flag, text in _MASKS.items() if number & flag]
     if number & ErrorMask.TOO_MANY_ERRORS:
         words.append(f"failed on {errors} computer{'s' if errors != 1 else ''}")
@@ -101,9 +101,11 @@ def mask(number: int, errors: int) -> str:
 
 
 def time_left(tasks: int, ended: int, began: float, last: float) -> str:
-    """Return how much longer a batch will take at the same speed; "" if that is not known yet.
+    """Estimate the remaining time of a batch from its speed so far; "" if that is not known yet.
 
-    ended: its finished tasks. began, last: when it was submitted, and when the last task ended.
+    Args:
+        tasks, ended: How many tasks it has, and how many of them have ended.
+        began, last: When it was submitted, and when its latest task ended.
     """
     if not ended or ended >= tasks or last <= began:
         return ""
@@ -132,7 +134,7 @@ def number(value: float) -> str:
 
 
 def sizes(least_and_most: tuple[int, int]) -> str:
-    """Return a range of sizes of which each system has one."""
+    """Format the smallest and the largest size as a range, or as one size if they look the same."""
     least, most = (decimal(size, separator="\N{NO-BREAK SPACE}") for size in least_and_most)
     return most if least == most else f"{least} to {most}, depending on your system"
 
@@ -146,12 +148,12 @@ def span(seconds: float) -> str:
 
 
 def ago(then: float, now: float) -> str:
-    """Return how long ago a time was, or when it will be."""
+    """Format a time relative to now, in the past or the future."""
     return f"{span(now - then)} ago" if now >= then else f"in {span(then - now)}"
 
 
 def utc(then: float) -> str:
-    """Return a time to the second."""
+    """Format a time in UTC, to the second."""
     return time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(min(max(then, 0.0), 4e9)))
 
 

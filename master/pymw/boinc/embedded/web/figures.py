@@ -43,7 +43,7 @@ WHERE sequence > (SELECT max(sequence) FROM finished) - 20 ORDER BY sequence DES
 
 @dataclass(frozen=True, slots=True)
 class Costs:
-    """Bytes that volunteers download once, and that this takes on their disk: the least and the most.
+    """The bytes that an app version takes to download and on disk, each as (smallest, largest).
 
     They depend on the system, and on whether the volunteer has a Python.
     """
@@ -53,9 +53,10 @@ class Costs:
 
 
 def costs_of(layout: Layout, versions: Sequence[AppVersion]) -> Costs | None:
-    """Return the costs of the newest version for each platform; None if there is none.
+    """Return the costs of each platform's newest version; None if there is none.
 
-    versions: the newest first.
+    Args:
+        versions: Sorted with the newest first.
     """
     downloads, disks = list[int](), list[int]()
     for version in app_versions.newest([version for version in versions if not version.runtime]):
@@ -79,7 +80,12 @@ def _unpacked(launcher: Path, beside: Path) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Latest:
-    """A result that has just come. received: unix time. elapsed: seconds that the task took."""
+    """A recently returned result.
+
+    Attributes:
+        received: Its unix time.
+        elapsed: The seconds that the task took.
+    """
 
     received: float
     elapsed: float
@@ -88,7 +94,7 @@ class Latest:
 
 @dataclass(frozen=True, slots=True)
 class TopComputer:
-    """A computer with much credit. account: its name, "" if the settings hide it."""
+    """One of the computers with the most credit; `account` is "" if the settings hide names."""
 
     id: int
     platform: str
@@ -99,12 +105,16 @@ class TopComputer:
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """A project at a moment.
+    """A snapshot of a project's statistics.
 
-    at: that moment, unix time. active: computers seen in the last day. day: results in it. total: all
-    results that ever came, also of tasks that their programs have taken and removed. platforms: names in
-    words, and how many computers of the last 30 days, most first. top: computers by credit. latest: results,
-    the newest first.
+    Attributes:
+        at: The unix time of the snapshot.
+        active: How many computers were seen in the last day.
+        day: How many results came in the last day.
+        total: How many ever came, including those that programs have fetched and removed.
+        platforms: Readable names with their numbers of computers in the last 30 days, most first.
+        top: Computers by credit.
+        latest: Results, the newest first.
     """
 
     at: float
@@ -119,13 +129,13 @@ class Figures:
 
     @property
     def copies(self) -> bool:
-        """Whether tasks that are not over are computed more than once."""
+        """Whether unfinished tasks are computed more than once."""
         unfinished = self.tally.workunits - self.tally.succeeded - self.tally.failed
         return self.tally.unsent + self.tally.in_progress > unfinished
 
 
 def active(db: sqlite3.Connection, now: float, seconds: float = DAY) -> int:
-    """Return how many computers have asked in the last seconds."""
+    """Return how many computers have recently contacted the scheduler."""
     return int(db.execute(_ACTIVE, (now - seconds,)).fetchone()[0])
 
 
@@ -135,7 +145,7 @@ def connected_seconds(settings: Settings) -> float:
 
 
 def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict[str, object]:
-    """Return what a volunteer's browser shows of all volunteers, and of the newest unfinished batch."""
+    """Return the totals of all volunteers and the newest unfinished batch's progress, for browsers."""
     row = next(
         (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["tasks"]), None
     )

@@ -105,7 +105,7 @@ _MEMBER_BYTES = 16_000_000  # after decompression
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """A page of a list. after: where the next page begins; "" on the last."""
+    """A page of a list; `after` is the cursor for the next page, or "" on the last."""
 
     rows: Sequence[sqlite3.Row]
     after: str
@@ -144,7 +144,7 @@ def batch(db: sqlite3.Connection, name: str) -> sqlite3.Row | None:
 
 
 def retries(db: sqlite3.Connection) -> list[sqlite3.Row]:
-    """Return results that wait for another try, the first in the queue."""
+    """Return the first queued results that are retries."""
     return db.execute(_RETRIES).fetchall()
 
 
@@ -154,14 +154,15 @@ def who_computes(db: sqlite3.Connection) -> list[sqlite3.Row]:
 
 
 def connected(db: sqlite3.Connection, since: float) -> list[sqlite3.Row]:
-    """Return the newest of the computers that have asked since a time."""
+    """Return the newest computers among those that have contacted the scheduler since a time."""
     return db.execute(_CONNECTED, (since,)).fetchall()
 
 
 def hosts(db: sqlite3.Connection, after: str, search: str = "", by_errors: bool = False) -> Page:
-    """Return computers, sorted by their last request or by their errors in a row.
+    """Return computers, sorted by their last request or by their consecutive errors.
 
-    search: what their number, name or account contains.
+    Args:
+        search: Text that their number, name or account must contain.
     """
     column = "errors" if by_errors else "last_rpc"
     condition = f"(host.{column}, host.id) < (?, ?)"
@@ -179,7 +180,7 @@ def host(db: sqlite3.Connection, identity: int) -> sqlite3.Row | None:
 
 
 def problems_of_host(db: sqlite3.Connection, after: str, identity: int) -> Page:
-    """Return what went wrong on a computer, the latest first."""
+    """Return a computer's failures, the latest first."""
     return _page(db, _PROBLEMS_OF_HOST, (identity, _number(after, 2**62)), _identity)
 
 
@@ -224,7 +225,7 @@ def _pair(text: str, default: tuple[float, int]) -> tuple[float, int]:
 
 @dataclass(frozen=True, slots=True)
 class TaskLog:
-    """Texts of a log, shortened. problem: why they cannot be shown; "" if they can."""
+    """The shortened texts of a log; `problem` says why they cannot be shown, or is ""."""
 
     stdout: str = ""
     stderr: str = ""

@@ -68,7 +68,7 @@ def read(db: sqlite3.Connection, settings: Settings, folder: Path) -> str:
 
 
 def _family(name: str, kind: str, meaning: str, values: Mapping[str, float]) -> str:
-    """Return a metric. values: by its labels."""
+    """Format a metric for Prometheus; `values` maps labels to numbers."""
     samples = (f"{name}{{{labels}}}" if labels else name for labels in values)
     lines = [f"{sample} {value:.15g}" for sample, value in zip(samples, values.values(), strict=True)]
     return "\n".join([f"# HELP {name} {meaning}", f"# TYPE {name} {kind}", *lines, ""])

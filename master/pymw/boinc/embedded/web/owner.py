@@ -50,7 +50,12 @@ _MAX_SESSIONS = 100  # sessions, after which the oldest ends
 
 @dataclass(frozen=True, slots=True)
 class Session:
-    """A browser that has signed in. form_token: in each of its forms. until: unix time."""
+    """The session of a browser that has signed in.
+
+    Attributes:
+        form_token: Each of its forms must have this, so that other sites cannot forge one.
+        until: The unix time at which it expires.
+    """
 
     form_token: str
     until: float
@@ -71,7 +76,7 @@ class Sessions:
         return token
 
     def find(self, token: str, now: float) -> Session | None:
-        """Return the session of a token; None if it is unknown or over."""
+        """Return the session of a token; None if it is unknown or has expired."""
         session = self._open.get(_digest(token))
         if session is not None and session.until < now:
             self.end(token)
@@ -93,7 +98,7 @@ def _digest(token: str) -> bytes:
 
 
 class Reader(Protocol):
-    """Lets a function read from the database, in a thread."""
+    """Runs a function with a database connection, in a thread."""
 
     def __call__(self, work: Callable[[sqlite3.Connection], T]) -> Awaitable[T]: ...
 
@@ -184,7 +189,7 @@ class OwnerPages:
         return answer
 
     async def _metrics(self, http: Request) -> Response:
-        """Answer a program that watches the project, and has the owner's key as its bearer token."""
+        """Answer a request for metrics, which needs the owner's key as its bearer token."""
         scheme, _, key = http.headers.get("authorization", "").partition(" ")
         if scheme.lower() != "bearer" or not same_secret(key.strip(), self._key):
             headers = {"WWW-Authenticate": 'Bearer realm="the owner\'s key"'}

@@ -20,7 +20,13 @@ _SCALES = {60: ("minute", 48, "minutes"), 300: ("5 minutes", 4, "hours"), HOUR: 
 
 @dataclass(frozen=True, slots=True)
 class Plot:
-    """A bar for each period, the oldest first. period: the name of one. span, unit: the time of all."""
+    """A bar chart of results over time.
+
+    Attributes:
+        periods: One for each bar, the oldest first.
+        period: The name of a bar's time span.
+        span, unit: The time span of the whole chart.
+    """
 
     periods: Sequence[Period]
     period: str
@@ -29,12 +35,12 @@ class Plot:
 
     @property
     def most(self) -> int:
-        """The results of the highest bar."""
+        """The number of results in the highest bar."""
         return max(period.good + period.bad for period in self.periods)
 
     @property
     def top(self) -> int:
-        """The results at the full height: the next even number that is easy to read."""
+        """The top of the y axis: the next round, even number."""
         most = self.most
         if most <= 10:
             return max(4, most + most % 2)

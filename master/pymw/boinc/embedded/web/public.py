@@ -34,10 +34,10 @@ REFRESH_SECONDS = 60
 
 
 class Pages:
-    """Serves all pages. They are read in threads, with a separate connection, so that no client waits."""
+    """Serves all pages. Their queries run in threads, on a separate connection, so no client waits."""
 
     def __init__(self, layout: Layout, settings: Settings, writer: Writer, browsers: bool = True) -> None:
-        """Open the database for the pages. browsers: whether they may compute. Raises ProjectError."""
+        """Open the database; `browsers` says whether browsers may compute. Raises ProjectError."""
         self._layout = layout
         self._settings = settings
         self._db = database.connect(layout.database)
@@ -78,7 +78,7 @@ class Pages:
             self._db.close()
 
     async def read(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        """Let work(connection) read, in a thread. Raises what it raises."""
+        """Return work(connection), which runs in a thread and may only read."""
         return await asyncio.to_thread(self._read, work)
 
     def _read(self, work: Callable[[sqlite3.Connection], T]) -> T:

@@ -31,7 +31,7 @@ _HEADERS = {
 
 
 class Described(Protocol):
-    """The settings that every page needs. path: of the master URL."""
+    """The settings that every page needs; `path` is that of the project's URL."""
 
     @property
     def name(self) -> str: ...
@@ -42,10 +42,14 @@ class Described(Protocol):
 
 
 class Renderer:
-    """The pages of a project."""
+    """Renders a project's pages from their templates."""
 
     def __init__(self, settings: Described, static: str | None = None) -> None:
-        """static: URL of the folder with the files in STATIC; None: where `static` answers."""
+        """Load the templates.
+
+        Args:
+            static: The URL of the folder with the files in STATIC; None if this server sends them.
+        """
         self._templates = Environment(
             loader=FileSystemLoader(_FOLDER),
             autoescape=True,
@@ -63,7 +67,7 @@ class Renderer:
         self.path = settings.path
 
     def page(self, template: str, status: int = 200, private: bool = True, **content: Any) -> Response:
-        """Return a page. private: whether it must not be cached."""
+        """Render a page; a `private` one must not be cached."""
         text = self._templates.get_template(template).render(content)
         cache = "no-store" if private else "no-cache"
         return HTMLResponse(text, status, {**_HEADERS, "Cache-Control": cache})

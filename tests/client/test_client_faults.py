@@ -105,7 +105,7 @@ def test_a_task_that_the_client_throttles_runs_every_other_second(volunteer: Vol
     "SIGTERM to the worker",
     "the restart counter near 100",
 )
-def test_a_worker_that_is_ended_again_and_again_still_ends_its_task(
+def test_a_worker_that_is_killed_repeatedly_still_finishes_its_task(
     volunteer: Volunteer, held: Held, tmp_path: Path
 ) -> None:
     """On Unix the launcher becomes the worker. A client gives up after a hundred restarts that it counts."""

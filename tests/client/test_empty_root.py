@@ -81,7 +81,7 @@ def app_version(empty_chroot: Chroot, packages: Packages) -> Path:
 
 
 @pytest.mark.fault("no Python on the machine")
-def test_the_payload_alone_computes_the_value(empty_chroot: Chroot, app_version: Path) -> None:
+def test_the_payload_computes_the_value_in_an_empty_root(empty_chroot: Chroot, app_version: Path) -> None:
     slot = Slot(empty_chroot, app_version, jobs.total, [20, 22])
     with slot.started() as process:
         assert slot.finish(process) == 0, slot.client.read("stderr.txt")
@@ -114,9 +114,7 @@ def test_suspend_resume_and_abort_reach_the_task(empty_chroot: Chroot, app_versi
 
 
 @pytest.mark.fault("suspended while the runtime is unpacked")
-def test_suspend_while_the_runtime_is_unpacked_is_obeyed_as_soon_as_it_is(
-    empty_chroot: Chroot, app_version: Path
-) -> None:
+def test_suspend_during_unpacking_takes_effect_afterwards(empty_chroot: Chroot, app_version: Path) -> None:
     slot = Slot(empty_chroot, app_version, jobs.count, 10, 0.05)
     with slot.started() as process:
         client = slot.client

@@ -22,7 +22,7 @@ def of_another_boot(application: Application) -> None:
 
 
 @pytest.mark.fault("the power fails after a runtime was unpacked")
-def test_after_another_start_of_the_machine_all_of_it_is_read_once(embedded: Application) -> None:
+def test_after_a_reboot_the_whole_runtime_is_read_once(embedded: Application) -> None:
     embedded.run()
     of_another_boot(embedded)
     assert f"{embedded.runtime()}  doubtful" in embedded.run("--explain").stdout
@@ -34,7 +34,7 @@ def test_after_another_start_of_the_machine_all_of_it_is_read_once(embedded: App
 
 @pytest.mark.fault("the power fails after a runtime was unpacked")
 @pytest.mark.parametrize("name", ["lib/007", ".pymw_complete"])
-def test_what_a_power_failure_left_of_it_is_unpacked_again(embedded: Application, name: str) -> None:
+def test_a_runtime_hit_by_a_power_failure_is_unpacked_again(embedded: Application, name: str) -> None:
     embedded.run()
     if name == "lib/007":
         rot(embedded, name)
@@ -47,7 +47,7 @@ def test_what_a_power_failure_left_of_it_is_unpacked_again(embedded: Application
     assert embedded.run().stderr == ""
 
 
-def test_nothing_is_synced_unless_the_machine_tells_no_start_from_another(embedded: Application) -> None:
+def test_nothing_is_synced_unless_the_machine_lacks_a_boot_id(embedded: Application) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
     log = embedded.root / "trace"
     trace = ["strace", "-f", "-qq", "-e", "trace=fsync,syncfs,fdatasync,sync", "-o", str(log)]

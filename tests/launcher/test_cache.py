@@ -50,14 +50,14 @@ def test_a_later_start_costs_no_further_process(native: Application, counted: Pa
     assert starts(counted) == 1
 
 
-def test_under_a_client_the_cache_lies_in_the_project_folder(native: Application, counted: Path) -> None:
+def test_under_a_client_the_cache_is_in_the_project_folder(native: Application, counted: Path) -> None:
     native.under_client()
     native.run()
     assert (native.project / "pymw_pythons.txt").exists()
     assert not cache(native).exists()
 
 
-def test_a_python_that_has_changed_is_asked_again(native: Application, counted: Path) -> None:
+def test_a_python_that_has_changed_is_probed_again(native: Application, counted: Path) -> None:
     native.run()
     starts(counted)
     os.utime(Path(native.path[0], "python3"), (1, 1))
@@ -65,7 +65,7 @@ def test_a_python_that_has_changed_is_asked_again(native: Application, counted: 
     assert starts(counted) == 2
 
 
-def test_other_modules_are_asked_for_again(native: Application, counted: Path) -> None:
+def test_a_request_for_other_modules_needs_a_new_probe(native: Application, counted: Path) -> None:
     native.run()
     starts(counted)
     native.settings["modules"] = ("zlib",)
@@ -74,7 +74,7 @@ def test_other_modules_are_asked_for_again(native: Application, counted: Path) -
     assert starts(counted) == 2
 
 
-def test_a_version_is_compared_with_the_cache_without_asking(native: Application, counted: Path) -> None:
+def test_a_version_is_compared_with_the_cache_without_a_probe(native: Application, counted: Path) -> None:
     native.run()
     starts(counted)
     done = native.run("--python", NOT_THIS)
@@ -96,7 +96,7 @@ def test_a_version_is_compared_with_the_cache_without_asking(native: Application
         lambda text: "\0\n" * 100,
     ],
 )
-def test_a_damaged_cache_is_no_cache(native: Application, counted: Path, damage: object) -> None:
+def test_a_damaged_cache_is_ignored(native: Application, counted: Path, damage: object) -> None:
     native.run()
     starts(counted)
     assert callable(damage)
@@ -107,7 +107,7 @@ def test_a_damaged_cache_is_no_cache(native: Application, counted: Path, damage:
     assert starts(counted) == 1
 
 
-def test_a_python_that_failed_is_not_asked_again_for_a_day(native: Application) -> None:
+def test_a_python_that_failed_is_not_probed_again_for_a_day(native: Application) -> None:
     broken = native.root / "bin" / "python3"
     broken.parent.mkdir()
     shutil.copy2("/bin/false", broken)
@@ -121,7 +121,7 @@ def test_a_python_that_failed_is_not_asked_again_for_a_day(native: Application) 
     assert f"skipped {broken}: it ended with status 1" in native.run("--python", NOT_THIS).stderr
 
 
-def test_a_script_is_asked_at_each_start_for_it_may_forward_to_another_python(
+def test_a_script_is_probed_at_each_start_as_its_target_may_change(
     native: Application, fake: MakeFake
 ) -> None:
     shim = fake("python3", "exit 1")

@@ -53,9 +53,7 @@ def test_the_client_s_process_becomes_python(application: Application, fake: Mak
     assert facts["pid"] == int(done.stdout)
 
 
-def test_a_parent_that_ignores_its_children_s_ends_does_not_matter(
-    application: Application, fake: MakeFake
-) -> None:
+def test_a_parent_that_ignores_sigchld_does_not_matter(application: Application, fake: MakeFake) -> None:
     application.path = [fake("python3", forward()).parent]
     ignore = (
         "import os, signal, sys\n"
@@ -163,7 +161,7 @@ def test_the_job_may_ask_for_a_version(
 
 
 @pytest.mark.parametrize("wanted", ["3", "3.x", "3.8-3", "-3.8", "3.9-3.8", "", "3.11.", "+3.1"])
-def test_a_version_that_is_none_is_an_error(application: Application, wanted: str) -> None:
+def test_a_malformed_version_is_an_error(application: Application, wanted: str) -> None:
     done = application.run("--python", wanted)
     assert done.returncode == 206
     assert f'failed to understand --python "{wanted}"' in done.stderr
@@ -270,7 +268,7 @@ def test_relative_library_folders_of_the_client_reach_no_python(
     assert set(log.read_text().splitlines()) == {"/opt/lib", ""}
 
 
-def test_a_file_with_many_names_is_asked_once(application: Application, fake: MakeFake) -> None:
+def test_a_file_with_many_names_is_probed_once(application: Application, fake: MakeFake) -> None:
     log = application.root / "log"
     first = fake("python3", f"echo x >>'{log}'; exit 1")
     for name in ("python3.9", "python", "python2"):

@@ -64,7 +64,7 @@ def test_a_bad_configuration_is_refused(application: Application, text: str, com
     assert complaint in line
 
 
-def test_keys_come_before_what_the_job_says(application: Application, fake: MakeFake) -> None:
+def test_keys_come_before_the_job_s_arguments(application: Application, fake: MakeFake) -> None:
     application.path = [fake("python3", forward()).parent]
     application.configure(GOOD + "trust = 12ab,34cd\nrevoked = 56ef\n")
     application.run("--", "--trust", "00")

@@ -39,7 +39,7 @@ configuration = st.builds(
 
 @pytest.mark.soak
 @pytest.mark.fault("launcher configurations of any bytes")
-def test_any_configuration_is_obeyed_or_refused_in_the_launcher_s_own_words(
+def test_any_configuration_is_obeyed_or_refused_with_a_message(
     native: Application, fake: MakeFake, held: Held
 ) -> None:
     tried = 0

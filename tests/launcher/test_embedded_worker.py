@@ -112,7 +112,7 @@ def jobs(embedded: Application) -> Iterator[list[Job]]:
     "what",
     ["flipped", pytest.param("deleted", marks=pytest.mark.fault("the runtime is deleted while in use"))],
 )
-def test_a_task_that_fails_in_a_damaged_runtime_is_run_again_in_a_whole_one(
+def test_a_task_that_fails_in_a_damaged_runtime_runs_again_after_the_repair(
     embedded: Application, jobs: list[Job], what: str
 ) -> None:
     job = EmbeddedJob(embedded, TASK)
@@ -127,7 +127,7 @@ def test_a_task_that_fails_in_a_damaged_runtime_is_run_again_in_a_whole_one(
     assert job.succeeded() and is_whole(embedded.runtime())
 
 
-def test_a_task_that_fails_in_a_whole_runtime_has_failed(embedded: Application, jobs: list[Job]) -> None:
+def test_a_task_that_fails_in_a_whole_runtime_is_not_repeated(embedded: Application, jobs: list[Job]) -> None:
     job = EmbeddedJob(embedded, TASK)
     jobs.append(job)
     assert run_meanwhile(job, lambda process: None, True) == 0, job.stderr()
@@ -135,7 +135,7 @@ def test_a_task_that_fails_in_a_whole_runtime_has_failed(embedded: Application, 
     assert "verified the runtime" in job.stderr()
 
 
-def test_a_task_in_a_runtime_sees_what_one_in_a_process_of_its_own_sees(
+def test_a_task_in_a_runtime_sees_the_same_as_a_new_process(
     embedded: Application, jobs: list[Job], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PYTHONOPTIMIZE", "1")
@@ -158,7 +158,7 @@ def test_a_task_in_a_runtime_sees_what_one_in_a_process_of_its_own_sees(
     assert found[0] == found[1]
 
 
-def test_a_task_in_a_runtime_is_a_fork_and_has_nothing_of_the_worker_s(
+def test_a_task_in_a_runtime_is_a_fork_without_the_worker_s_resources(
     embedded: Application, jobs: list[Job]
 ) -> None:
     job = EmbeddedJob(embedded, FORK)
@@ -172,7 +172,7 @@ def test_a_task_in_a_runtime_is_a_fork_and_has_nothing_of_the_worker_s(
 
 
 @pytest.mark.fault("old runtimes are removed")
-def test_the_worker_keeps_the_runtime_and_the_task_has_no_part_in_it(
+def test_the_worker_keeps_the_runtime_locked_and_the_task_does_not(
     embedded: Application, jobs: list[Job]
 ) -> None:
     job = EmbeddedJob(embedded, TASK)

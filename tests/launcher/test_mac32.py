@@ -49,7 +49,7 @@ def test_started_several_times_at_once_it_unpacks_once(embedded: Application) ->
     assert is_whole(embedded.runtime())
 
 
-def test_a_flipped_bit_is_noticed_by_the_next_reading_and_mended(embedded: Application) -> None:
+def test_a_flipped_bit_is_noticed_by_the_next_full_read_and_repaired(embedded: Application) -> None:
     embedded.run()
     rot(embedded, "lib/007")
     age(embedded.runtime() / ".pymw_read", DAY)
@@ -58,14 +58,14 @@ def test_a_flipped_bit_is_noticed_by_the_next_reading_and_mended(embedded: Appli
     assert "is damaged; it is unpacked again" in done.stderr
 
 
-def test_a_damaged_payload_is_one_sentence(embedded: Application) -> None:
+def test_a_damaged_payload_is_reported_in_one_sentence(embedded: Application) -> None:
     flip(next(embedded.project.glob("*.zst")), random.Random(1))
     done = embedded.run()
     assert (done.returncode, embedded.started()) == (206, None)
     assert "it is damaged" in done.stderr
 
 
-def test_where_its_python_does_not_start_one_of_the_machine_is_taken(embedded: Application) -> None:
+def test_where_its_python_does_not_start_an_installed_one_is_used(embedded: Application) -> None:
     embedded.add_payload({**FILES, "python": b"#!/no/such/interpreter\n"}, RUNNING)
     embedded.path = [Path(sys.executable).parent]
     embedded.configure()
@@ -91,9 +91,7 @@ def python37(tmp_path_factory: pytest.TempPathFactory) -> Path:
     ).folder
 
 
-def test_the_last_python_for_these_macs_comes_to_its_main_function(
-    mac32: Application, python37: Path
-) -> None:
+def test_the_last_python_for_these_macs_reaches_its_main_function(mac32: Application, python37: Path) -> None:
     assert (python37 / "LICENSE.txt").read_text() == "as it says"
     names = ("python", "libpython3.7.dylib", "lib/python37.zip", "lib/python3.7/os.py")
     mac32.settings["prefer"] = "embedded"

@@ -49,7 +49,7 @@ def postponed(application: Application) -> str:
 
 
 @pytest.mark.fault("a Python that hangs")
-def test_the_only_python_is_asked_again_after_it_was_slow_once(native: Application, own: Path) -> None:
+def test_the_only_python_is_probed_again_after_it_was_slow_once(native: Application, own: Path) -> None:
     slow = native.root / "slow"
     slow.touch()
     (own / "sitecustomize.py").write_text(
@@ -61,7 +61,7 @@ def test_the_only_python_is_asked_again_after_it_was_slow_once(native: Applicati
     assert "did not answer in 5 s" in done.stderr
 
 
-def test_what_a_python_lacked_is_found_when_it_has_been_installed(native: Application, own: Path) -> None:
+def test_a_module_is_found_once_it_has_been_installed(native: Application, own: Path) -> None:
     (own / "only_here.py").rename(own / "later.py")
     assert native.run().returncode == 206
     (own / "later.py").rename(own / "only_here.py")
@@ -69,7 +69,7 @@ def test_what_a_python_lacked_is_found_when_it_has_been_installed(native: Applic
     assert native.started() is not None, done.stderr
 
 
-def test_a_python_that_cannot_be_started_for_lack_of_processes_is_asked_again(
+def test_a_python_that_cannot_be_started_for_lack_of_processes_is_probed_again(
     native: Application, own: Path
 ) -> None:
     refuse = ["strace", "-qq", "-e", "trace=fork,vfork,clone,clone3"]
@@ -82,7 +82,7 @@ def test_a_python_that_cannot_be_started_for_lack_of_processes_is_asked_again(
 
 
 @pytest.mark.fault("the disk is full while the runtime is unpacked")
-def test_a_full_disk_blames_no_payload_and_tries_no_worse_python(embedded: Application) -> None:
+def test_a_full_disk_blames_no_payload_and_causes_no_fallback(embedded: Application) -> None:
     (embedded.slot / "pymw_bundle").write_text(BUNDLE.format("no_such_module"))
     embedded.path = [Path(sys.executable).parent]
     full = [f"mount -t tmpfs -o size=300k none '{path}'" for path in (embedded.home, embedded.temporary)]
@@ -105,9 +105,7 @@ def slot_without_room(application: Application, pages: int) -> list[str]:
 
 @pytest.mark.fault("the disk is full while the runtime is unpacked")
 @pytest.mark.parametrize("pages", [1, 0])
-def test_a_full_disk_has_room_for_the_file_that_lets_the_client_wait(
-    embedded: Application, pages: int
-) -> None:
+def test_a_full_disk_has_room_for_the_temporary_exit_file(embedded: Application, pages: int) -> None:
     folders = (embedded.project, embedded.home, embedded.temporary)
     commands = [*map(read_only, folders), *slot_without_room(embedded, pages)]
     if pages == 0:  # nothing could be reserved: it is tried until there is some room
@@ -165,7 +163,7 @@ def test_a_runtime_that_cannot_be_unpacked_again_leaves_the_old_one(embedded: Ap
 
 @pytest.mark.fault("the runtime is deleted or damaged between two starts")
 @pytest.mark.parametrize("most", range(4, 8))
-def test_too_few_open_files_are_no_damage(embedded: Application, most: int) -> None:
+def test_too_few_open_files_are_not_taken_for_damage(embedded: Application, most: int) -> None:
     embedded.run()
     age(embedded.runtime() / ".pymw_read", 7200)  # it is read through
     before = embedded.runtime().stat().st_ino
@@ -179,7 +177,7 @@ def test_too_few_open_files_are_no_damage(embedded: Application, most: int) -> N
     assert started_from(embedded, embedded.runtime()), done.stderr
 
 
-def test_an_embedded_python_has_no_packages_of_the_volunteer_s(embedded: Application) -> None:
+def test_an_embedded_python_has_no_packages_from_the_volunteer(embedded: Application) -> None:
     real = Path(sys.executable).resolve()  # one in a virtual environment has none of them anyway
     embedded.add_payload({**FILES, "python": f"#!/bin/sh\nexec '{real}' \"$@\"\n".encode()}, VERSION)
     embedded.configure()

@@ -37,6 +37,6 @@ def test_every_dll_of_a_python_for_windows_comes_back_to_the_bit(
 
 
 @pytest.mark.parametrize("cut", [2, 3, 64, 200, 1000, 100_000])
-def test_a_program_that_is_cut_short_is_read_like_the_packager_does(native: Application, cut: int) -> None:
+def test_a_program_that_is_cut_short_is_read_as_the_packager_reads_it(native: Application, cut: int) -> None:
     content = pe_filter.stored(native_programs.launcher("windows_intelx86").read_bytes())[:cut]
     assert unpacked(native, {"cut": content}) == {"cut": pe_filter.restored(content)}

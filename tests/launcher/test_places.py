@@ -36,13 +36,13 @@ def read_only(folder: Path) -> str:
 
 
 @pytest.mark.fault("the folder for the runtime is read-only")
-def test_a_read_only_project_folder_gives_way_to_the_user_s_cache(embedded: Application) -> None:
+def test_a_read_only_project_folder_falls_back_to_the_user_s_cache(embedded: Application) -> None:
     done = embedded.run(before=mounted(read_only(embedded.project)))
     assert started_from(embedded, embedded.runtime(embedded.home / ".cache" / "pymw")), done.stderr
 
 
 @pytest.mark.fault("the folder for the runtime is read-only")
-def test_a_runtime_in_a_folder_that_has_become_read_only_is_used_as_long_as_it_is_believed(
+def test_a_runtime_in_a_folder_that_became_read_only_is_used_while_it_is_trusted(
     embedded: Application,
 ) -> None:
     embedded.run()

@@ -30,7 +30,7 @@ def has_run(application: Application) -> bool:
     return (application.root / "trapped").exists()
 
 
-def test_a_launcher_under_another_name_obeys_nothing_that_lies_beside_it(
+def test_a_launcher_under_another_name_ignores_the_files_beside_it(
     application: Application, fake: MakeFake
 ) -> None:
     application.path = [fake("python3", forward()).parent]
@@ -83,7 +83,7 @@ def plant(application: Application, source: Path) -> None:
     (application.runtime() / "python").write_bytes(python[:size].ljust(size))
 
 
-def test_a_runtime_that_was_there_before_the_first_start_is_not_believed(embedded: Application) -> None:
+def test_a_runtime_that_was_there_before_the_first_start_is_not_trusted(embedded: Application) -> None:
     embedded.run()
     elsewhere = embedded.root / "another volunteer"
     shutil.copytree(embedded.project, elsewhere, symlinks=True)
@@ -139,7 +139,7 @@ def add(name: str) -> Callable[[Application], None]:
         add(".pymw_evil.pth"),
     ],
 )
-def test_what_is_written_into_a_runtime_between_two_starts_is_damage(
+def test_a_write_into_a_runtime_between_two_starts_counts_as_damage(
     embedded: Application, change: Callable[[Application], None]
 ) -> None:
     embedded.run()
@@ -152,7 +152,7 @@ def test_what_is_written_into_a_runtime_between_two_starts_is_damage(
     assert embedded.run().stderr == ""
 
 
-def test_what_is_said_of_the_pythons_of_this_machine_is_not_believed(native: Application) -> None:
+def test_a_planted_cache_of_pythons_is_not_trusted(native: Application) -> None:
     native.under_client()
     native.path = [Path(sys.executable).parent]
     native.run()
@@ -164,7 +164,7 @@ def test_what_is_said_of_the_pythons_of_this_machine_is_not_believed(native: App
     assert facts["executable"] == str(Path(sys.executable).with_name("python3"))
 
 
-def test_that_its_python_does_not_start_is_not_believed(embedded: Application) -> None:
+def test_a_planted_refusal_of_the_runtime_is_not_trusted(embedded: Application) -> None:
     boot = Path("/proc/sys/kernel/random/boot_id").read_text()
     refused = embedded.runtime().with_name(embedded.runtime().name + ".refused")
     refused.write_text(f"{boot}no reason\n")
@@ -173,14 +173,14 @@ def test_that_its_python_does_not_start_is_not_believed(embedded: Application) -
     assert is_whole(embedded.runtime())
 
 
-def test_a_folder_in_the_lock_s_place_keeps_nobody_from_the_next_place(embedded: Application) -> None:
+def test_a_folder_in_the_lock_s_place_sends_the_runtime_elsewhere(embedded: Application) -> None:
     embedded.runtime().with_name(embedded.runtime().name + ".lock").mkdir()
     done = embedded.run()
     assert embedded.started() is not None, done.stderr
     assert is_whole(embedded.runtime(embedded.home / ".cache" / "pymw"))
 
 
-def test_where_no_seal_can_be_left_a_folder_that_no_server_writes_in_has_the_runtime(
+def test_without_seals_the_runtime_goes_to_the_user_s_cache(
     embedded: Application,
 ) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
@@ -216,7 +216,7 @@ def test_a_job_that_asks_to_verify_another_folder_leaves_it_as_it_is(embedded: A
     assert embedded.run().stderr == ""
 
 
-def test_the_launcher_that_all_applications_share_starts_nothing(native: Application) -> None:
+def test_the_unconfigured_launcher_starts_nothing(native: Application) -> None:
     native.install(native_programs.launcher("x86_64-pc-linux-gnu"))
     done = native.run()
     assert (done.returncode, native.started()) == (206, None)

@@ -122,7 +122,7 @@ def test_windows_programs_ask_for_windows_xp(name: str, version: tuple[int, int]
         assert pe_field(data, 24 + 48, "<HH") == version
 
 
-def test_windows_programs_use_only_the_calls_that_windows_zig_names_all_of_them_in_windows_xp() -> None:
+def test_windows_programs_use_only_the_declared_calls_of_windows_xp() -> None:
     named = set(re.findall(r'extern "\w+" fn (\w+)', (build.SOURCES / "os" / "windows_api.zig").read_text()))
     for path in (
         native_programs.launcher("windows_intelx86"),
@@ -162,7 +162,7 @@ def load_commands(data: bytes) -> Iterator[tuple[int, int]]:
         offset += size
 
 
-def test_programs_for_arm64_macs_are_signed_for_these_start_no_others() -> None:
+def test_programs_for_arm64_macs_are_signed() -> None:
     name = "arm64-apple-darwin"
     for path in (native_programs.launcher(name), native_programs.interpreter_host(name)):
         data = path.read_bytes()

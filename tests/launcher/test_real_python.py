@@ -78,7 +78,7 @@ def test_a_library_preloaded_by_the_machine_does_not_reach_it(
     assert runs_in_runtime(native), done.stderr
 
 
-def test_a_python_that_a_preloaded_library_keeps_from_its_start_is_one_sentence(
+def test_a_python_that_a_preloaded_library_breaks_is_reported_in_one_sentence(
     native: Application, linux_python: Path, newer: Path
 ) -> None:
     loader = (linux_python / "lib" / "ld.so").read_bytes()

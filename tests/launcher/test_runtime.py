@@ -42,7 +42,7 @@ def test_started_with_closed_files_it_writes_no_message_into_another_file(embedd
     assert embedded.runtime().with_name(embedded.runtime().name + ".lock").read_bytes() == b""
 
 
-def test_a_python_of_the_machine_that_fits_is_preferred_unless_the_application_says_else(
+def test_a_python_of_the_machine_that_fits_is_preferred_by_default(
     embedded: Application,
 ) -> None:
     embedded.path = [Path(sys.executable).parent]
@@ -76,7 +76,7 @@ def test_32_starts_at_once_unpack_once(embedded: Application, held: Held) -> Non
 
 
 @pytest.mark.fault("two slots unpack the same runtime at once")
-def test_those_who_wait_continue_when_the_one_that_unpacks_is_killed(embedded: Application) -> None:
+def test_waiting_launchers_continue_when_the_one_that_unpacks_is_killed(embedded: Application) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
     # Held at its third file until it is killed.
     hold = ["strace", "-qq", "-e", "trace=write", "-e", "inject=write:delay_enter=600000000:when=3"]
@@ -200,7 +200,7 @@ PYTHON = member("python")
         (b"no archive at all" * 100, "TarHeader"),
     ],
 )
-def test_a_payload_that_is_no_plain_archive_is_refused(
+def test_a_payload_that_is_not_a_plain_archive_is_refused(
     embedded: Application, plain: bytes, reason: str
 ) -> None:
     embedded.add_archive(plain, 10, VERSION)

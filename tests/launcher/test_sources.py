@@ -34,7 +34,7 @@ def test_the_worker_is_started_as_documented() -> None:
     assert f"PYTHON -E -c '{bootstrap()}' ARCHIVE ARG" in DOCUMENT.read_text(encoding="utf-8")
 
 
-def test_what_python_is_given_to_run_is_python_2_5(tmp_path: Path) -> None:
+def test_the_code_given_to_python_is_valid_in_2_5(tmp_path: Path) -> None:
     (tmp_path / "code.py").write_text(question() + bootstrap() + "\n")
     vermin = Path(sys.executable).with_name("vermin")
     command = [str(vermin), "--no-tips", "-t=2.5-", "-t=3.0-", str(tmp_path / "code.py")]

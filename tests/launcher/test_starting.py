@@ -43,7 +43,7 @@ def test_a_python_that_may_not_run_in_one_folder_is_unpacked_into_the_next(by_ha
     assert by_hand.run(before=before).stderr == ""
 
 
-def test_a_python_that_may_run_in_no_folder_gives_way_to_one_of_the_machine(
+def test_a_python_that_may_run_in_no_folder_is_replaced_by_an_installed_one(
     by_hand: Application, fake: MakeFake
 ) -> None:
     by_hand.path = [fake("python3", THIS_PYTHON).parent]
@@ -77,7 +77,7 @@ UNABLE = {
 
 
 @pytest.mark.parametrize("what", UNABLE)
-def test_a_python_that_does_not_start_gives_way_to_one_of_the_machine(
+def test_a_python_that_does_not_start_is_replaced_by_an_installed_one(
     embedded: Application, fake: MakeFake, what: str
 ) -> None:
     program, reason = UNABLE[what]
@@ -107,7 +107,7 @@ def refusals(application: Application) -> list[Path]:
     return [path for path in application.root.rglob("pymw_runtime_*.refused") if path.is_file()]
 
 
-def test_what_does_not_start_is_tried_again_when_the_machine_or_the_payload_is_another_or_a_day_has_passed(
+def test_what_does_not_start_is_retried_after_a_reboot_a_new_payload_or_a_day(
     embedded: Application,
 ) -> None:
     program = f"#!/bin/sh\necho x >>'{embedded.root}/attempts'\nexit 127\n".encode()
@@ -159,7 +159,7 @@ def test_explain_tells_which_python_does_not_start(embedded: Application) -> Non
     assert (done.returncode, done.stdout.splitlines()[-1]) == (206, "choice: none fits")
 
 
-def test_execute_bits_that_were_lost_are_there_again(embedded: Application) -> None:
+def test_execute_bits_that_were_lost_are_restored(embedded: Application) -> None:
     embedded.run()
     (embedded.runtime() / "python").chmod(0o644)  # as a backup does that keeps none
     done = embedded.run()
@@ -194,7 +194,7 @@ def test_a_limit_of_file_sizes_is_an_error_that_names_it(embedded: Application, 
     assert embedded.started() is not None
 
 
-def test_a_python_of_the_machine_that_no_longer_starts_gives_way_to_the_next(
+def test_a_python_of_the_machine_that_no_longer_starts_is_skipped(
     native: Application, fake: MakeFake
 ) -> None:
     first = native.root / "bin" / "python3"
@@ -215,7 +215,7 @@ def test_a_python_of_the_machine_that_no_longer_starts_gives_way_to_the_next(
     assert f"failed to start {first}: Exec format error" in done.stderr
 
 
-def test_where_the_folder_is_read_only_and_runs_nothing_another_has_the_runtime(by_hand: Application) -> None:
+def test_where_the_folder_is_read_only_and_noexec_the_runtime_goes_elsewhere(by_hand: Application) -> None:
     by_hand.run()
     cache = by_hand.home / ".cache" / "pymw"
     options = f"mount --bind '{cache}' '{cache}' && mount -o remount,ro,noexec,bind '{cache}'"
@@ -226,7 +226,7 @@ def test_where_the_folder_is_read_only_and_runs_nothing_another_has_the_runtime(
 
 
 @pytest.mark.parametrize("limit", ["umask 0777", "ulimit -f 8"])
-def test_no_umask_or_limit_keeps_a_python_of_the_machine_from_its_start(
+def test_no_umask_or_limit_keeps_a_python_of_the_machine_from_starting(
     application: Application, fake: MakeFake, limit: str
 ) -> None:
     application.path = [fake("python3", THIS_PYTHON).parent]

@@ -75,7 +75,9 @@ def test_without_any_python_one_sentence_says_so(native: Application, tmp_path: 
     assert "failed to find a Python" in done.stderr
 
 
-def test_a_runtime_that_does_not_start_is_no_runtime(native: Application, fake: MakeFake) -> None:
+def test_a_runtime_that_does_not_start_fails_the_job_with_the_reason(
+    native: Application, fake: MakeFake
+) -> None:
     native.path = [fake("python3", FOUND).parent]
     broken = {**LIBRARY, PROGRAM: b"#!/bin/sh\necho 'no such processor' >&2\nexit 1\n"}
     native.add_payload(broken, python=PROGRAM)
@@ -89,7 +91,7 @@ def test_a_runtime_that_does_not_start_is_no_runtime(native: Application, fake: 
 
 
 @pytest.mark.parametrize("entry", ["task_runtime = ../sh", "task_runtime = /bin/sh"])
-def test_a_runtime_elsewhere_is_refused(native: Application, entry: str) -> None:
+def test_a_runtime_outside_the_payload_is_refused(native: Application, entry: str) -> None:
     with_runtime(native, has_python=True)
     usual = {"worker": "worker.zip", "worker_sha256": "0" * 64, "python_min": "2.5"}
     text = LauncherConfig(**{**usual, **native.settings}).text()

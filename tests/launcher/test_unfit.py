@@ -82,7 +82,7 @@ def start(native: Application) -> Iterator[Callable[..., Started]]:
 
 
 @pytest.mark.fault("a Python that lacks a module")
-def test_a_python_that_lacks_a_module_gives_way_to_the_next_one(
+def test_a_python_that_lacks_a_module_is_replaced_by_the_next_one(
     start: Callable[..., Started], poor: Path
 ) -> None:
     job = start([poor, Path(sys.executable).parent], COMPRESS)
@@ -114,7 +114,9 @@ def test_without_another_python_the_last_one_says_why(start: Callable[..., Start
 
 
 @pytest.mark.fault("compiled code for another processor")
-def test_an_illegal_instruction_may_be_the_python_s(start: Callable[..., Started], poor: Path) -> None:
+def test_an_illegal_instruction_is_first_blamed_on_the_python(
+    start: Callable[..., Started], poor: Path
+) -> None:
     job = start([poor], CRASH)
     only = ("--python", "3.9")
     assert job.run(*only) == 0 and job.postponed()

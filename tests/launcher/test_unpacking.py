@@ -134,7 +134,7 @@ def test_a_runtime_with_any_bit_flipped_is_unpacked_again(embedded: Application,
 
 
 @pytest.mark.fault("one bit of an unpacked runtime flipped")
-def test_what_rots_on_a_disk_is_noticed_within_an_hour(embedded: Application) -> None:
+def test_bit_rot_is_noticed_within_an_hour(embedded: Application) -> None:
     embedded.run()
     rot(embedded, "lib/007")
     assert embedded.run().stderr == ""
@@ -146,7 +146,7 @@ def test_what_rots_on_a_disk_is_noticed_within_an_hour(embedded: Application) ->
     assert embedded.run().stderr == ""
 
 
-def test_where_no_thread_can_be_had_one_does_it_all(embedded: Application) -> None:
+def test_unpacking_works_without_a_second_thread(embedded: Application) -> None:
     require(shutil.which("strace"), "strace (apt-get install strace)")
     log = embedded.root / "trace"
     refuse = ["strace", "-qq", "-e", "trace=clone,clone3", "-e", "inject=clone,clone3:error=EAGAIN"]
@@ -158,7 +158,7 @@ def test_where_no_thread_can_be_had_one_does_it_all(embedded: Application) -> No
 @pytest.mark.fault(
     "one bit of an unpacked runtime flipped", "the runtime is deleted or damaged between two starts"
 )
-def test_after_a_start_that_came_to_nothing_all_of_it_is_read(embedded: Application) -> None:
+def test_after_a_start_that_crashed_the_whole_runtime_is_read(embedded: Application) -> None:
     embedded.run()
     assert embedded.run(environment={"TEST_CRASH": "1"}).stderr == ""
     assert "verified the runtime" in embedded.run().stderr
@@ -169,9 +169,7 @@ def test_after_a_start_that_came_to_nothing_all_of_it_is_read(embedded: Applicat
     assert embedded.run().stderr == ""
 
 
-def test_a_start_that_is_on_its_way_is_none_that_came_to_nothing(
-    embedded: Application, waiting: "Start"
-) -> None:
+def test_a_start_in_progress_is_not_taken_for_a_crash(embedded: Application, waiting: "Start") -> None:
     embedded.run()
     waiting(TEST_CRASH="1")
     assert (embedded.runtime() / ".pymw_doubt").exists()
@@ -225,7 +223,7 @@ def test_a_runtime_is_removed_when_it_has_not_been_used_for_two_weeks(embedded: 
 
 
 @pytest.mark.fault("old runtimes are removed", "the clock jumps")
-def test_one_with_a_time_to_come_is_removed_two_weeks_from_now(embedded: Application) -> None:
+def test_a_runtime_dated_in_the_future_is_removed_two_weeks_from_now(embedded: Application) -> None:
     embedded.run()
     first = another_payload(embedded)
     age(first, -1000 * DAY)
@@ -234,7 +232,7 @@ def test_one_with_a_time_to_come_is_removed_two_weeks_from_now(embedded: Applica
 
 
 @pytest.mark.fault("old runtimes are removed")
-def test_one_that_is_used_after_two_weeks_is_not_removed(embedded: Application) -> None:
+def test_a_runtime_that_is_used_after_two_weeks_is_not_removed(embedded: Application) -> None:
     embedded.run()
     age(embedded.runtime(), LONG)
     assert embedded.run().stderr == ""
@@ -256,7 +254,7 @@ def test_a_runtime_in_use_is_never_removed(embedded: Application, waiting: Start
 
 
 @pytest.mark.fault("old runtimes are removed", "the disk is full while the runtime is unpacked")
-def test_a_disk_too_small_for_two_has_what_nobody_uses_removed_at_once(embedded: Application) -> None:
+def test_a_disk_too_small_for_two_runtimes_loses_the_unused_one_at_once(embedded: Application) -> None:
     cache = embedded.home / ".cache" / "pymw"
     (embedded.slot / "init_data.xml").unlink()
     old = old_runtime(embedded.project)
@@ -271,7 +269,7 @@ def test_a_disk_too_small_for_two_has_what_nobody_uses_removed_at_once(embedded:
 
 
 @pytest.mark.fault("the runtime is deleted while in use")
-def test_deleted_while_in_use_it_is_unpacked_again_for_the_next(
+def test_deleted_while_in_use_it_is_unpacked_again_for_the_next_task(
     embedded: Application, waiting: Start
 ) -> None:
     process = waiting()

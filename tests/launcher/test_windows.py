@@ -192,7 +192,7 @@ result["before"] = len(before)
 
 
 @pytest.mark.fault("kill -9 of the launcher")
-def test_whoever_kills_the_launcher_kills_the_worker(windows: WindowsApplication, runtime: Path) -> None:
+def test_killing_the_launcher_kills_the_worker(windows: WindowsApplication, runtime: Path) -> None:
     install_python(runtime, windows.wine.c / "Python25")
     result = windows.drive(
         runtime,
@@ -218,7 +218,7 @@ result["dead after"] = kernel32.WaitForSingleObject(worker, 20000) == 0
     assert result == {"alive before": True, "is another process": True, "dead after": True}
 
 
-def test_without_handles_it_speaks_in_stderr_txt_and_so_does_the_worker(
+def test_without_handles_launcher_and_worker_write_to_stderr_txt(
     windows: WindowsApplication, runtime: Path
 ) -> None:
     (windows.slot / "stderr.txt").write_text("before\n")

@@ -15,7 +15,7 @@ from tests.launcher.windows import WindowsApplication, application_in, embed, in
 OLD = "import sys\nsys.version_info = (2, 7, 18, 'final', 0)\n"
 
 
-def test_a_file_that_a_scanner_holds_while_it_is_verified_is_no_damage(
+def test_a_file_that_a_scanner_holds_is_not_taken_for_damage(
     windows: WindowsApplication, runtime: Path
 ) -> None:
     embed(windows, runtime)
@@ -64,7 +64,7 @@ result["ended"], result["said"] = done.returncode, done.stderr.decode()
 
 
 @pytest.mark.fault("letters that are not ASCII in paths")
-def test_a_python_2_gives_way_where_it_cannot_name_the_folder(wine: Wine, runtime: Path) -> None:
+def test_a_python_2_is_not_used_if_its_code_page_cannot_spell_the_folder(wine: Wine, runtime: Path) -> None:
     old = install_python(runtime, wine.c / "old")
     (old / "Lib" / "site-packages").mkdir(parents=True, exist_ok=True)
     (old / "Lib" / "site-packages" / "sitecustomize.py").write_text(OLD)

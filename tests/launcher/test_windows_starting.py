@@ -58,7 +58,7 @@ SPOILED = {
 
 
 @pytest.mark.parametrize("what", SPOILED)
-def test_a_python_that_windows_does_not_start_gives_way_to_one_of_the_machine(
+def test_a_python_that_windows_does_not_start_is_replaced_by_an_installed_one(
     windows: WindowsApplication, runtime: Path, what: str
 ) -> None:
     pattern, before, after, reason = SPOILED[what]

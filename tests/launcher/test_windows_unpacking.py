@@ -108,7 +108,7 @@ result["left after"] = len(glob.glob(work))
 
 
 @pytest.mark.fault("old runtimes are removed")
-def test_a_runtime_is_removed_when_nobody_has_used_it_for_long_but_never_in_use(
+def test_a_runtime_is_removed_when_long_unused_but_never_in_use(
     windows: WindowsApplication, runtime: Path
 ) -> None:
     embed(windows, runtime)
@@ -162,7 +162,7 @@ def test_a_runtime_with_a_flipped_bit_is_unpacked_again(windows: WindowsApplicat
 
 
 @pytest.mark.fault("one bit of an unpacked runtime flipped")
-def test_after_a_start_that_came_to_nothing_all_of_it_is_read(
+def test_after_a_start_that_crashed_the_whole_runtime_is_read(
     windows: WindowsApplication, runtime: Path
 ) -> None:
     embed(windows, runtime)
@@ -231,7 +231,7 @@ result["damaged"] = said()
     assert content(windows.runtime()) == content(runtime)
 
 
-def test_what_a_server_writes_into_the_project_folder_is_not_believed(
+def test_what_a_server_writes_into_the_project_folder_is_not_trusted(
     windows: WindowsApplication, runtime: Path
 ) -> None:
     embed(windows, runtime)
@@ -270,7 +270,7 @@ result["seals"].append(len(sealed()))
 
 
 @pytest.mark.fault("the runtime is deleted while in use")
-def test_a_damaged_runtime_that_is_in_use_gives_way_to_another_place(
+def test_a_damaged_runtime_that_is_in_use_is_unpacked_elsewhere(
     windows: WindowsApplication, runtime: Path
 ) -> None:
     embed(windows, runtime, {"unused": b"x"})
@@ -351,7 +351,9 @@ class TestManyFiles:
     pytestmark = soak.only_soaking("Wine takes minutes for so many files")
 
     @pytest.mark.timeout(3600)
-    def test_they_do_not_exhaust_32_bits(self, windows: WindowsApplication, runtime: Path) -> None:
+    def test_a_hundred_thousand_files_do_not_exhaust_32_bits(
+        self, windows: WindowsApplication, runtime: Path
+    ) -> None:
         embed(windows, runtime, {f"Lib/site-packages/p{n // 100}/module_{n}.py": b"" for n in range(100_000)})
         # In one session: Wine loses the registry, and the runtime's seal in it, with the last program.
         starts = "result['starts'] = [subprocess.run(command, stderr=-1, check=True).stderr for _ in (1, 2)]"

@@ -97,7 +97,7 @@ def test_a_module_that_the_bundle_has_is_not_named(boxes: Any) -> None:
     assert code_bundle.pickled(name_of, modules=["boxes"]).pack((boxes.Box(),)).modules == frozenset()
 
 
-def test_an_installed_package_is_named_by_its_first_name(boxes: Any) -> None:
+def test_an_installed_package_is_named_by_its_top_level_name(boxes: Any) -> None:
     import third.deep  # type: ignore[import-not-found]
 
     code = code_bundle.pickled(name_of)
@@ -161,7 +161,7 @@ def test_the_argument_that_cannot_be_sent_is_named(
     assert isinstance(error.value, FunctionError)
 
 
-def test_deep_trees_of_sets_have_a_key_that_knows_no_order() -> None:
+def test_deep_trees_of_sets_have_a_key_that_ignores_their_order() -> None:
     def tree(depth: int, elements: list[int]) -> frozenset[Any]:
         found: frozenset[Any] = frozenset()
         for _ in range(depth):  # looking at each level twice would never end

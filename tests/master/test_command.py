@@ -72,7 +72,7 @@ def test_an_argument_is_one_word_whatever_it_contains(value: str) -> None:
 
 @pytest.mark.parametrize("value", ["$(echo no)", "'; echo no; '", '"`echo no`"', "a  b\n*"])
 @pytest.mark.parametrize("line", ["printf %s {x} | cat", "printf %s {} | cat", "printf %s"])
-def test_the_shell_obeys_the_line_but_no_argument(line: str, value: str) -> None:
+def test_the_shell_interprets_the_line_but_no_argument(line: str, value: str) -> None:
     program = pymw.command(line, shell=True)
     assert (program(x=value) if "{x}" in line else program(value)).stdout == value
 
@@ -121,7 +121,7 @@ def test_the_files_that_a_line_names_travel(tmp_path: Path, monkeypatch: pytest.
         pymw.command("./nothing").bundle({})
 
 
-def test_a_script_with_ends_of_lines_of_windows_is_refused(tmp_path: Path) -> None:
+def test_a_script_with_windows_line_endings_is_refused(tmp_path: Path) -> None:
     (tmp_path / "run.sh").write_bytes(b"#!/bin/sh\r\necho 1\r\n")
     (tmp_path / "run.sh").chmod(0o755)
     with pymw.Master(1) as master, pytest.raises(pymw.FunctionError, match="has Windows line endings"):

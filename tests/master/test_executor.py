@@ -494,7 +494,7 @@ def test_a_map_that_reads_at_once_sends_each_call_as_it_was_yielded():
             assert list(pool.map(sum, reusing([0]), chunksize=chunksize)) == list(range(20))
 
 
-def test_a_single_worker_s_variables_give_way_to_those_of_the_program(tmp_path):
+def test_a_single_worker_s_variables_are_overridden_by_the_program_s(tmp_path):
     source = """
         import pymw
         count = 0

@@ -32,7 +32,7 @@ print(*order)
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
-def test_another_thread_forks_when_the_process_has_started():
+def test_another_thread_s_fork_waits_until_the_process_has_started():
     done = subprocess.run(
         [sys.executable, "-W", "ignore", "-c", PROGRAM],
         capture_output=True,

@@ -186,7 +186,7 @@ def test_the_same_source_is_the_same_bundle() -> None:
         (lambda: code_bundle.from_source(square).arguments("t", (lambda: 1,)), "argument 1 of square"),
     ],
 )
-def test_what_cannot_be_sent_is_said_in_one_sentence(make: Callable[[], Any], words: str) -> None:
+def test_what_cannot_be_sent_is_reported_in_one_sentence(make: Callable[[], Any], words: str) -> None:
     with pytest.raises(FunctionError, match=words) as error:
         make()
     assert "\n" not in str(error.value)

@@ -23,7 +23,7 @@ def backend():
         yield
 
 
-def test_scikit_learn_finds_the_same_with_it_as_alone():
+def test_scikit_learn_finds_the_same_with_and_without_the_backend():
     # Slow to import, which all processes of a test run would do.
     from sklearn.datasets import make_classification
     from sklearn.linear_model import LogisticRegression
@@ -52,7 +52,7 @@ def test_a_time_limit_and_a_death_are_exceptions():
     assert joblib.Parallel()(joblib.delayed(abs)(number) for number in (-1, -2)) == [1, 2]
 
 
-def test_a_death_is_what_programs_for_joblib_catch():
+def test_a_death_raises_what_programs_for_joblib_catch():
     with pytest.raises(TerminatedWorkerError):
         joblib.Parallel()(joblib.delayed(die)("exit") for _ in range(2))
 
@@ -95,7 +95,7 @@ def test_a_call_continues_while_another_one_has_more_workers():
     assert list(first) == list(range(300))
 
 
-def test_calls_may_use_it_themselves():
+def test_calls_may_use_the_backend_themselves():
     def inner(number):
         return sum(joblib.Parallel(n_jobs=2, backend="pymw")(joblib.delayed(abs)(i) for i in range(number)))
 
@@ -103,7 +103,7 @@ def test_calls_may_use_it_themselves():
 
 
 @pytest.mark.parametrize("order", ["import pymw, joblib", "import joblib, pymw"])
-def test_it_is_there_whichever_is_imported_first(order):
+def test_the_backend_is_registered_whichever_is_imported_first(order):
     program = f"{order}\nwith joblib.parallel_config('pymw'): print('found')"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert done.stdout == "found\n", done.stderr

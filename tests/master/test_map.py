@@ -123,7 +123,7 @@ def test_a_map_does_not_keep_values_that_it_has_yielded(interface):
             assert watched() is None
 
 
-def test_calls_whose_values_nobody_reads_are_made(interface):
+def test_calls_are_made_even_if_their_values_are_never_read(interface):
     made = []
     with pymw.Master(interface) as master:
         master.map(made.append, range(1000))

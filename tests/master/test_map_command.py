@@ -58,7 +58,7 @@ def test_all_combinations_are_run_and_each_value_is_one_word(here: Path) -> None
     assert (here / "out.txt").exists(), "on this computer, programs run where the user is"
 
 
-def test_failures_are_told_and_a_run_does_only_them_again(here: Path) -> None:
+def test_failures_are_reported_and_a_run_repeats_only_those(here: Path) -> None:
     command = [
         "map",
         "-i",
@@ -145,7 +145,7 @@ def test_a_table_gives_arguments_by_name(here: Path) -> None:
         (["-n", 0, "--", "./sim", ":::", 1], "number of workers is 0"),
     ],
 )
-def test_mistakes_are_one_sentence(here: Path, words: list[object], message: str) -> None:
+def test_mistakes_are_reported_in_one_sentence(here: Path, words: list[object], message: str) -> None:
     done = pymw(here, "map", *words)
     assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1), done.stderr
     assert message in done.stderr
@@ -183,7 +183,7 @@ def test_a_run_repeats_a_task_only_if_the_user_has_changed_its_files(here: Path)
     assert "a and 1 more changed while the run's tasks ran" in done.stderr
 
 
-def test_outputs_that_are_put_in_place_are_no_new_input_for_the_run(here: Path) -> None:
+def test_outputs_that_are_put_in_place_are_not_new_input_for_the_run(here: Path) -> None:
     for name in "ab":
         (here / name).write_text("b")
     command = ["map", "-n", 1, "--run", "r", "--in-place", "--outputs", "?", "sed", "-i", "s/b/bb/"]

@@ -63,7 +63,7 @@ json.dump(found, open(sys.argv[2], "w"))
 
 
 @pytest.mark.parametrize("source", SOURCES)
-def test_a_source_says_how_old_a_python_may_be(source: str) -> None:
+def test_a_source_determines_the_oldest_python(source: str) -> None:
     assert oldest_python.versions(source, {}) == SOURCES[source]
 
 

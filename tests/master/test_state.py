@@ -105,7 +105,7 @@ def has_state(function):
     return Reach(function).is_anew
 
 
-def test_few_functions_have_a_state():
+def test_most_functions_need_no_program_state():
     number, items = 1, []
     assert not any(
         map(

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pymw.programs import syntax
 
 
-def test_a_collection_within_a_parse_lets_no_other_thread_parse():
+def test_a_garbage_collection_within_a_parse_lets_no_other_thread_parse():
     def nested(depth):
         return nested(depth - 1) if depth else len(syntax.parse("x = [[1, 2]]\n" * 2000).body)
 

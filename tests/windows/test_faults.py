@@ -101,13 +101,13 @@ def test_a_task_that_dies_is_an_error_that_explains_itself(
         pytest.param("half", 42, marks=pytest.mark.fault("init_data.xml is truncated")),
     ],
 )
-def test_a_task_that_does_what_it_likes_returns(windows: FakeVolunteer, name: str, value: object) -> None:
+def test_a_task_that_misbehaves_still_returns(windows: FakeVolunteer, name: str, value: object) -> None:
     assert windows.seen(name) == {"exit": 0}, windows.stderr(name)
     assert value_in(windows.folder(name) / "pymw_result") == value
 
 
 @pytest.mark.fault("prints 100 MB")
-def test_of_100_mb_the_end_is_kept(windows: FakeVolunteer) -> None:
+def test_the_end_of_100_mb_of_output_is_kept(windows: FakeVolunteer) -> None:
     assert int(log_facts(windows.folder("shout") / "pymw_log")["stdout-cut"]) == 100_000_000 - (1 << 20)
 
 
@@ -117,7 +117,7 @@ def test_the_log_says_what_protected_the_computer(windows: FakeVolunteer) -> Non
 
 
 @pytest.mark.fault("returns what cannot be pickled")
-def test_what_cannot_be_pickled_is_said(windows: FakeVolunteer) -> None:
+def test_what_cannot_be_pickled_is_reported(windows: FakeVolunteer) -> None:
     assert windows.seen("lambda") == {"exit": 0}, windows.stderr("lambda")
     assert outcome.read(str(windows.folder("lambda") / "pymw_result")).status == outcome.UNRETURNABLE
 

@@ -11,7 +11,7 @@ def test_a_windows_program_runs_and_its_exit_status_comes_back(wine: Wine) -> No
     assert done.returncode == 7
 
 
-def test_the_registry_keeps_what_was_set_and_a_fresh_windows_has_it_not(wine: Wine) -> None:
+def test_the_registry_keeps_what_was_set_and_a_fresh_windows_lacks_it(wine: Wine) -> None:
     wine.set_registry(KEY, "", "C:\\some where")
     wine.set_registry(KEY, "Name", "C:\\other")
     assert "C:\\some where" in wine.run(["reg", "query", KEY, "/ve"]).stdout

@@ -32,7 +32,7 @@ def test_when_the_client_dies_the_task_dies_too(jobs: Jobs) -> None:
 
 
 @pytest.mark.fault("the client's process is gone")
-def test_without_a_client_pid_thirty_seconds_without_heartbeat_are_the_end(jobs: Jobs) -> None:
+def test_without_a_client_pid_thirty_seconds_without_heartbeat_end_the_task(jobs: Jobs) -> None:
     job = jobs(COUNT, fields={"client_pid": 0})
     job.start(
         boot="import sys\nsys.path[0]=sys.argv.pop(1)\nfrom pymw_worker.boinc import client\n"

@@ -43,14 +43,14 @@ def look(jobs: Jobs, **options: Any) -> dict[str, Any]:
     return found
 
 
-def test_the_volunteer_s_password_is_nowhere_that_the_task_is_given(jobs: Jobs) -> None:
+def test_the_volunteer_s_password_is_in_nothing_that_the_task_gets(jobs: Jobs) -> None:
     facts = look(jobs, fields=SECRETS)
     assert "VERY_SECRET" not in repr(facts)
     assert "<authenticator>***********</authenticator>" in facts["init_data"]
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs resource limits")
-def test_no_core_files_no_files_for_others_and_none_larger_than_the_job_may(jobs: Jobs) -> None:
+def test_no_core_files_and_no_public_or_oversized_files_are_written(jobs: Jobs) -> None:
     facts = look(jobs, fields=SECRETS)
     assert facts["core"] == (0, 0)
     assert facts["mode"] == (0o660 if sys.platform == "darwin" else 0o600)

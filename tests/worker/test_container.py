@@ -97,7 +97,7 @@ def test_a_bomb_takes_no_more_memory_than_it_declares() -> None:
         tracemalloc.stop()
 
 
-def test_a_manifest_without_end_is_not_read_on_and_on(tmp_path: Path) -> None:
+def test_a_manifest_without_end_is_read_only_up_to_a_limit(tmp_path: Path) -> None:
     path = tmp_path / "endless"
     path.write_bytes(b"PYMW 1 log\n" + b"x" * (2 * manifest.MAX_HEAD))
     with pytest.raises(FormatError, match="longer than"):
@@ -106,7 +106,7 @@ def test_a_manifest_without_end_is_not_read_on_and_on(tmp_path: Path) -> None:
         container.pack("log", {"a": "x" * manifest.MAX_HEAD}, {})
 
 
-def test_a_bundle_may_have_more_files_than_anybody_brings(tmp_path: Path) -> None:
+def test_a_bundle_may_have_very_many_files(tmp_path: Path) -> None:
     modules = {f"package/module_of_some_name_{number}.py": b"" for number in range(20_000)}
     packed = bundle.pack(bundle.PICKLE, "f", "3.11", b"", modules)
     (tmp_path / "bundle").write_bytes(packed)
@@ -115,7 +115,7 @@ def test_a_bundle_may_have_more_files_than_anybody_brings(tmp_path: Path) -> Non
     assert len(container.read(tmp_path / "bundle", bundle.KIND).members) == 20_001
 
 
-def test_too_many_files_are_said_to_be_too_many(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_too_many_files_are_refused_with_a_clear_message(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(manifest, "max_head", lambda kind: 10_000)
     with pytest.raises(FormatError, match="the list of its 201 files"):
         bundle.pack(bundle.PICKLE, "f", "3.11", b"", {f"m{number}.py": b"" for number in range(200)})

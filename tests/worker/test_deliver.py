@@ -13,7 +13,7 @@ from pymw_worker import durable
 from tests.worker.job import BOOT, RETURN, Jobs
 
 
-def test_success_is_result_then_log_then_last_report_then_finish_file(jobs: Jobs) -> None:
+def test_success_writes_result_log_last_report_and_finish_file_in_order(jobs: Jobs) -> None:
     job = jobs(RETURN, 7, "x")
     assert job.run() == 0
     assert job.value() == (7, "x")
@@ -25,7 +25,7 @@ def test_success_is_result_then_log_then_last_report_then_finish_file(jobs: Jobs
     assert times == sorted(times)
 
 
-def test_an_exception_is_a_result_like_another(jobs: Jobs) -> None:
+def test_an_exception_is_a_result_like_any_other(jobs: Jobs) -> None:
     job = jobs("def task():\n    raise KeyError('mine')\n")
     assert job.run() == 0
     assert job.succeeded()

@@ -56,7 +56,7 @@ def exists(fd):
 
 
 @pytest.mark.parametrize("version", ["2.7", "3.6", "3.11", "3.13"])
-def test_a_forked_task_sees_what_one_by_itself_sees(
+def test_a_forked_task_sees_what_one_in_a_new_process_sees(
     serve: Serve, jobs: Jobs, find_python: Callable[[str], Path], version: str
 ) -> None:
     python = str(find_python(version))

@@ -87,14 +87,14 @@ def test_a_task_that_leaves_a_hundred_grandchildren_leaves_none(jobs: Jobs) -> N
 
 @pytest.mark.fault("closes all file descriptors")
 @pytest.mark.parametrize("end", ["return 3", "os._exit(3)", "raise ValueError('mine')"])
-def test_a_task_that_closes_every_file_ends_as_it_ends(jobs: Jobs, end: str) -> None:
+def test_a_task_that_closes_every_file_keeps_its_outcome(jobs: Jobs, end: str) -> None:
     job = jobs(f"import os\ndef task():\n    os.closerange(0, 4096)\n    {end}\n")
     expected = {"return 3": (0, "value"), "os._exit(3)": (195, "died")}.get(end, (0, "exception"))
     assert (job.run(), job.outcome().status) == expected, job.stderr()
 
 
 @pytest.mark.fault("returns what cannot be pickled")
-def test_what_cannot_be_pickled_is_said_and_the_job_is_done(jobs: Jobs) -> None:
+def test_what_cannot_be_pickled_is_reported_and_the_job_is_done(jobs: Jobs) -> None:
     for value in ("lambda: 0", "open(__import__('os').devnull)", "(n for n in [1])", "Odd()"):
         job = jobs(
             "class Odd(object):\n    def __reduce__(self): raise KeyError('no')\n"
@@ -114,7 +114,7 @@ def test_a_result_of_a_hundred_megabytes_is_not_sent(jobs: Jobs) -> None:
 
 
 @pytest.mark.fault("is killed for memory")
-def test_a_task_that_takes_all_the_memory_it_may_have_is_told_apart(jobs: Jobs) -> None:
+def test_a_task_that_takes_all_its_memory_is_reported_as_out_of_memory(jobs: Jobs) -> None:
     source = (
         "import resource\ndef task():\n"
         "    resource.setrlimit(resource.RLIMIT_AS, (300000000, 300000000))\n"

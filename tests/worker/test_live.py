@@ -99,7 +99,7 @@ def test_a_program_that_did_not_ask_hears_nothing(jobs: Jobs) -> None:
     assert job.log().reports == b""
 
 
-def test_all_tasks_of_a_computer_speak_at_the_same_moment(
+def test_all_tasks_of_a_computer_send_messages_at_the_same_moment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "pymw_arguments"

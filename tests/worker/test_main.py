@@ -54,7 +54,7 @@ def test_under_a_client_sigterm_ends_it_so_that_the_client_counts_no_failure(job
 
 
 @pytest.mark.forks_too
-def test_a_worker_whose_parent_ignores_its_children_s_ends_sees_its_task_s(jobs: Jobs) -> None:
+def test_a_worker_whose_parent_ignores_sigchld_sees_its_task_end(jobs: Jobs) -> None:
     job = jobs(RETURN, 1)
     before = signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # as some wrappers and cron do
     try:
@@ -180,7 +180,7 @@ def test_the_tasks_environment_is_clean_and_its_temporary_files_are_in_the_slot(
     assert job.value()[2] == seed, "replicas must hash alike"
 
 
-def test_a_task_has_an_empty_home_and_cache_folder_of_its_own(
+def test_a_task_has_an_empty_home_and_cache_folder_to_itself(
     jobs: Jobs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOME", "/nonexistent")
@@ -226,7 +226,7 @@ def task():
 
 
 @pytest.mark.forks_too
-def test_neither_language_nor_place_of_a_computer_changes_a_task(
+def test_neither_locale_nor_time_zone_of_a_computer_changes_a_task(
     jobs: Jobs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("LC_ALL", "C")

@@ -80,14 +80,16 @@ def ask(jobs: Jobs, neighbour: Neighbour, network: bool = False, archive: Path |
 
 @pytest.mark.fault("connects to others without network=True")
 @pytest.mark.parametrize("kind", ["tcp", "udp", "abstract", "datagrams"])
-def test_a_task_reaches_nobody(jobs: Jobs, neighbours: dict[str, Neighbour], kind: str) -> None:
+def test_a_task_reaches_no_other_socket(jobs: Jobs, neighbours: dict[str, Neighbour], kind: str) -> None:
     found = ask(jobs, neighbours[kind]).outcome()
     assert found.status == "exception"
     assert not neighbours[kind].heard()
 
 
 @pytest.mark.only_if(landlock.version() < 9, reason="newer kernels forbid them")
-def test_older_kernels_let_it_reach_sockets_in_folders(jobs: Jobs, neighbours: dict[str, Neighbour]) -> None:
+def test_older_kernels_let_it_reach_sockets_in_the_file_system(
+    jobs: Jobs, neighbours: dict[str, Neighbour]
+) -> None:
     """docs/security.md states this limit. If the test fails, a new kernel has lifted it."""
     assert ask(jobs, neighbours["path"]).outcome().status == "value"
 

@@ -135,7 +135,7 @@ def test_what_is_missing_everywhere_is_the_program_s_exception(jobs: Jobs, call:
     assert job.run() == 0 and job.outcome().type == "FileNotFoundError"
 
 
-def test_a_missing_package_is_found_behind_a_library_s_own_words(jobs: Jobs) -> None:
+def test_a_missing_package_is_found_behind_a_library_s_own_error(jobs: Jobs) -> None:
     job = jobs(HANDLED % ("import no_such_module", "raise ImportError('install it') from error"))
     assert job.run() == 206 and "no_such_module" in job.outcome().message
 

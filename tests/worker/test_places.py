@@ -75,7 +75,7 @@ def test_a_folder_of_any_name(tmp_path: Path, name: str) -> None:
 
 
 @pytest.mark.fault("PYTHONHOME set by the volunteer", "PYTHONPATH set by the volunteer")
-def test_python_s_variables_of_the_volunteer_reach_neither_worker_nor_task(
+def test_the_volunteer_s_python_variables_reach_neither_worker_nor_task(
     jobs: Jobs, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (tmp_path / "json.py").write_text("raise SystemExit(99)\n")

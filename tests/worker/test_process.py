@@ -161,7 +161,7 @@ def test_a_task_that_ignores_sigterm_and_its_children_are_gone_within_the_grace(
     assert job.wait(20) == 0
 
 
-def test_nobody_is_left() -> None:
+def test_the_check_for_leftover_processes_finds_one() -> None:
     """The fixture checks each job; this checks the check."""
     with subprocess.Popen([sys.executable, "-c", "input()", "/a/slot"], stdin=subprocess.PIPE) as process:
         assert alive(process.pid)

@@ -35,7 +35,7 @@ def attempt(jobs: Jobs, path: object, mode: str) -> str:
 
 
 @pytest.mark.parametrize("path", ["/etc/shadow", "/etc/hostname", "/dev/kmsg", "/proc/1/environ"])
-def test_a_task_reads_nothing_of_the_volunteer_s(jobs: Jobs, path: str) -> None:
+def test_a_task_reads_none_of_the_volunteer_s_files(jobs: Jobs, path: str) -> None:
     assert attempt(jobs, path, "r") == "EACCES"
 
 
@@ -59,7 +59,7 @@ def test_a_task_writes_in_its_slot(jobs: Jobs, path: str) -> None:
     Path("/dev/shm/pymw-test").unlink(missing_ok=True)
 
 
-def test_the_log_says_what_the_task_was_in(jobs: Jobs) -> None:
+def test_the_log_describes_the_sandbox(jobs: Jobs) -> None:
     inside, outside = jobs(RETURN), jobs(RETURN, client=False)
     assert [inside.run(), outside.run()] == [0, 0]
     assert inside.log().facts["sandbox"] == f"landlock {landlock.version()}, seccomp, no network"
@@ -97,7 +97,7 @@ def task(victim):
 """
 
 
-def test_what_tasks_do_still_works_and_others_are_out_of_reach(jobs: Jobs) -> None:
+def test_ordinary_operations_work_and_other_processes_are_out_of_reach(jobs: Jobs) -> None:
     victim = subprocess.Popen(["sleep", "60"])
     try:
         job = jobs(WORK, victim.pid)

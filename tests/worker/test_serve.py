@@ -197,14 +197,14 @@ def test_escaped_words_come_back_the_same() -> None:
 @pytest.mark.parametrize(
     "line", ["walk", "run", "run /x --no-such", "run /x stray", "run %zz", "", "cancel it"]
 )
-def test_what_is_not_understood_is_one_sentence_and_status_2(serve: Serve, line: str) -> None:
+def test_an_invalid_request_gives_one_sentence_and_status_2(serve: Serve, line: str) -> None:
     service = serve()
     service.say(line)
     assert service.process.wait(20) == 2
     assert len(service.stderr().splitlines()) == 1, service.stderr()
 
 
-def test_a_second_run_while_one_runs_is_not_understood(serve: Serve) -> None:
+def test_a_second_run_while_one_runs_is_an_invalid_request(serve: Serve) -> None:
     service = serve()
     victims = pids(service.submit(STUBBORN), 4)
     service.submit(RETURN)

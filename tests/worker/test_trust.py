@@ -148,7 +148,7 @@ def test_a_signature_of_another_kind_or_version_is_refused(jobs: Jobs) -> None:
     assert "format version 0" in refused(job, kind="")
 
 
-def test_keys_of_the_server_s_do_not_count(jobs: Jobs) -> None:
+def test_keys_from_the_server_do_not_count(jobs: Jobs) -> None:
     """The job's command line comes after the launcher's options."""
     for more in (
         ("--trust", OTHER.public.hex()),
@@ -181,7 +181,7 @@ def test_data_files_cannot_be_code(jobs: Jobs, name: str) -> None:
     assert "could be taken for code" in refused(job, *TRUST, *TASK, "--data", f"{name}=input")
 
 
-def test_data_files_replace_nothing_and_are_no_folders(jobs: Jobs) -> None:
+def test_data_files_replace_nothing_and_cannot_be_folders(jobs: Jobs) -> None:
     job = jobs(SOURCE, client=False)
     files = {"table.csv": b"signed", "caf\N{LATIN SMALL LETTER E WITH ACUTE}.csv": b"signed"}
     code = bundle.pack("source", "task", "2.5-", SOURCE.encode(), files=files)
@@ -293,7 +293,7 @@ def test_a_state_that_the_server_brings_does_not_lead_to_its_files(jobs: Jobs) -
     assert not Path(checkpoint).exists()
 
 
-def test_ours_and_openssl_s_verdict_are_the_same() -> None:
+def test_our_verification_agrees_with_openssl() -> None:
     for number in range(200):
         key = Ed25519PrivateKey.from_private_bytes(number.to_bytes(32, "big"))
         public, message = key.public_key().public_bytes_raw(), os.urandom(number)

@@ -141,7 +141,7 @@ def test_an_installed_module_that_cannot_be_imported_is_the_computer_s_fault(
 
 @pytest.mark.fault("a disk that refuses what the task writes")
 @pytest.mark.parametrize("code", ["EROFS", "ENOSPC", "EIO"])
-def test_a_disk_that_refuses_is_no_result(jobs: Jobs, code: str) -> None:
+def test_a_disk_error_does_not_count_as_a_result(jobs: Jobs, code: str) -> None:
     source = f"import errno\ndef task():\n    raise OSError(errno.{code}, 'refused', '/tmp/a')\n"
     error = error_after(jobs(source))
     assert type(error) is errors.LoadError and "refused: '/tmp/a'" in str(error)
@@ -165,7 +165,7 @@ def test_what_the_program_itself_raises_is_a_result(jobs: Jobs, source: str) -> 
     assert job.outcome().status == "exception"
 
 
-def test_a_task_that_died_in_each_python_has_died() -> None:
+def test_a_task_that_died_in_each_python_raises_worker_died() -> None:
     said = "2026-12-18 13:15:39 (42): pymw launcher: the task's process was killed by signal 4\n"
     assert type(error_of(f"{said}pymw unloadable: died\n")) is errors.WorkerDied
 

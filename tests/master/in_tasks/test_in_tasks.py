@@ -39,7 +39,9 @@ def run(folder: Path, program: str, *words: str, cwd: Path | None = None, more: 
 
 @pytest.mark.parametrize("interface", INTERFACES)
 @pytest.mark.parametrize("program", ["own_names.py", "edited_modules.py", "missing_modules.py"])
-def test_a_program_finds_itself_in_its_tasks(tmp_path: Path, program: str, interface: str) -> None:
+def test_a_program_finds_its_own_definitions_in_its_tasks(
+    tmp_path: Path, program: str, interface: str
+) -> None:
     run(tmp_path, program, interface)
 
 
@@ -61,7 +63,7 @@ def test_what_a_program_registers_in_libraries_is_there_and_nothing_else_runs_ag
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
-def test_each_process_opens_the_program_s_databases_and_has_locks_of_its_own(
+def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
     tmp_path: Path, interface: str
 ) -> None:
     run(tmp_path, "handles.py", interface)
@@ -100,7 +102,7 @@ def test_written_or_ambiguous_handles_are_not_reopened(tmp_path: Path, statement
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
-def test_a_module_that_imports_pymw_finds_itself_as_well(tmp_path: Path, interface: str) -> None:
+def test_a_module_that_imports_pymw_finds_its_definitions_as_well(tmp_path: Path, interface: str) -> None:
     (tmp_path / "study").mkdir()
     (tmp_path / "study" / "__init__.py").touch()
     shutil.copy(HERE / "own_names.py", tmp_path / "study")

@@ -154,7 +154,7 @@ class Transport(HardEnds, LongTasks, Files):
 
     @pytest.mark.parametrize("kind", [SystemExit, KeyboardInterrupt])
     @pytest.mark.needs("trusts")
-    def test_exits_that_the_function_raises_are_exceptions_of_it(
+    def test_exits_that_the_function_raises_come_back_as_exceptions(
         self, master: pymw.Master, kind: type[BaseException]
     ) -> None:
         assert type(master.submit(raise_it, kind).exception(SOON)) is kind
@@ -230,7 +230,7 @@ class Transport(HardEnds, LongTasks, Files):
     # What comes along.
 
     @pytest.mark.needs("takes_files", "own_processes")
-    def test_data_files_lie_in_the_current_folder(self, master: pymw.Master, tmp_path: Path) -> None:
+    def test_data_files_are_in_the_current_folder(self, master: pymw.Master, tmp_path: Path) -> None:
         (tmp_path / "table.txt").write_text("7")
         with_file = master.options(files={"data/table.txt": tmp_path / "table.txt"})
         futures = [with_file.submit(read_and_spoil, "data/table.txt") for _ in range(6)]
@@ -254,7 +254,7 @@ class Transport(HardEnds, LongTasks, Files):
 
     @pytest.mark.needs("takes_files", "own_processes")
     @pytest.mark.sample
-    def test_modules_of_one_s_own_are_sent(self, master: pymw.Master, tmp_path: Path) -> None:
+    def test_the_user_s_own_modules_are_sent(self, master: pymw.Master, tmp_path: Path) -> None:
         (tmp_path / "pymw_test_helper.py").write_text("def twice(x):\n    return 2 * x\n")
         with_module = master.options(modules=[tmp_path / "pymw_test_helper.py"])
         assert with_module.submit(use_helper, 4).result(SOON) == 8

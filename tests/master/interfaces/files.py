@@ -121,7 +121,7 @@ class Files:
         assert [path.name for path in future.files["second.csv"].parent.iterdir()] == ["second.csv"]
 
     @pytest.mark.needs("takes_files", "own_processes")
-    def test_a_file_that_nobody_has_asked_for_is_named_once(self, master, tmp_path, monkeypatch, caplog):
+    def test_a_file_that_was_not_asked_for_is_named_once(self, master, tmp_path, monkeypatch, caplog):
         name = f"pymw_unsaid_{os.getpid()}.txt"
         try:
             with caplog.at_level(logging.WARNING, "pymw"):
@@ -133,7 +133,7 @@ class Files:
         assert len(said) == 1 and "leave_unsaid" in said[0] and "outputs=['*.txt'], in_place=True" in said[0]
 
     @pytest.mark.needs("takes_files", "own_processes", "survives_death")
-    def test_nothing_is_said_of_the_files_of_a_dead_task(self, master, caplog):
+    def test_the_files_of_a_dead_task_cause_no_warning(self, master, caplog):
         with caplog.at_level(logging.WARNING, "pymw"):
             future = master.options(outputs="*.csv").submit(leave_and_die, "half.csv")
             assert isinstance(future.exception(SOON), errors.WorkerDied)

@@ -56,7 +56,7 @@ class HardEnds:
         [("exit", "exit status 3"), ("SIGKILL", "SIGKILL"), ("SIGSEGV", "SIGSEGV"), ("SIGABRT", "SIGABRT")],
     )
     @pytest.mark.needs("survives_death")
-    def test_a_task_that_kills_its_process_fails_alone(
+    def test_a_task_that_kills_its_process_fails_no_other(
         self, master: pymw.Master, way: str, word: str
     ) -> None:
         before = [master.submit(same, number) for number in range(self.many // 3)]
@@ -79,7 +79,7 @@ class HardEnds:
 
     @pytest.mark.needs("survives_death", "own_streams")
     @pytest.mark.sample
-    def test_the_last_words_of_a_task_that_died_are_kept(self, master: pymw.Master) -> None:
+    def test_the_last_output_of_a_task_that_died_is_kept(self, master: pymw.Master) -> None:
         future = master.submit(die, "exit")
         future.exception(SOON)
         assert "last words" in future.stderr

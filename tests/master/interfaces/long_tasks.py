@@ -63,7 +63,7 @@ class LongTasks:
 
     @pytest.mark.needs("hears")
     @pytest.mark.sample
-    def test_a_running_task_is_heard(self, master: pymw.Master, tmp_path: Path) -> None:
+    def test_a_running_task_s_messages_arrive(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
         expected = [State(0, 0.0), {"step": 0}, State(1, 0.5), {"step": 1}]
         eventually(lambda: future.reports == expected)
@@ -85,7 +85,7 @@ class LongTasks:
             ]
             assert future.reports[-1] == "the last one"
 
-    def test_a_task_that_raises_has_reported(self, master: pymw.Master) -> None:
+    def test_a_task_that_raises_keeps_its_reports(self, master: pymw.Master) -> None:
         future = master.submit(report_and_fail)
         assert isinstance(future.exception(SOON), ValueError)
         assert future.reports == [1]

@@ -108,7 +108,7 @@ def shared():
 class Returned:
     """A part of Conformance."""
 
-    def test_exceptions_with_constructors_of_their_own_come_back(self, master):
+    def test_exceptions_with_custom_constructors_come_back(self, master):
         future = master.submit(fail_coded, 7)
         with pytest.raises(Coded, match="7 at there") as caught:
             future.result(SOON)
@@ -120,7 +120,7 @@ class Returned:
         assert isinstance(master.submit(fail_frozen).exception(SOON), Frozen)
 
     @pytest.mark.parametrize("chunksize", [None, 2])
-    def test_map_raises_them_too_in_their_place(self, master, chunksize):
+    def test_map_raises_such_exceptions_at_their_position(self, master, chunksize):
         values = master.map(fail_if_3, range(6), timeout=SOON, chunksize=chunksize)
         assert [next(values) for _ in range(3)] == [0, 1, 2]
         with pytest.raises(Coded, match="3 at map") as caught:
@@ -133,7 +133,7 @@ class Returned:
         error = master.submit(fail_in_a_group).exception(SOON)
         assert [type(each) for each in error.exceptions] == [ValueError, Coded]
 
-    def test_the_time_out_of_a_task_is_not_that_of_waiting_for_it(self, master):
+    def test_a_task_s_timeout_error_differs_from_that_of_waiting_for_it(self, master):
         with pytest.raises(TimeoutError, match="the task's own") as caught:
             master.submit(time_out).result(SOON)
         assert not isinstance(caught.value, pymw.NotFinished)
@@ -149,7 +149,7 @@ class Returned:
         assert 0 <= float(future.log["elapsed"]) < SOON
 
     @pytest.mark.needs("own_processes")
-    def test_what_cannot_be_written_concerns_no_other(self, master):
+    def test_a_value_that_cannot_be_written_fails_no_other_task(self, master):
         futures = [master.submit(odd_if_7, number) for number in range(20)]
         assert isinstance(futures[7].exception(SOON), errors.ValueLost)
         assert type(futures[8].exception(SOON)) in (Stubborn, errors.TaskError)
@@ -157,7 +157,7 @@ class Returned:
 
     @pytest.mark.parametrize("kind", [SystemExit, KeyboardInterrupt, RecursionError])
     @pytest.mark.needs("own_processes")
-    def test_a_value_that_cannot_be_read_concerns_no_other(self, master, kind):
+    def test_a_value_that_cannot_be_read_fails_no_other_task(self, master, kind):
         futures = [master.submit(exits_if_7, number, kind) for number in range(20)]
         error = futures[7].exception(SOON)
         assert isinstance(error, errors.ResultLost | errors.UntrustedResult)

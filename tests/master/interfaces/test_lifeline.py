@@ -10,7 +10,7 @@ import pytest
 from pymw.interfaces.pool import lifeline
 
 
-def test_they_work_in_a_folder_whose_path_is_too_long_for_a_socket(
+def test_lifelines_work_in_a_folder_whose_path_is_too_long_for_a_socket(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = tmp_path / ("a" * 100)

@@ -19,12 +19,12 @@ def own_arguments() -> bytes:
 
 
 @pytest.mark.parametrize("network", [False, True])
-def test_with_generic(network: bool) -> None:
+def test_the_network_option_reaches_generic_tasks(network: bool) -> None:
     with pymw.Master("generic", network=network) as master:
         assert (b"\nnetwork: yes\n" in master.submit(own_arguments).result(60)) == network
 
 
-def test_with_boinc(tmp_path: Path) -> None:
+def test_the_network_option_reaches_boinc_jobs(tmp_path: Path) -> None:
     url = "http://127.0.0.1:8080/pymw/"
     with Project.create(tmp_path / "lab", name="Lab", url=url, unsigned=True) as lab:
 

@@ -149,7 +149,7 @@ def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.Mo
         assert master.status()["finished"] == 1000
 
 
-def test_results_that_are_compared_have_all_calls() -> None:
+def test_jobs_whose_results_are_compared_never_end_early() -> None:
     interface = FakeVolunteer()
     interface.compares_results = lambda: True  # type: ignore[method-assign]
     with pymw.Master(interface) as master:
@@ -191,7 +191,7 @@ def test_few_calls_are_shared_out() -> None:
     assert len(interface.sizes) < 100
 
 
-def test_a_call_that_raises_fails_alone() -> None:
+def test_a_call_that_raises_fails_no_other() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(fail_at_tens, range(1000))
@@ -220,7 +220,7 @@ def test_values_that_are_too_large_together_come_in_several_jobs() -> None:
         assert master.status()["finished"] == 600
 
 
-def test_tasks_that_are_submitted_alone_are_jobs_of_their_own() -> None:
+def test_tasks_from_submit_get_separate_jobs() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         for _ in range(50):
@@ -336,7 +336,7 @@ def test_a_function_that_compares_results_gets_the_values_of_each_call() -> None
     assert agree(([1.0], None, 0.0), ([1.01], None, 0.0)), "a chunk that was asked for"
 
 
-def test_sizes_follow_what_they_learn() -> None:
+def test_job_sizes_follow_run_times_and_failures() -> None:
     sizes = Sizes()
     assert sizes.next(600, 0, 10**6, 2) == 1
     sizes.note(1, 1.0, 10)

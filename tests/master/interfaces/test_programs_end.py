@@ -124,7 +124,7 @@ m.shutdown(wait=False)
 
 
 @pytest.mark.parametrize("end", ["sys.exit(0)", "raise ValueError('in the fork')", "os._exit(0)"])
-def test_a_fork_of_the_program_leaves_its_master_alone(tmp_path, end):
+def test_a_fork_of_the_program_leaves_its_master_running(tmp_path, end):
     source = f"""
 with pymw.Master() as m:
     f = m.submit(lambda: time.sleep(1) or 7)

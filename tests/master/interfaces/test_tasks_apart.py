@@ -104,7 +104,7 @@ CHANGES = [value for name, value in list(globals().items()) if name.startswith("
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_what_a_task_changes_is_put_back(narrow, change):
+def test_what_a_task_changes_is_restored(narrow, change):
     before, pid = narrow.submit(look).result(SOON), narrow.submit(os.getpid).result(SOON)
     first = narrow.submit(change)
     futures = [narrow.submit(look) for _ in range(3)]
@@ -115,7 +115,7 @@ def test_what_a_task_changes_is_put_back(narrow, change):
     assert narrow.submit(os.getpid).result(SOON) == pid
 
 
-def test_other_libraries_executors_have_their_processes_back_as_they_were():
+def test_processes_of_other_libraries_executors_are_restored():
     with ProcessPoolExecutor(1) as executor, pymw.Master(executor) as master:
         before = master.submit(look).result(SOON)
         for change in CHANGES:
@@ -125,7 +125,7 @@ def test_other_libraries_executors_have_their_processes_back_as_they_were():
         assert master.submit(look).result(SOON)[0] == Path("/")
 
 
-def test_a_fresh_task_has_a_process_of_its_own(narrow):
+def test_a_fresh_task_has_a_new_process(narrow):
     shared = narrow.submit(os.getpid).result(SOON)
     fresh = narrow.options(fresh=True)
     futures = [fresh.submit(os.getpid) for _ in range(3)] + [narrow.submit(os.getpid) for _ in range(3)]
@@ -161,7 +161,7 @@ def test_hashes_and_sets_are_alike_in_all_workers():
 
 
 @pytest.mark.parametrize("last", [256, 1 << 16])
-def test_a_task_that_closes_all_descriptors_is_to_blame_alone(narrow, last):
+def test_a_task_that_closes_all_descriptors_fails_no_other(narrow, last):
     def close():
         used = max(int(path.name) for path in Path("/proc/self/fd").iterdir())  # here they have other numbers
         os.closerange(3, max(last, used + 1))
@@ -176,7 +176,7 @@ def test_a_task_that_closes_all_descriptors_is_to_blame_alone(narrow, last):
     assert [future.result(SOON) for future in before + after] == [*range(50)] * 2
 
 
-def test_nothing_of_ours_is_written_to_a_task_s_files(narrow, tmp_path):
+def test_the_pool_writes_nothing_to_a_task_s_files(narrow, tmp_path):
     def close():
         os.closerange(3, 256)
         for _ in range(20):
@@ -219,7 +219,7 @@ def test_values_before_a_long_task_do_not_wait_for_it(narrow, tmp_path):
     assert futures[20].result(SOON) == 20
 
 
-def test_no_thread_of_ours_runs_beside_a_task(narrow):
+def test_the_pool_runs_no_thread_beside_a_task(narrow):
     def threads():
         import threading
 

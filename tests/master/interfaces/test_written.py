@@ -63,11 +63,11 @@ def leave_there(folder):
     Path("c").write_text("x")
 
 
-def test_open_is_as_it_was(narrow, tmp_path):
+def test_tasks_get_the_unchanged_builtin_open(narrow, tmp_path):
     assert narrow.submit(use_open, tmp_path).result(SOON) is open
 
 
-def test_tracebacks_show_the_program_alone(narrow):
+def test_tracebacks_show_only_the_program(narrow):
     future = narrow.submit(open_nothing)
     assert isinstance(future.exception(SOON), ValueError)
     assert 'open("not there")' in future.traceback and "__call__" not in future.traceback

@@ -108,7 +108,7 @@ def test_exception_stdout_and_traceback_come_through_the_files(make_master: Make
     assert task._stdout == "printed\n"
 
 
-def test_the_program_runs_alone_under_another_python(make_master: Make, find_python: Any) -> None:
+def test_the_program_runs_standalone_under_another_python(make_master: Make, find_python: Any) -> None:
     master = make_master(Local(str(find_python("3.8"))))
     task = master.submit_task(null_worker, ([1, 2],), modules=("math",))
     assert master.get_result(task) == (task, [1, 2])

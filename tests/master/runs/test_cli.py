@@ -166,7 +166,7 @@ def test_export_into_a_pipe_that_closes_is_quiet(runs: Path) -> None:
         ([], "the following arguments are required: COMMAND"),
     ],
 )
-def test_errors_are_one_sentence(runs: Path, arguments: list[str], words: str) -> None:
+def test_errors_are_reported_in_one_sentence(runs: Path, arguments: list[str], words: str) -> None:
     done = pymw(*arguments, cwd=runs)
     assert done.returncode == 2
     assert done.stdout == ""

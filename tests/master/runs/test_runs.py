@@ -148,7 +148,7 @@ def test_many_tasks_with_failures_and_retries_have_one_result_each(master: MakeM
         assert connection.execute("SELECT COUNT(*) FROM endings").fetchone() == (count,)
 
 
-def test_map_keeps_each_value_by_itself(master: MakeMaster) -> None:
+def test_map_keeps_each_value_separately(master: MakeMaster) -> None:
     interface = Threads()
     interface.chunk_width = 4
     with master(interface) as each:

@@ -52,7 +52,7 @@ def test_a_key_is_made_shown_and_listed(own_folder: Path, capsys: pytest.Capture
         assert stat.S_IMODE(own_folder.stat().st_mode) & 0o077 == 0
 
 
-def test_a_key_is_never_written_over(tmp_path: Path) -> None:
+def test_a_key_is_never_overwritten(tmp_path: Path) -> None:
     path = tmp_path / "deep" / "my.pem"
     assert command("create", "--file", str(path)) == 0
     before = path.read_bytes()
@@ -82,7 +82,7 @@ def test_a_key_that_others_can_read_is_refused(tmp_path: Path) -> None:
         task_keys.load(path)
 
 
-def test_what_is_no_key_is_one_sentence(tmp_path: Path) -> None:
+def test_an_invalid_key_is_refused_in_one_sentence(tmp_path: Path) -> None:
     with pytest.raises(KeyFileError, match="pymw keys create"):
         task_keys.load()
     path = tmp_path / "my.pem"
@@ -95,7 +95,7 @@ def test_what_is_no_key_is_one_sentence(tmp_path: Path) -> None:
         task_keys.read_public(path)
 
 
-def test_bundles_and_arguments_are_signed_without_a_change_of_what_they_say(tmp_path: Path) -> None:
+def test_bundles_and_arguments_are_signed_without_changing_their_contents(tmp_path: Path) -> None:
     task_keys.create(tmp_path / "my.pem")
     key: TaskKey = task_keys.load(tmp_path / "my.pem")
     code = code_bundle.pickled(add)

@@ -54,7 +54,7 @@ def test_many_values(kind: str) -> None:
     assert read(pickle.dumps(made, 4)) == made
 
 
-def test_many_things_that_cannot_be_keys() -> None:
+def test_many_unhashable_values() -> None:
     read = untrusted_reader(ALLOW)
     for made in (
         [{"n": n, "x": [n, 0.5]} for n in range(MANY)],

@@ -143,7 +143,7 @@ def test_a_spline_cannot_hide_missing_coefficients_behind_its_axis():
         read_untrusted(with_state(interpolate.make_interp_spline(X, np.array([X, X]).T), turn))
 
 
-def test_places_beyond_an_array_are_refused():
+def test_indices_beyond_an_array_are_refused():
     def beyond(made):
         made.indices[0] = 1 << 30
 
@@ -359,7 +359,7 @@ class TestDocumentation:
 
     @pytest.mark.timeout(3000)
     @pytest.mark.parametrize("library", ["numpy", "pandas", "scipy"])
-    def test_none_differs_and_few_are_refused(self, library, held):
+    def test_no_library_value_differs_and_few_are_refused(self, library, held):
         command = [sys.executable, str(ROOT / "benchmarks" / "library_values.py"), library]
         done = subprocess.run(command, capture_output=True, text=True, timeout=2900, check=True)
         row = re.search(rf"\| {library} \| (.*) \|", done.stdout)[1]

@@ -123,7 +123,7 @@ def test_each_byte_of_an_array_comes_from_its_pickle_or_is_zero() -> None:
         assert read_untrusted(values.dumps(np.zeros(shape))).shape == shape
 
 
-def test_honest_structures_come_back() -> None:
+def test_valid_structures_come_back() -> None:
     kinds = [
         [("a", "f8"), ("b", [("c", "i4", (2, 3)), ("d", "U3")])],
         [(("a title", "n"), "M8[25s]"), ("x", "?")],

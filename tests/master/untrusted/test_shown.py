@@ -57,7 +57,7 @@ def test_nothing_is_imported_opened_or_endless(python: str, tmp_path: Path) -> N
     assert (done.returncode, done.stdout) == (0, ""), done.stderr[-2000:]
 
 
-def test_an_honest_exception_keeps_what_it_says() -> None:
+def test_an_ordinary_exception_keeps_its_message() -> None:
     for source, kind in (("1 +* 2\n", SyntaxError), ("\tx\n  y\n", IndentationError)):
         with pytest.raises(kind) as caught:
             compile(source, "model.py", "exec")
@@ -81,7 +81,7 @@ class Rows(Exception):
         return f"{len(self.rows)} wrong rows"
 
 
-def test_honest_exceptions_may_hold_large_values() -> None:
+def test_ordinary_exceptions_may_hold_large_values() -> None:
     rows: list[object] = [(each % 100, 1) for each in range(100_000)]
     assert read_untrusted(worker_values.dumps(Rows(rows))).rows == rows
     rows.append(rows)

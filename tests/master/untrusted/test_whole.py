@@ -59,7 +59,7 @@ def described(monkeypatch):
 
 
 @pytest.mark.parametrize("cls", [Gauge, Dial])
-def test_a_part_that_a_description_ignores_passes_only_as_a_new_object_has_it(cls, described):
+def test_a_part_that_a_description_ignores_must_have_its_default(cls, described):
     assert read_untrusted(pickle.dumps(cls(3))).level == 3
     with pytest.raises(UntrustedResult, match=rf"{cls.__name__} with the part 1 that PyMW would lose"):
         read_untrusted(pickle.dumps(cls(3, "feet")))
@@ -165,7 +165,7 @@ def test_a_refusal_is_not_damage_though_a_library_has_replaced_its_module(monkey
         (pd.Series([1]), pd.Series([1]).set_flags(allows_duplicate_labels=False), "value._flags.allows_"),
     ],
 )
-def test_the_measure_sees_what_equality_does_not(first, second, where):
+def test_state_comparison_sees_what_equality_does_not(first, second, where):
     assert np.all(first == second)
     assert StateComparison().where(first, second).startswith(where)
     assert StateComparison().where(second, pickle.loads(pickle.dumps(second))) is None
@@ -185,5 +185,5 @@ class Unpicklable:
         raise RuntimeError("as a ring of sympy does")
 
 
-def test_a_part_that_cannot_be_pickled_is_no_difference():
+def test_a_part_that_cannot_be_pickled_is_not_a_difference():
     assert StateComparison().where([Unpicklable()], [Unpicklable()]) is None

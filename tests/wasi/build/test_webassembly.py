@@ -19,7 +19,7 @@ def run(body: str, folder: Path) -> None:
     webassembly.Program(program).run(["program"], {}, "it could not be done")
 
 
-def test_a_program_that_ends_well(tmp_path: Path) -> None:
+def test_a_program_that_succeeds(tmp_path: Path) -> None:
     run("(call $exit (i32.const 0))", tmp_path)
 
 

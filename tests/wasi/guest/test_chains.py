@@ -14,7 +14,7 @@ ROUNDS = 50  # of the program
 CHAINS = 10  # over all platforms
 
 
-def test_a_task_continues_on_one_kind_of_computer_after_the_other(constructs: Constructs) -> None:
+def test_a_task_continues_on_one_platform_after_another(constructs: Constructs) -> None:
     expected, took = constructs.in_one_go(ROUNDS)
     # Those that QEMU emulates are slow, and get more time.
     speeds = {

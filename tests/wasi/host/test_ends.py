@@ -28,7 +28,7 @@ def test_each_failure_has_an_exit_status_and_a_message(
 
 
 @pytest.mark.parametrize("status", [0, 71, 74, 76, 77])
-def test_the_guest_s_own_status_is_told_from_the_host_s(bench: Bench, status: int) -> None:
+def test_the_guest_s_own_status_is_distinguished_from_the_host_s(bench: Bench, status: int) -> None:
     is_one_of_the_host = status in (71, 76, 77)
     assert bench.start(f"exit {status}").end() == (status, [], "")
     assert Path(f"{bench.snapshot}.old", "exit").exists() == is_one_of_the_host

@@ -123,7 +123,7 @@ def test_a_damaged_snapshot_is_refused_and_touches_nothing(bench: Bench, snapsho
     assert bench.files() == files
 
 
-def test_what_is_wrong_with_a_snapshot_is_said(bench: Bench, snapshot: bytes) -> None:
+def test_what_is_wrong_with_a_snapshot_is_reported(bench: Bench, snapshot: bytes) -> None:
     magic, version, reserved, module, library = HEAD.unpack_from(snapshot)
     heads = {
         "was written by a newer program": HEAD.pack(magic, version + 1, reserved, module, library),
@@ -246,7 +246,7 @@ def test_only_the_user_can_read_a_snapshot(bench: Bench) -> None:
         assert path.stat().st_mode & 0o077 == 0
 
 
-def test_a_start_that_lacks_files_for_a_moment_keeps_the_snapshot(bench: Bench) -> None:
+def test_a_start_that_lacks_files_temporarily_keeps_the_snapshot(bench: Bench) -> None:
     bench.stop("open /w/a 1", "write 1 old", "pause", "write 1 new")
     before = bench.snapshot.read_bytes()
     statuses = []

@@ -303,7 +303,7 @@ def test_a_page_joins_a_project_that_was_made_anew(browser: Browser, tmp_path: P
                     anew.server.kill()
 
 
-def test_the_page_fits_a_phone_and_a_desk_by_day_and_night(lab: Lab, browser: Browser) -> None:
+def test_the_page_fits_a_phone_and_a_desktop_in_light_and_dark_mode(lab: Lab, browser: Browser) -> None:
     fits_and_is_readable(browser, f"{lab.project.settings.url}browser/")
     browser.size(360, 640)
     browser.script("document.querySelector('.about p').append(' A long description.'.repeat(100))")

@@ -72,7 +72,7 @@ def in_one_go(
 @pytest.mark.parametrize(
     "version", ["2.7", pytest.param("3.6", marks=SOAK), "{}.{}".format(*sys.version_info[:2])]
 )
-def test_a_task_that_is_ended_again_and_again_ends_as_in_one_go(
+def test_a_task_that_is_ended_again_and_again_gives_the_same_result(
     make_job: MakeJob,
     start: Callable[[Job], None],
     find_python: Callable[[str], Path],
@@ -133,7 +133,7 @@ def short_walk(
 @pytest.mark.parametrize(
     "damage", [pytest.param(name, marks=() if name == "a wrong bit" else SOAK) for name in DAMAGES]
 )
-def test_a_snapshot_that_cannot_be_used_costs_the_work_and_no_more(
+def test_a_snapshot_that_cannot_be_used_only_restarts_the_task(
     make_job: MakeJob, start: Callable[[Job], None], short_walk: tuple[Any, bytes, bytes], damage: str
 ) -> None:
     job = make_job(programs.walk, 100, fields={"checkpoint_period": 0.1})

@@ -59,7 +59,7 @@ USES = [
 
 
 class Absent(check_pickled.PickledCase):
-    def test_a_task_runs_that_uses_nothing_of_it(self):
+    def test_a_task_runs_if_it_does_not_use_the_missing_module(self):
         definitions = [
             definition.replace("f(", "f%d(" % number) for number, (definition, _, _) in enumerate(HARMLESS)
         ]
@@ -74,7 +74,7 @@ class Absent(check_pickled.PickledCase):
         self.assertEqual(found.status, outcome.VALUE, found.message)
         self.assertEqual(value, [1] + [expected for _, _, expected in HARMLESS])
 
-    def test_each_use_of_it_says_what_is_missing(self):
+    def test_each_use_of_a_stand_in_says_what_is_missing(self):
         uses = ", ".join(["lambda x: " + expression for expression in USES])
         source = (
             "class Mine(Figure): pass\nmine = Mine(1)\nfirst = Figure(1)\n"
@@ -90,7 +90,7 @@ class Absent(check_pickled.PickledCase):
         self.assertEqual(found.status, outcome.VALUE, found.message)
         self.assertEqual([use for use, raised in zip(USES, value) if not raised], [])
 
-    def test_a_task_that_needs_it_is_left_to_another_computer(self):
+    def test_a_task_that_needs_the_missing_module_is_left_to_another_computer(self):
         found = self.run_bundle(*self.pickled(LACKING + "def task(): return plots.draw(1)"))[0]
         self.assertEqual((found.status, found.type), (outcome.UNLOADABLE, "module"))
         self.assertTrue("plots.draw" in found.message, found.message)
@@ -118,9 +118,9 @@ class Absent(check_pickled.PickledCase):
         self.assertTrue("# here" in self.traceback(), self.traceback())
 
     if not running.HAS_CLOUDPICKLE:
-        del test_a_task_runs_that_uses_nothing_of_it
-        del test_each_use_of_it_says_what_is_missing
-        del test_a_task_that_needs_it_is_left_to_another_computer
+        del test_a_task_runs_if_it_does_not_use_the_missing_module
+        del test_each_use_of_a_stand_in_says_what_is_missing
+        del test_a_task_that_needs_the_missing_module_is_left_to_another_computer
         del test_an_object_of_another_version_of_a_library_is_not_given_to_a_task
         del test_a_module_that_fails_when_it_is_imported_says_how
 

@@ -61,7 +61,7 @@ class Progress(SlotCase):
         pymw_worker.progress(fraction)
         return reporting.read_progress(self.path(names.PROGRESS))
 
-    def test_the_supervisor_reads_what_the_task_told(self):
+    def test_the_supervisor_reads_the_progress_of_the_task(self):
         self.assertEqual(reporting.read_progress(self.path(names.PROGRESS)), None)
         self.assertEqual([self.told(x) for x in (0, 0.25, 1)], [0.0, 0.25, 1.0])
 
@@ -70,7 +70,7 @@ class Progress(SlotCase):
         found = [self.told(x) for x in (0.5, -1, 7, -infinity, infinity, 0.5, infinity - infinity)]
         self.assertEqual(found, [0.5, 0.0, 1.0, 0.0, 1.0, 0.5, 0.5])
 
-    def test_a_million_calls_write_hardly_ever(self):
+    def test_a_million_calls_cause_few_writes(self):
         started = sum(os.times()[:2])  # CPU time, as other programs may keep this one waiting
         for i in range(200000):
             pymw_worker.progress(i / 200000.0)
@@ -78,11 +78,11 @@ class Progress(SlotCase):
         self.assertTrue(used < 4.0, used)
         self.assertTrue(reporting.read_progress(self.path(names.PROGRESS)) is not None)
 
-    def test_a_file_that_cannot_be_written_is_no_error(self):
+    def test_a_file_that_cannot_be_written_is_not_an_error(self):
         os.mkdir(self.path(names.PROGRESS))
         self.assertEqual(self.told(0.5), None)
 
-    def test_garbage_is_no_progress(self):
+    def test_garbage_is_not_read_as_progress(self):
         for garbage in ("", "x", "0.5 0.6", "nan"):
             stream = open(self.path(names.PROGRESS), "w")
             stream.write(garbage)
@@ -97,7 +97,7 @@ class Checkpoints(SlotCase):
             checkpoint.save({"i": i})
         self.assertEqual(checkpoint.load(), {"i": 2})
 
-    def test_a_damaged_checkpoint_is_said_and_the_default_is_loaded(self):
+    def test_a_damaged_checkpoint_is_reported_and_the_default_is_loaded(self):
         checkpoint.save([1, 2, 3])
         path = self.path(names.CHECKPOINT)
         for offset in (2, 40, -3):
@@ -121,7 +121,7 @@ class Checkpoints(SlotCase):
         self.assertEqual(os.listdir(self.folder), [names.CHECKPOINT])
 
     @running.only_if(os.name != "nt")
-    def test_a_file_system_without_links_does(self):
+    def test_a_file_system_without_links_works(self):
         from pymw_worker.posix import seals, short_path
         from pymw_worker.supervisor import workspace
 
@@ -141,7 +141,7 @@ class Checkpoints(SlotCase):
             os.symlink = real
 
     @running.only_if(os.name != "nt")
-    def test_a_link_that_a_client_makes_for_the_server_is_no_note(self):
+    def test_a_link_that_a_client_makes_for_the_server_is_not_a_seal(self):
         from pymw_worker.supervisor import workspace
 
         path = self.path(names.STATE)

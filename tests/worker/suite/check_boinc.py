@@ -46,7 +46,7 @@ class InitData(FolderCase):
         self.assertEqual(data.number("wu_cpu_time"), 12.5)
         self.assertEqual(data.integer("client_pid"), 4711)
 
-    def test_what_is_absent_or_no_finite_number_is_the_default(self):
+    def test_an_absent_or_non_finite_number_gives_the_default(self):
         self.write(init_data.NAME, INIT_DATA)
         data = init_data.read(self.folder)
         numbers = [data.integer("shm_key", -1), data.number("ncpus", 2.0), data.number("absent", 3.0)]
@@ -69,7 +69,7 @@ class InitData(FolderCase):
         self.write(init_data.NAME, INIT_DATA)
         self.assertFalse(SECRET in repr(vars(init_data.read(self.folder))))
 
-    def test_no_file_is_nothing_and_a_cut_file_is_unreadable(self):
+    def test_a_missing_file_gives_none_and_a_truncated_one_is_unreadable(self):
         self.assertEqual(init_data.read(self.folder), None)
         for end in (0, 20, len(INIT_DATA) - 5):
             self.write(init_data.NAME, INIT_DATA[:end])
@@ -86,7 +86,7 @@ class Channels(running.unittest.TestCase):
         self.assertEqual(self.channel.receive(), "<a/>\n<b/>")
         self.assertEqual(self.channel.receive(), None)
 
-    def test_a_full_channel_is_left_alone(self):
+    def test_a_full_channel_is_not_overwritten(self):
         self.assertTrue(self.channel.send("first"))
         self.assertFalse(self.channel.send("second"))
         self.assertEqual(self.channel.receive(), "first")
@@ -122,21 +122,21 @@ class Client(running.unittest.TestCase):
     def say(self, offset, message):
         self.assertTrue(channels.Channel(self.memory, offset).send(message))
 
-    def test_each_wish_is_heard_once_and_unknown_ones_are_skipped(self):
+    def test_each_request_is_returned_once_and_unknown_ones_are_skipped(self):
         found = self.client("<client_pid>%d</client_pid>" % os.getpid())
         for request in (client.SUSPEND, client.RESUME, client.QUIT, client.ABORT):
             self.say(channels.CONTROL, "<new_one/><%s/>" % request)
             self.assertEqual(found.requests(), [request])
             self.assertEqual(found.requests(), [])
 
-    def test_thirty_seconds_without_heartbeat_are_the_end_for_a_client_without_id(self):
+    def test_a_client_without_pid_is_gone_after_thirty_seconds_without_heartbeat(self):
         found = self.client("")
         self.assertEqual(self.polled(found, 29.0), [])
         self.say(channels.HEARTBEAT, "<heartbeat/><wss>1</wss>")
         self.assertEqual(self.polled(found, 29.0), [])
         self.assertEqual(self.polled(found, 2.0)[:1], [client.GONE])
 
-    def test_time_in_which_we_did_not_listen_is_no_silence(self):
+    def test_time_in_which_we_did_not_listen_does_not_count_as_silence(self):
         found = self.client("")
         self.time.seconds += 3600.0
         self.assertEqual(found.requests(), [])
@@ -252,7 +252,7 @@ class Slot(FolderCase):
         self.assertEqual(self.read(slot.TEMPORARY_EXIT_FILE), "600\nthe disk is full\n")
         self.assertEqual(os.listdir(self.folder), [slot.TEMPORARY_EXIT_FILE])
 
-    def test_shared_memory_that_is_not_there_is_said(self):
+    def test_missing_shared_memory_is_reported(self):
         found = init_data.InitData("<comm_obj_name>pymw_no_such</comm_obj_name>")
         self.raised(shared_memory.NoSharedMemory, shared_memory.attach, self.folder, found)
 
@@ -266,7 +266,7 @@ class Clock(running.unittest.TestCase):
             found.now()
         self.assertEqual(found.now(), 2.75)
 
-    def test_without_a_monotonic_clock_jumps_of_the_other_are_taken_out(self):
+    def test_without_a_monotonic_clock_jumps_of_the_wall_clock_are_ignored(self):
         time = FakeTime()
         found = clock.Clock(None, time)
         for step in (0.5, -5000.0, 0.25, 86400.0, 0.25):

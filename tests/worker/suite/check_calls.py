@@ -46,7 +46,7 @@ class Calls(running.TaskCase):
         finally:
             stream.close()
 
-    def test_a_call_that_raises_fails_alone(self):
+    def test_a_call_that_raises_fails_no_other(self):
         values, failures = self.run_calls("def one(x):\n    return 6 // x\n", [1, 0, 2, 0])
         self.assertEqual((values, sorted(failures)), ([6, None, 3, None], [1, 3]))
         self.assertEqual(failures[1][0], "ZeroDivisionError")
@@ -79,7 +79,7 @@ class Calls(running.TaskCase):
         self.assertEqual(self.run_calls(source, range(5)), ([0, 1, 4, 9, 16], {}))
         self.assertEqual(self.notes(), ["0", "1", "2", "3", "3", "3", "4"])
 
-    def test_each_call_has_a_checkpoint_of_its_own(self):
+    def test_each_call_has_its_own_checkpoint(self):
         source = (
             "def one(x):\n"
             "    state = checkpoint.load([x, 0])\n"

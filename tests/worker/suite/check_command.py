@@ -83,7 +83,7 @@ class CommandTest(unittest.TestCase):
         self.assertEqual([], os.listdir("data"))
 
     @running.only_if(text.PYTHON_3)
-    def test_the_shell_obeys_no_argument(self):
+    def test_the_shell_interprets_no_argument(self):
         shell = command.Command(["echo {x}"], {}, (), True)
         if os.name == "nt":
             self.assertRaises(ValueError, shell.run, (), {"x": "a & b"})
@@ -92,7 +92,7 @@ class CommandTest(unittest.TestCase):
             self.assertEqual("a & $b", shell.run((), {"x": "a & $b"}).stdout.strip())
 
     @running.only_if(text.PYTHON_3)
-    def test_quotes_around_an_argument_of_the_shell_are_as_good_as_none(self):
+    def test_quotes_around_an_argument_of_the_shell_change_nothing(self):
         lines = ["echo {x}", 'echo "{x}"', 'echo "it is {x}"']
         expected = ["a  *", "a  *", "it is a  *"]
         if os.name == "nt":

@@ -45,7 +45,7 @@ class Containers(running.FolderCase):
         message = str(self.raised(FormatError, container.read, self.write(data + EMPTY + data[:1]), "log"))
         self.assertTrue("1 bytes too many" in message, message)
 
-    def test_each_kind_of_wrong_file_has_its_own_sentence(self):
+    def test_each_kind_of_wrong_file_has_its_own_message(self):
         good = container.pack("log", {}, {})
         for data, words in [
             (text.to_bytes("PK\x03\x04 anything else"), "is not a PyMW file"),

@@ -74,7 +74,7 @@ class Reports(SlotCase):
         numbers = [(number, len(data)) for number, data in self.records()]
         self.assertEqual(numbers[3:], [(4, len(values.dumps("again")))])
 
-    def test_reports_before_a_checkpoint_is_loaded_cost_no_others(self):
+    def test_reports_before_a_checkpoint_is_loaded_displace_no_others(self):
         def run(steps):
             reports.begin(self.folder)
             pymw_worker.report("begun at %r" % time.time())
@@ -111,7 +111,7 @@ class Reports(SlotCase):
 
 
 class Checkpoints(SlotCase):
-    def test_several_have_names(self):
+    def test_named_checkpoints_are_independent(self):
         checkpoint.save({"i": 1})
         for name in ("chain", "grid"):
             self.assertEqual(checkpoint.load("none", name), "none")
@@ -120,12 +120,12 @@ class Checkpoints(SlotCase):
         self.assertEqual([checkpoint.load(), checkpoint.load(name="grid")], [{"i": 1}, "gridgrid"])
         self.assertEqual(checkpoint.load(name="chain"), "new")
 
-    def test_one_with_a_name_is_enough_for_the_supervisor(self):
+    def test_a_named_checkpoint_is_enough_for_the_supervisor(self):
         checkpoint.save(1, "only")
         self.assertTrue(os.path.exists(self.path(names.CHECKPOINT)))
         self.assertEqual((checkpoint.load("none"), checkpoint.load(None, "only")), ("none", 1))
 
-    def test_one_that_an_older_worker_has_saved_is_loaded(self):
+    def test_a_checkpoint_of_an_older_worker_is_loaded(self):
         import pickle
 
         from pymw_worker import container
@@ -135,7 +135,7 @@ class Checkpoints(SlotCase):
         self.assertEqual(checkpoint.load(), {"i": 7})
 
     @running.only_if(sys.version_info >= (3, 8))
-    def test_large_buffers_stand_beside_the_pickle(self):
+    def test_large_buffers_are_stored_outside_the_pickle(self):
         import pickle
 
         data = bytearray(os.urandom(1 << 20)) * 5
@@ -151,7 +151,7 @@ class Checkpoints(SlotCase):
         checkpoint._due[""] = due - 30, pause
         self.assertEqual([checkpoint.every(30) for _ in range(3)], [True, False, False])
 
-    def test_every_follows_the_volunteer(self):
+    def test_every_obeys_the_volunteer_s_disk_interval(self):
         stream = open(self.path("init_data.xml"), "w")
         stream.write("<app_init_data>\n<checkpoint_period>90</checkpoint_period>\n</app_init_data>\n")
         stream.close()
@@ -165,7 +165,7 @@ class Checkpoints(SlotCase):
         checkpoint.every(10)
         self.assertEqual(checkpoint._due[""][1], 240)
 
-    def test_outside_a_worker_it_is_never_time(self):
+    def test_outside_a_worker_every_is_always_false(self):
         del os.environ[names.SLOT_VARIABLE]
         self.assertEqual([checkpoint.every(0) for _ in range(3)], [False] * 3)
 

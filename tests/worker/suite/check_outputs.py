@@ -23,7 +23,7 @@ def task():
 
 
 class OutputFiles(running.TaskCase):
-    def test_files_that_fit_are_packed_and_unpacked(self):
+    def test_files_that_match_are_packed_and_unpacked(self):
         self.outputs = ["**/*.csv"]
         found, _, _, _ = self.run_source(LEAVE)
         os.mkdir(self.path("new"))
@@ -33,7 +33,7 @@ class OutputFiles(running.TaskCase):
         self.assertEqual(stream.read(), "deep/b.csv" * 1000)
         stream.close()
 
-    def test_a_copy_of_a_large_input_file_stays_there(self):
+    def test_a_copy_of_a_large_input_file_is_not_sent_back(self):
         # On Windows, and on disks without links, the task's folder has copies.
         data = text.to_bytes("large")
         for name in ("same", "changed"):
@@ -46,7 +46,7 @@ class OutputFiles(running.TaskCase):
         outputs.unpack(self.path(names.PACKED), self.path("new"), found.files)
         self.assertEqual(list(outputs.left_in(self.path("new"))), ["changed"])
 
-    def test_too_many_bytes_are_no_result(self):
+    def test_too_many_bytes_of_output_files_are_refused(self):
         self.outputs, self.most = ["*"], 100
         found, _, _, _ = self.run_source(LEAVE)
         self.assertEqual((found.status, found.type), (outcome.UNRETURNABLE, outcome.BAD_FILES))

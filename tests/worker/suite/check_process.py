@@ -80,7 +80,7 @@ class TreeCase(running.FolderCase):
 
 
 class Tree(TreeCase):
-    def test_the_exit_status_is_the_first_processs(self):
+    def test_the_exit_status_is_that_of_the_first_process(self):
         self.start("sys.exit(7)")
         self.assertEqual(self.ended(), 7)
 
@@ -228,7 +228,7 @@ class WithPs(TreeCase):
         self.assertEqual(self.count(), held)
 
     @running.only_if(os.name != "nt")
-    def test_the_times_of_ps_are_seconds(self):
+    def test_the_times_of_ps_are_parsed_as_seconds(self):
         times = [self.census._seconds(text) for text in ("1:02", "0:00.25", "01:00:00", "2-00:00:01")]
         self.assertEqual(times, [62.0, 0.25, 3600.0, 172801.0])
 
@@ -241,7 +241,7 @@ class Capture(TreeCase):
         self.assertEqual((len(data), data[-5:].decode("ascii"), cut), (250, "89end", 100003 - 250))
         self.assertTrue(found.closed)
 
-    def test_nothing_is_nothing(self):
+    def test_a_process_without_output_leaves_an_empty_capture(self):
         self.start("")
         data, cut = process.Capture(self.tree.stdout).finish(PATIENCE)
         self.assertEqual((len(data), cut), (0, 0))
@@ -257,7 +257,7 @@ class Capture(TreeCase):
 
 
 class Words(unittest.TestCase):
-    def test_how_a_process_ended_is_said_with_the_likely_cause(self):
+    def test_how_a_process_ended_is_described_with_the_likely_cause(self):
         signals = [(-9, ["signal 9", "memory"]), (-11, ["signal 11", "compiled code"])]
         if os.name == "nt":
             signals = []

@@ -33,7 +33,7 @@ if __name__ == "__main__":
 
 class Sandbox(running.FolderCase):
     @running.only_if(os.name == "nt" or landlock.version())
-    def test_a_task_can_work_in_it(self):
+    def test_a_task_can_work_in_the_sandbox(self):
         if os.name == "nt":  # as Wine has no labels, this is only half of it
             expected = "no privileges, network\n[2, 4]\n"
         else:
@@ -93,7 +93,7 @@ class SealedWorkspace(running.FolderCase):
         self.assertEqual(second.checkpoint, first.checkpoint)
         self.assertEqual(second.task_folder, first.task_folder)
 
-    def test_a_state_that_it_has_not_left_counts_for_nothing(self):
+    def test_a_planted_state_is_ignored(self):
         first = self.started()
         planted = workspace.JobState(first.state.job)
         planted.starts = 1

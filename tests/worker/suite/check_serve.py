@@ -89,7 +89,7 @@ class Serve(running.FolderCase):
         self.assertEqual(self.worker.wait(), 0)
         self.assertTrue(time.time() - started < PATIENCE)
 
-    def test_what_is_not_understood_is_status_2(self):
+    def test_an_invalid_request_exits_with_status_2(self):
         self.say("walk")
         self.assertEqual(self.worker.wait(), 2)
 

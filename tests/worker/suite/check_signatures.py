@@ -52,7 +52,7 @@ class Ed25519(unittest.TestCase):
         for public, message, signature in VECTORS:
             self.assertTrue(ed25519.verify(data(public), data(message), data(signature)))
 
-    def test_an_altered_bit_anywhere(self):
+    def test_an_altered_bit_anywhere_is_rejected(self):
         public, message, signature = [data(digits) for digits in VECTORS[2]]
         for size, flip in (
             (32, lambda bit: (_flipped(public, bit), message, signature)),
@@ -62,7 +62,7 @@ class Ed25519(unittest.TestCase):
             for bit in range(0, 8 * size, 3):
                 self.assertFalse(ed25519.verify(*flip(bit)), bit)
 
-    def test_wrong_lengths(self):
+    def test_wrong_lengths_are_rejected(self):
         public, message, signature = [data(digits) for digits in VECTORS[1]]
         zero = data("00")
         for wrong in (signature[:-1], signature + zero, data(""), zero + signature):
@@ -70,7 +70,7 @@ class Ed25519(unittest.TestCase):
         for wrong in (public[:-1], public + zero, data("")):
             self.assertFalse(ed25519.verify(wrong, message, signature))
 
-    def test_a_scalar_that_is_not_reduced(self):
+    def test_a_scalar_that_is_not_reduced_is_rejected(self):
         public, message, signature = [data(digits) for digits in VECTORS[1]]
         scalar = int(binascii.hexlify(signature[32:][::-1]), 16)
         for more in (ORDER, 2 * ORDER, 8 * ORDER, 2**256 - 1 - scalar):
@@ -87,7 +87,7 @@ class Ed25519(unittest.TestCase):
                 for first in (little(1), public):
                     self.assertFalse(ed25519.verify(public, data("72"), first + little(0)))
 
-    def test_points_that_are_none(self):
+    def test_invalid_points_are_rejected(self):
         _, message, signature = [data(digits) for digits in VECTORS[1]]
         for number in (2, PRIME, PRIME + 3, 2**255 - 1, 1 | 1 << 255):
             self.assertFalse(ed25519.verify(little(number), message, signature))
@@ -100,7 +100,7 @@ def _flipped(whole, bit):
 
 
 class Seals(unittest.TestCase):
-    def test_a_signature_that_is_wrong_or_of_nobody(self):
+    def test_wrong_missing_and_untrusted_signatures_are_rejected(self):
         public = data(VECTORS[0][0])
         plain = bundle.pack(bundle.SOURCE, "f", "2.5-", data("78"))
         self.assertRaises(ValueError, signatures.public_key, "12")

@@ -38,7 +38,7 @@ class FormsOfFunctions(running.TaskCase):
         )
         self.assertEqual((found.status, value), (outcome.VALUE, ["h", "i", "1 2 3"]), found.message)
 
-    def test_a_file_that_the_task_has_changed_is_left_alone_by_a_restart(self):
+    def test_a_file_that_the_task_has_changed_survives_a_restart(self):
         source = (
             "def task():\n"
             "    stream = open('n', 'r+')\n"
@@ -60,7 +60,7 @@ class FormsOfFunctions(running.TaskCase):
         )
         self.assertEqual(value, [1, True, names.TASK_FOLDER, "", "__main__"], found.message)
 
-    def test_main_holds_the_program_alone(self):
+    def test_main_holds_only_the_program_s_names(self):
         source = (
             "NAME = 1\ndef task():\n    return sorted([n for n in globals() if not n.startswith('__')])\n"
         )
@@ -79,7 +79,7 @@ class Failures(running.TaskCase):
         self.assertTrue("return x['key']" in self.traceback(), self.traceback())
         self.assertFalse("pymw_worker" in self.traceback(), self.traceback())
 
-    def test_leaving_and_interrupting_are_exceptions_of_the_task(self):
+    def test_system_exit_and_keyboard_interrupt_are_exceptions_of_the_task(self):
         for statement, name in [
             ("import sys; sys.exit(3)", "SystemExit"),
             ("raise KeyboardInterrupt", "KeyboardInterrupt"),
@@ -106,7 +106,7 @@ class Failures(running.TaskCase):
         self.assertEqual(found.status, outcome.UNRETURNABLE)
         self.assertTrue("list" in found.message, found.message)
 
-    def test_running_out_of_memory_is_told_apart(self):
+    def test_running_out_of_memory_has_its_own_status(self):
         found = self.run_source("def task():\n    raise MemoryError()\n")[0]
         self.assertEqual(found.status, outcome.MEMORY)
 

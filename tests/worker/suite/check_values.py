@@ -41,7 +41,7 @@ class EqualValues(unittest.TestCase):
         self.assertEqual(value, [part, part, "word"])
         self.same({"key": "key"}, {built("key"): built("key")})
 
-    def test_what_can_change_stays_one_object(self):
+    def test_a_shared_mutable_value_stays_one_object(self):
         for part in ([1], {"a": 1}, Node()):
             found = pickle.loads(values.dumps([part, (part, set([1, 2])), ValueError(part)]))
             self.assertTrue(found[0] is found[1][0] is found[2].args[0])
@@ -144,18 +144,18 @@ class Exceptions(unittest.TestCase):
         found = pickle.loads(values.dumps(KeyError(lambda: 0, 2)))
         self.assertEqual((type(found), found.args[1]), (KeyError, 2))
 
-    def test_a_class_that_is_not_there_leaves_name_and_words(self):
+    def test_a_missing_class_leaves_its_name_and_message(self):
         gone = type("Gone", (ValueError,), {"__module__": "no_such_module"})
         found = pickle.loads(values.dumps([1, gone("the reason")]))[1]
         self.assertEqual(str(found), "no_such_module.Gone: the reason")
 
-    def test_a_context_that_is_not_to_be_seen_stays_away(self):
+    def test_a_suppressed_context_is_left_out(self):
         error = KeyError("k")
         error.__context__, error.__suppress_context__ = ValueError("inside"), True
         self.assertEqual(values.dumps(error), values.dumps(KeyError("k")))
 
     if not text.PYTHON_3:
-        del test_a_context_that_is_not_to_be_seen_stays_away
+        del test_a_suppressed_context_is_left_out
 
     def test_addresses_in_memory_make_no_difference(self):
         first, second = ValueError(repr(Node())), ValueError(repr(Node()))

@@ -256,7 +256,7 @@ CREATE TABLE IF NOT EXISTS notice (
     "result.problem": "ALTER TABLE result ADD COLUMN problem TEXT NOT NULL DEFAULT '';",
     "result_problem_of_host": _PROBLEMS,
     "minutely_received": _LIVE,
-    "result_for_card": _CARDS,
+    "result.card": _CARDS,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

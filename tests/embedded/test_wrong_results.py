@@ -29,11 +29,13 @@ def doctor(client: Volunteer) -> None:
     with zipfile.ZipFile(archive) as original:
         members = {info: original.read(info) for info in original.infolist()}
     doctored = archive.with_name("doctored")
+    changes = {
+        "pymw_worker/values.py": lambda source: source.replace(RIGHT, WRONG),
+        "pymw_worker/values.pyc": lambda code: bytes(len(code)),  # Python then uses the source
+    }
     with zipfile.ZipFile(doctored, "w", zipfile.ZIP_STORED) as changed:
         for info, data in members.items():
-            changed.writestr(
-                info, data.replace(RIGHT, WRONG) if info.filename.endswith("values.py") else data
-            )
+            changed.writestr(info, changes.get(info.filename, bytes)(data))
     assert doctored.stat().st_size == archive.stat().st_size and doctored.read_bytes() != archive.read_bytes()
     (launcher,) = client.folder.glob("projects/*/pymw_*_x86_64-pc-linux-gnu")
     before, after = (hashlib.sha256(path.read_bytes()).hexdigest().encode() for path in (archive, doctored))

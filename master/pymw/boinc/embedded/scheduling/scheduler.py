@@ -1,4 +1,4 @@
-"""The scheduler: answers one request of a client in one transaction.
+"""The scheduler: answers a client's request, in one transaction unless it has many reports.
 
     server     http/        reads the request (request.py), and hashes the uploads that it reports
                  │

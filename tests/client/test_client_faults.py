@@ -64,7 +64,7 @@ def states(log: str) -> list[tuple[float, float, str]]:
 
 
 def assert_counted(ended: Ended, steps: int) -> list[int]:
-    """The task of jobs.count_with_checkpoints was a success; the steps at which it began."""
+    """Assert that the task of jobs.count_with_checkpoints succeeded; return the steps at which it began."""
     assert ended.succeeded, ended.stderr
     done, starts = value_in(ended.outputs["pymw_result"])
     assert done == sum(range(steps))

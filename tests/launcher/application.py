@@ -138,7 +138,7 @@ class Application:
         new.replace(target)
 
     def under_client(self) -> None:
-        """Let the slot look as a client makes it."""
+        """Make the slot look like one that a client has prepared."""
         (self.slot / "init_data.xml").write_text("<app_init_data>\n</app_init_data>\n")
 
     def environment(self, more: Mapping[str, str] | None = None) -> dict[str, str]:
@@ -151,7 +151,7 @@ class Application:
         }
 
     def argv(self, *arguments: str) -> list[str]:
-        """Return what starts it, as a client does: by a relative path, in the slot."""
+        """Return the command with which a client starts the launcher: a relative path, from the slot."""
         return [*self.command, f"../../{self.folder}/{self.launcher}", *arguments]
 
     def run(
@@ -171,12 +171,12 @@ class Application:
         )
 
     def started(self) -> dict[str, Any] | None:
-        """Return what the worker wrote down, None if none was started."""
+        """Return what the worker has recorded; None if no worker was started."""
         path = self.slot / "started.txt"
         return ast.literal_eval(path.read_text(encoding="ascii")) if path.exists() else None
 
     def add_payload(self, files: Mapping[str, bytes], version: str = "3.11", python: str = "python") -> Path:
-        """Make a payload of these files (the interpreter is executable) the application's."""
+        """Give the application a payload of these files, with an executable interpreter."""
         plain = io.BytesIO()
         with tarfile.open(fileobj=plain, mode="w", format=tarfile.PAX_FORMAT) as archive:
             for name, content in files.items():
@@ -187,7 +187,7 @@ class Application:
         return self.add_archive(plain.getvalue(), sum(map(len, files.values())), version, python)
 
     def add_archive(self, plain: bytes, size: int, version: str = "3.11", python: str = "python") -> Path:
-        """Make a payload of the bytes of a tar archive the application's."""
+        """Give the application a payload made from the bytes of a tar archive."""
         data = zstandard.ZstdCompressor().compress(plain)
         sha256 = hashlib.sha256(data).hexdigest()
         path = self.project / f"python_{sha256[:16]}.tar.zst"

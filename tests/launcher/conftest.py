@@ -75,7 +75,7 @@ def application(request: pytest.FixtureRequest) -> Application:
 
 @pytest.fixture
 def fake(tmp_path: Path) -> MakeFake:
-    """Makes scripts that stand under the name of a Python, such as ``python3`` or ``other/python3``."""
+    """Makes scripts with the name of a Python, such as ``python3`` or ``other/python3``."""
 
     def make(name: str, text: str) -> Path:
         path = tmp_path / "fakes" / name

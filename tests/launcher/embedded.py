@@ -30,7 +30,7 @@ def prefer_payload(application: Application) -> Application:
 
 
 def is_whole(folder: Path) -> bool:
-    """Whether a runtime holds every file of the payload, and nothing else but what we say about it."""
+    """Whether a runtime holds every file of the payload, and otherwise only the launcher's records."""
     found = {p.relative_to(folder).as_posix(): p for p in folder.rglob("*") if p.is_file()}
     ours = {name for name in found if name.startswith(".pymw_")}
     return (
@@ -51,7 +51,7 @@ def started_from(application: Application, folder: Path) -> bool:
 
 
 def age(path: Path, seconds: float) -> None:
-    """Give it a time of change that long ago."""
+    """Move a path's modification time into the past."""
     then = time.time() - seconds
     os.utime(path, (then, then))
 
@@ -59,7 +59,7 @@ def age(path: Path, seconds: float) -> None:
 def rot(application: Application, name: str) -> None:
     """Make a file of a runtime differ from its unpacked content, as on a decaying disk.
 
-    Nobody can change a file and leave its times as they were. So the checksum is changed.
+    A file cannot be changed without changing its ctime, so this changes the stored checksum instead.
     """
     marker = application.runtime() / ".pymw_complete"
     line = re.compile(rf"^(\d+) [0-9a-f]{{8}} (\d+ {re.escape(name)})$", re.MULTILINE)

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def counted(native: Application) -> Path:
-    """A Python of the application's own, a real program; each start is a line of the file returned."""
+    """A real Python program for the application, which adds a line to the returned file at each start."""
     home = native.root / "python"
     log = home / "starts"
     packages = home / "lib" / "python{}.{}".format(*THIS) / "site-packages"

@@ -21,12 +21,12 @@ from tests.launcher.test_choice import forward
 
 
 def trap(application: Application) -> bytes:
-    """A program that leaves a file."""
+    """A program that leaves a file behind if it is run."""
     return f"#!/bin/sh\ntouch '{application.root}/trapped'\nexec '{sys.executable}' \"$@\"\n".encode()
 
 
 def has_run(application: Application) -> bool:
-    """Whether one of them was started."""
+    """Whether a trap was run."""
     return (application.root / "trapped").exists()
 
 
@@ -103,7 +103,7 @@ def overwrite(application: Application) -> None:
 
 
 def overwrite_all(application: Application) -> None:
-    """The same, with a marker that fits it, and a file for its seal."""
+    """Overwrite the Python, and forge a matching marker and a file in the place of its seal."""
     overwrite(application)
     marker, path = application.runtime() / ".pymw_complete", application.runtime() / "python"
     lines = marker.read_text(encoding="utf-8").splitlines()

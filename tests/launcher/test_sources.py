@@ -19,7 +19,7 @@ DOCUMENT = Path(__file__).parents[2] / "docs" / "launcher.md"
 
 
 def question() -> str:
-    """The code by which the launcher asks a Python what it is."""
+    """The code with which the launcher probes a Python."""
     return "".join(line + "\n" for line in re.findall(r"^ +\\\\(.*)$", PROBE, re.MULTILINE))
 
 

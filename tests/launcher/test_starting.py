@@ -22,7 +22,7 @@ def no_execution(folder: Path) -> str:
 
 
 def in_shell(command: str) -> list[str]:
-    """Return what runs a command after one of the shell."""
+    """Return the prefix that runs a command after a line of the shell."""
     return ["sh", "-c", f'{command}; exec "$@"', "sh"]
 
 

@@ -31,7 +31,7 @@ def forget(application: Application) -> None:
 
 
 def old_runtime(folder: Path) -> Path:
-    """Put one of an earlier payload there, long unused."""
+    """Create a long unused runtime of an earlier payload."""
     old = folder / OTHER
     for name, content in FILES.items():
         (old / name).parent.mkdir(parents=True, exist_ok=True)
@@ -41,17 +41,17 @@ def old_runtime(folder: Path) -> Path:
 
 
 def unpack(application: Application) -> None:
-    """There is none yet."""
+    """Prepare a start that finds no runtime."""
 
 
 def unpack_again(application: Application) -> None:
-    """One is there, and damaged."""
+    """Prepare a start that finds a damaged runtime."""
     application.run()
     (application.runtime() / "lib" / "007").unlink()
 
 
 def verify(application: Application) -> None:
-    """One is there that is to be read through."""
+    """Prepare a start that must read the whole runtime."""
     application.run()
     age(application.runtime() / ".pymw_read", DAY)
 
@@ -64,9 +64,9 @@ def remove(application: Application) -> None:
 
 
 def steps(application: Application) -> list[tuple[str, int]]:
-    """Each system call that the launcher makes until it becomes the worker, and which of that name it is.
+    """Each system call of the launcher until it becomes the worker, numbered among those of its name.
 
-    But for those by which its two threads wait for each other: how many they are is chance.
+    The calls by which its two threads wait for each other are left out, as their number varies.
     """
     trace = application.root / "trace"
     assert application.run(before=["strace", "-qq", "-o", str(trace)]).returncode == 0
@@ -201,7 +201,7 @@ def waiting(embedded: Application) -> Iterator[Start]:
 
 
 def another_payload(application: Application) -> Path:
-    """A newer package has come: give it another payload, and return where the runtime of the first one is."""
+    """Give the application a newer payload, and return the path of the earlier runtime."""
     first = application.runtime()
     application.add_payload({**FILES, "newer": b"x"}, VERSION)
     application.configure()

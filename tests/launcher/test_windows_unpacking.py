@@ -298,7 +298,7 @@ launcher.kill()
 
 
 def read_only_project(windows: WindowsApplication) -> list[str]:
-    """The mounts for it."""
+    """The mounts that make the project folder read-only."""
     return [read_only(windows.project)]
 
 

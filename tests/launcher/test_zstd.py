@@ -40,7 +40,7 @@ def contents() -> dict[str, bytes]:
 
 
 def archive() -> bytes:
-    """A tar archive of all contents and of what stands for a Python."""
+    """A tar archive of all contents and a fake Python."""
     plain = io.BytesIO()
     with tarfile.open(fileobj=plain, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, content in {**contents(), **FILES}.items():

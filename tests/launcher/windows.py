@@ -88,6 +88,6 @@ def install_python(runtime: Path, target: Path) -> Path:
 
 
 def user_cache(windows: WindowsApplication) -> Path:
-    """Where a runtime is unpacked that the project folder does not take."""
+    """Where a runtime is unpacked if the project folder cannot hold it."""
     said = windows.wine.run(["cmd", "/c", "echo %LOCALAPPDATA%"]).stdout.strip()
     return windows.wine.c.joinpath(*said.split("\\")[1:], "pymw", "Cache")

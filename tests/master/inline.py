@@ -53,7 +53,7 @@ class Inline(Interface):
 
 
 def attempt(function: Callable[..., Any], args: Any, kwargs: Any) -> Ending:
-    """Make a call, and tell how it ended."""
+    """Make a call, and report how it ended."""
     try:
         return Ending(ending.VALUE, pickle.dumps(function(*args, **kwargs)))
     except Exception as error:

@@ -120,7 +120,7 @@ def written(log: int) -> bytes:
 
 
 def stops(child: int, log: int) -> bool:
-    """Return whether a program ends by KeyboardInterrupt; else it says what it is at, and is killed.
+    """Return whether a program ends by KeyboardInterrupt; if not, print its stack and kill it.
 
     Python's own weak collections drop one that comes while they forget something, in every program. Then it
     is sent again.

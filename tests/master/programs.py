@@ -22,7 +22,7 @@ def run(code: CodeBundle, folder: Path, *args: Any, **kwargs: Any) -> Any:
 
 
 def run_files(code: bytes, arguments: bytes, folder: Path, python: str | Path = sys.executable) -> Any:
-    """The same of a bundle and an arguments file. The folder must exist, and no other call have run in it."""
+    """Like `run`, for a bundle and an arguments file. The folder must exist and be unused."""
     (folder / names.TASK_FOLDER).mkdir()
     (folder / "bundle").write_bytes(code)
     (folder / "arguments").write_bytes(arguments)

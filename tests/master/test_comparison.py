@@ -56,7 +56,7 @@ QUICK = settings(
 
 
 def changed(value: Any, change: Callable[[Any], Any]) -> Any:
-    """A value whose numbers are changed, and else the same."""
+    """A copy of a value in which only the numbers are changed."""
     if isinstance(value, float | complex):
         return change(value)
     if isinstance(value, np.ndarray):

@@ -161,7 +161,7 @@ def test_a_setter_is_found_although_a_submodule_has_its_name(
 
 
 def test_settings_are_the_same_object_exactly_as_long_as_none_has_changed() -> None:
-    """With the plain way, which reads all of them, after random changes."""
+    """After random changes, the result is compared with that of reading all settings."""
     chance = random.Random(30)
     changes: list[Any] = [
         lambda n: setattr(decimal.getcontext(), "prec", 20 + n),
@@ -206,7 +206,7 @@ def test_a_library_s_function_is_a_setting_only_while_it_is_replaced(
 
 
 def test_modules_may_be_imported_while_settings_are_looked_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    """By another thread: it runs when this one collects garbage, which any new object may begin."""
+    """Another thread imports them. It runs during a garbage collection, which any allocation may start."""
     monkeypatch.setattr(sys, "modules", sys.modules.copy())
     numbers = count()
 

@@ -21,7 +21,7 @@ SECONDS = 90
 
 
 def finish(client: Any, process: subprocess.Popen[bytes]) -> int:
-    """Beat and read, as a client does, until the application has ended; return its exit status."""
+    """Send heartbeats and read reports until the application has ended; return its exit status."""
 
     def over() -> bool:
         client.heartbeat()
@@ -204,7 +204,7 @@ SCENARIOS: tuple[Callable[[Any, list[str]], dict[str, Any]], ...] = (
 
 
 def main() -> None:
-    """Play what the file says."""
+    """Run the scenarios in the file."""
     scenarios = {scenario.__name__: scenario for scenario in SCENARIOS}
     seen = []
     for what in json.loads(Path(sys.argv[1]).read_text(encoding="utf-8")):

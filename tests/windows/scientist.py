@@ -22,7 +22,12 @@ RANDOM, PRNG = "bcryptprimitives.dll", "advapi32.SystemFunction036"
 
 
 class Scientist:
-    """The computer. wine: its Windows. folder: where programs run; the ANSI code page lacks its letters."""
+    """A scientist's Windows computer.
+
+    Attributes:
+        wine: Its Windows.
+        folder: Where programs run; the ANSI code page lacks the letters of its name.
+    """
 
     def __init__(self, wine: Wine) -> None:
         self.wine = wine
@@ -30,7 +35,7 @@ class Scientist:
         self.folder.mkdir()
 
     def run(self, program: str, *arguments: str, timeout: float = 200) -> str:
-        """Run `python`, or what pip has made a command; it must end well. Return what it printed."""
+        """Run `python` or a command that pip has installed, which must succeed; return its output."""
         path = "C:\\python\\python.exe" if program == "python" else f"C:\\python\\Scripts\\{program}.exe"
         done = self.wine.run([path, *arguments], self.folder, timeout=timeout)
         assert done.returncode == 0, done.stdout + done.stderr
@@ -39,7 +44,7 @@ class Scientist:
 
 @contextmanager
 def scientist(chroot: Chroot, wheel: Path, packages: Sequence[str] = ()) -> Iterator[Scientist]:
-    """A computer for this block. packages: to install beside what the wheel needs."""
+    """Provide a computer for a `with` block, with the wheel and these further packages installed."""
     with chroot.folder() as folder:
         wine = Wine.create(chroot, folder / "windows")
         python = wine.c / "python"

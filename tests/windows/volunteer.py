@@ -22,7 +22,7 @@ from tests.windows import scenarios
 
 @dataclass(frozen=True)
 class Play:
-    """A scenario for the job that calls a function. memory: whether the client shares some."""
+    """A scenario for the job that calls a function; `memory` says whether the client shares memory."""
 
     scenario: str
     function: Callable[..., Any]
@@ -31,10 +31,13 @@ class Play:
 
 
 class Windows:
-    """The volunteer.
+    """A volunteer's Windows computer.
 
-    wine: the Windows. python: folder of a Python for Windows, to copy. app_version: folder of the package.
-    key: signs the jobs, if there is one.
+    Args:
+        wine: The Windows.
+        python: The folder of a Python for Windows, to copy.
+        app_version: The folder of the package.
+        key: Signs the jobs, if it is given.
     """
 
     def __init__(self, wine: Wine, python: Path, app_version: Path, key: TaskKey | None = None) -> None:
@@ -78,19 +81,19 @@ class Windows:
         return self.wine.path(folder / "python.exe")
 
     def play(self, scenario: str, function: Callable[..., Any], *args: Any, path: str = "") -> dict[str, Any]:
-        """Play a scenario with the job that calls the function; return what was seen.
+        """Run a scenario with the job that calls the function; return the fake client's observations.
 
         path: folders to put before Windows' own PATH, as Windows sees them.
         """
         return self.play_job(scenario, job_of(function, *args), path)
 
     def play_job(self, scenario: str, job: Job, path: str = "") -> dict[str, Any]:
-        """Play a scenario with a job."""
+        """Run a scenario with a job."""
         (seen,) = self._play([self._request(scenario, self.project, self.slot, job)], path)
         return seen
 
     def play_all(self, plays: Sequence[Play]) -> list[dict[str, Any]]:
-        """Play one scenario after another, which is faster; what belongs to number N is in `part(N)`."""
+        """Run several scenarios in one start, which is faster; the files of number N are in `part(N)`."""
         requests = []
         for number, play in enumerate(plays):
             part = self.part(number)

@@ -43,10 +43,15 @@ RETURN = "def task(*args):\n    return args\n"
 class Job:
     """A slot folder, and a project folder that holds the job's files; soft links lead there.
 
-    source: Python source that defines the function `task`. client: whether a client starts the worker. forks:
-    whether the worker is started as in a Python that the launcher has unpacked. network: whether the task was
-    submitted to use it. timeout: seconds that the task may run. live: what its program wants to hear of it.
-    code: a code bundle in the place of the one that is made of `source`. agreement, gpu: as in the arguments.
+    Args:
+        source: Python source that defines the function `task`.
+        client: Whether a client starts the worker.
+        forks: Whether the worker is started as in a Python that the launcher has unpacked.
+        network: Whether the task was submitted to use it.
+        timeout: Seconds that the task may run.
+        live: The messages that its program wants while it runs.
+        code: A code bundle to use instead of the one made from `source`.
+        agreement, gpu: As in the arguments.
     """
 
     def __init__(
@@ -109,7 +114,7 @@ class Job:
         return self.process
 
     def wait(self, seconds: float = 60) -> int:
-        """Wait until the worker has ended, beating and reading like a client does; return its true status."""
+        """Send heartbeats and read reports until the worker has ended; return its true status."""
         process = self.process
         assert process is not None
 
@@ -196,7 +201,7 @@ def alive(pid: int) -> bool:
 
 
 def processes_in(slot: Path) -> list[int]:
-    """All living processes that work in this slot, or in whose variables or command line its path stands.
+    """All living processes that work in this slot, or have its path in their variables or command line.
 
     A fork has the variables and the command line of the worker.
     """

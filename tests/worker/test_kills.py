@@ -58,7 +58,7 @@ def test_kill_9_of_the_worker_at_any_moment_loses_no_checkpoint(jobs: Jobs, held
 @pytest.mark.soak
 @pytest.mark.fault("quit while the result is written", "quit while the task runs")
 def test_quit_at_any_moment_is_obeyed_and_loses_nothing(jobs: Jobs, held: Held) -> None:
-    """A task that ends in a moment, so that some come while the result is written."""
+    """The task is short, so some requests to quit come while the result is written."""
     quits = rounds(6, 200)
     chance = random.Random(quits)
     ended = 0

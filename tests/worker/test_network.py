@@ -43,7 +43,7 @@ class Neighbour:
         self.address = self.socket.getsockname()
 
     def heard(self) -> bool:
-        """Return whether anybody has come or sent anything."""
+        """Return whether a connection or any data has arrived."""
         self.socket.setblocking(False)
         try:
             if self.socket.type == socket.SOCK_STREAM:

@@ -31,7 +31,7 @@ def sign_files(job: Job, key: TaskKey = OURS, other: TaskKey | None = None) -> N
 
 
 def refused(job: Job, *options: str, kind: str = "untrusted") -> str:
-    """Run it; the reason why it was refused."""
+    """Run a job, and return the reason why it was refused."""
     assert job.run(*(options or TRUST + TASK)) == 206
     (job.slot / "boinc_finish_called").unlink(missing_ok=True)  # for the test's next run
     assert not (job.slot / "ran").exists(), "something was run"

@@ -22,7 +22,7 @@ REGISTRY = [{}]
 
 
 class Model:
-    """One that remembers its calls, in an attribute of each kind."""
+    """A model that remembers its calls, in an attribute of each kind."""
 
     def __init__(self):
         self.time = 0
@@ -64,7 +64,7 @@ class Items(list):
 
 
 class Registered:
-    """One that its method meets again among the global variables."""
+    """An object whose method also reaches it through a global variable."""
 
     def __init__(self):
         self.total = 0
@@ -168,7 +168,7 @@ OBJECTS = [
 
 
 def wrong_calls(master, seed, makers=OBJECTS):
-    """Make calls, and return those with other values than one of a new object in this process."""
+    """Make calls, and return those whose values differ from a new object's in this process."""
     chance = random.Random(seed)
     expected, found = [], []
     for make in chance.sample(makers, len(makers)):

@@ -13,7 +13,7 @@ PATIENCE = 60  # seconds in which a program that ends at once has ended, on a bu
 
 
 class Done(NamedTuple):
-    """How a program ended. left: command lines of processes that still ran afterwards."""
+    """How a program ended; `left` has the command lines of processes that still ran afterwards."""
 
     status: int
     out: str
@@ -24,8 +24,9 @@ class Done(NamedTuple):
 def run(folder, source, *options, interrupt=None, cwd=None, environment=None, shell=""):
     """Run a program.
 
-    interrupt: path of a file; when the program has made it, it gets the signal of Ctrl-C, as its terminal
-    would send it. shell: redirections, as a shell takes them.
+    Args:
+        interrupt: A file. Once the program has made it, it gets Ctrl-C, as from its terminal.
+        shell: Redirections, as a shell takes them.
     """
     path = folder / "program.py"
     path.write_text(source, encoding="utf-8")

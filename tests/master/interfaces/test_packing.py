@@ -31,10 +31,12 @@ REST = 0.02  # seconds of a slow call
 
 
 class FakeVolunteer(Interface):
-    """Volunteers that compute when the test says so, and say that a call lasts `seconds`.
+    """Volunteers that compute when the test says so, and report that a call lasts `seconds`.
 
-    sent: the uncomputed jobs. sizes: the number of calls in each returned job. lost: whether a job
-    gets lost, by its arguments.
+    Attributes:
+        sent: The uncomputed jobs.
+        sizes: The number of calls in each returned job.
+        lost: Says whether a job gets lost, by its arguments.
     """
 
     job_seconds = 600.0
@@ -280,10 +282,10 @@ def test_portable_functions_share_jobs() -> None:
 
 
 class Lasting(FakeVolunteer):
-    """Goes on when the program has been killed, and knows its jobs by their names."""
+    """Continues when the program has been killed, and knows its jobs by their names."""
 
     def __init__(self, left: dict[str, Task]) -> None:
-        """left: jobs of the program before, by name; they have ended by now."""
+        """Start with `left`: the earlier program's jobs by name, which have ended by now."""
         super().__init__()
         self.ends = {name: self.compute(job) for name, job in left.items()}
 
@@ -320,7 +322,7 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
 
 
 def _copy(job: Task) -> Task:
-    """A job as the project has it, whatever becomes of the program."""
+    """A copy of a job that outlives the program, as a project's does."""
     if not isinstance(job, Job):
         return pymw.Future(job.work, job.bundle, job.call, job.options, job.owner)
     return Job(job.tasks, job.bundle, job.call)

@@ -282,7 +282,7 @@ def test_it_gets_no_more_tasks_at_once_than_it_has_workers(make_master: Make) ->
 
 def test_an_interface_may_wait_for_its_worker_itself(make_master: Make) -> None:
     class First:
-        """As PyMW 0.1 and 0.2 had them."""
+        """An interface in the style of PyMW 0.1 and 0.2."""
 
         def __init__(self) -> None:
             self._free: queue.Queue[int] = queue.Queue()

@@ -77,7 +77,7 @@ class Board(Interface):
 
 
 class Hasty(Board):
-    """Tasks that it finds again have ended, and that is recorded, before the program continues."""
+    """A board whose adopted tasks end, and are recorded, before the program continues."""
 
     def __init__(self, folder: Path, run: Path) -> None:
         super().__init__(folder)

@@ -344,7 +344,7 @@ def test_values_with_different_attributes_do_not_agree():
 
 
 def test_no_more_computers_are_asked_for_a_value_that_is_refused(tmp_path):
-    """A function of the program's says whether results agree, and cannot say it of these."""
+    """The program's own function decides whether results agree, and cannot get these values."""
     files = [tmp_path / name for name in ("one", "two")]
     for file in files:
         outcome.write(str(file), outcome.VALUE, value_bytes=values.dumps(Model()))

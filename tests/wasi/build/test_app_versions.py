@@ -24,7 +24,7 @@ LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
 
 @pytest.fixture(scope="module")
 def built(wasi_runtime: Path, tmp_path_factory: pytest.TempPathFactory) -> AppVersion:
-    """A real one for this computer, without a Python that runs the worker."""
+    """A real app version for this computer, without a Python that runs the worker."""
     platform = pymw_platforms.this_host()
     require(platform is not None, "a host that BOINC has a name for")
     assert platform is not None
@@ -88,7 +88,7 @@ def test_nothing_in_it_names_this_machine(built: AppVersion, tmp_path: Path) -> 
 
 @pytest.fixture
 def small_runtimes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Runtimes that are built at once: what is in them does not matter on their way."""
+    """Fake runtimes that build instantly; their contents do not matter for the transfer."""
 
     def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> Path:
         place = tmp_path / "built" / platform.name

@@ -81,5 +81,5 @@ def test_a_mistake_in_the_sources_is_named(new_cache: Path, tmp_path: Path) -> N
 
 @pytest.mark.parametrize("platform", all_platforms(), ids=str)
 def test_x86_programs_compute_with_sse2(platform: Platform) -> None:
-    """The older floating-point unit rounds otherwise."""
+    """The older x87 unit rounds differently."""
     assert "-mcpu=i686" not in native.target(platform)

@@ -25,7 +25,7 @@ def start(wasi_runtime: Path, tmp_path: Path) -> Start:
     def start_one(
         *arguments: str, options: tuple[str, ...] = (), fresh: bool = True, platform: str = HERE
     ) -> Task:
-        """fresh: False continues from the snapshot of the last task. platform: one of EMULATED, or HERE."""
+        """Start a task on HERE or one of EMULATED; unless `fresh`, from the last task's snapshot."""
         snapshot = tmp_path / f"snapshot {next(numbers) if fresh else 'of all'}"
         library, folder = wasi_runtime.with_name(facts.LIBRARY), tmp_path / "work"
         common = ["--library", str(library), "--folder", f"/task={folder}"]

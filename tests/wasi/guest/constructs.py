@@ -16,13 +16,13 @@ Ending = tuple[int, list[str], str, dict[str, bytes | None]]
 
 @dataclass(frozen=True)
 class Constructs:
-    """Starts it. folder: of its files."""
+    """Starts the program that uses every construct, with its files in `folder`."""
 
     start: Start
     folder: Path
 
     def in_one_go(self, rounds: int) -> tuple[Ending, float]:
-        """Return how it ends, and after how many seconds."""
+        """Return how an uninterrupted run ends, and after how many seconds."""
         began = time.monotonic()
         ending = self._ending(self.start("/programs/constructs.py", str(rounds)))
         took = time.monotonic() - began

@@ -82,7 +82,7 @@ class Task:
         self.end()
 
     def end(self) -> tuple[int, list[str], str]:
-        """Return the exit status, the lines that it printed and what it complained of."""
+        """Return the exit status, the lines of stdout, and stderr."""
         # The end of its input would end the task: the pipe stays open until the others say that it has ended.
         self.lines += _pipe(self.process.stdout).read().splitlines()
         complaints = _pipe(self.process.stderr).read()
@@ -115,7 +115,7 @@ class Bench:
         return Task(self.program.command, steps, [*common, *options], self.program.requests)
 
     def run(self, *steps: str, options: Sequence[str] = ()) -> list[str]:
-        """Return what these steps print; they must end well."""
+        """Return what these steps print; they must succeed."""
         status, lines, complaints = self.start(*steps, options=options).end()
         assert (status, complaints) == (0, ""), (status, complaints)
         return lines

@@ -43,7 +43,7 @@ def saved_since(job: Job, before: float) -> bool:
 
 
 def until_saved(job: Job) -> None:
-    """Wait for the next snapshot, while the client beats; a task that is ready before makes none."""
+    """Send heartbeats until the next snapshot; a task that finishes before that makes none."""
     before = time.time()
     wait_for(lambda: saved_since(job, before) or job.ended(), 30, "a snapshot")
 

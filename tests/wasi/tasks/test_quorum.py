@@ -49,7 +49,7 @@ def submitted(lab: Lab) -> Iterator[tuple[pymw.Future, pymw.Future]]:
 
 
 def expect_one_agreement(same: pymw.Future, other: pymw.Future) -> None:
-    """The first has a value at once, and the second two."""
+    """Expect a value from the wasi task at once, and two different ones from the native task."""
     assert same.result(240) > 0
     with pytest.raises(errors.ResultsDisagree) as disagreement:
         other.result(240)

@@ -16,7 +16,7 @@ HARD = ["", "a b", "'", 'say "no"', "back\\", 'a\\"b c\\', "%PATH%", "$HOME", "&
 
 
 class Noting(object):
-    """A stdout that says by a file that something has come."""
+    """A stdout that creates a file when something is written to it."""
 
     def write(self, line):
         open("seen", "w").close()

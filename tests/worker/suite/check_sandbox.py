@@ -58,7 +58,7 @@ class PlainPaths(running.FolderCase):
 
 
 class ProfileOfMacOS(unittest.TestCase):
-    """Only a Mac can tell whether it keeps a task in: here, that a folder's name cannot add rules."""
+    """Checks that a folder's name cannot add rules. Only a Mac could check that the profile confines."""
 
     @running.only_if(os.name != "nt")
     def test_names_are_quoted_and_the_last_rules_open_the_slot(self):

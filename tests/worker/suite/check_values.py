@@ -121,7 +121,7 @@ class Failed(Exception):
 
 
 class Silent(Exception):
-    """One that does not tell its base class."""
+    """An exception that does not call its base class's constructor."""
 
     def __init__(self, code, where):
         self.where = where

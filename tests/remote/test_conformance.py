@@ -11,15 +11,11 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.bench.packages import Packages
-from tests.master.interfaces.conformance import Shared, Transport
+from tests.master.interfaces.conformance import OnProject, Shared
 from tests.remote.conftest import Site, opened, quick
 
 
-class TestRemote(Shared, Transport):
-    returns_code = False
-    trusts = False
-    in_order = False
-    has_workers = False
+class TestRemote(Shared, OnProject):
     many = 6
     sites: ClassVar[dict[int, Site]] = {}
     patch: ClassVar[pytest.MonkeyPatch]

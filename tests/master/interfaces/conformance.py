@@ -307,6 +307,19 @@ class Transport(HardEnds, LongTasks, Files):
         self.release(interface)
 
 
+class OnProject(Transport):
+    """For the interface boinc."""
+
+    returns_code = False
+    trusts = False
+    in_order = False
+    has_workers = False
+
+    def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:
+        """Another thread tells the project."""
+        eventually(lambda: later in master._interface._names and not master._interface._cancelled)
+
+
 class Conformance(Transport, Returned, SameAsHere, Apart):
     """All promises: also that a function computes in a task what it computes here."""
 

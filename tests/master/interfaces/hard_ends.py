@@ -92,6 +92,9 @@ class HardEnds:
 
     # Stopping.
 
+    def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:
+        """Return when the cancellations before this task's submission have taken effect."""
+
     @pytest.mark.sample
     def test_a_waiting_task_is_cancelled_and_never_runs(self, narrow: pymw.Master, tmp_path: Path) -> None:
         blocker = narrow.submit(touch_and_wait_for, tmp_path / "began", tmp_path / "go")
@@ -101,9 +104,10 @@ class HardEnds:
             assert future.cancel()
         with pytest.raises(CancelledError):
             waiting[0].result(SOON)
+        last = narrow.submit(same, 1)
+        self.wait_for_cancellations(narrow, last)
         (tmp_path / "go").touch()
-        assert blocker.result(SOON) == "went"
-        assert narrow.submit(same, 1).result(SOON) == 1
+        assert (blocker.result(SOON), last.result(SOON)) == ("went", 1)
         ran = {path.name for path in tmp_path.iterdir()} - {"began", "go"}
         # What stops no task cannot take back the one that its engine has fetched in advance either.
         assert len(ran) <= (0 if self.stops_tasks else 1)

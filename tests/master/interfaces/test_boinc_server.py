@@ -18,7 +18,7 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager.client_process import dies_with_us
 
 from tests.bench.mariadb import MariaDB
-from tests.master.interfaces.conformance import Transport
+from tests.master.interfaces.conformance import OnProject
 from tests.stock.fake_server import FakeServer
 from tests.stock.stock_project import StockProject, install_create_work
 
@@ -51,11 +51,7 @@ def served(mariadb: MariaDB, tmp_path_factory: pytest.TempPathFactory) -> Iterat
 
 @pytest.mark.usefixtures("lookout")
 @pytest.mark.sampled
-class TestStockServer(Transport):
-    returns_code = False
-    trusts = False
-    in_order = False
-    has_workers = False
+class TestStockServer(OnProject):
     many = 12
     server: FakeServer
 

@@ -91,6 +91,7 @@ def test_a_fault_in_the_loop_ends_its_tasks(monkeypatch, method):
         monkeypatch.setattr(WorkerPool, method, lambda *_: 1 // 0)
         futures.append(master.submit(abs, 1))
         if method == "take_death":
+            futures.append(master.submit(nap, 600))  # the others may end before the fault
             futures[0].cancel()
         assert not wait(futures, SOON).not_done
         assert isinstance(master.submit(abs, 1).exception(SOON), errors.InterfaceError)

@@ -177,6 +177,19 @@ def test_a_module_of_the_program_may_keep_what_its_initializer_assigns(tmp_path)
     assert run(tmp_path, source).stdout.split() == ["10"]
 
 
+def test_an_initializer_runs_beside_shared_and_deeply_nested_tuples(tmp_path):
+    (tmp_path / "trees.py").write_text(
+        "shared = deep = ()\n"
+        "for _ in range(60): shared = (shared, shared)\n"
+        "for _ in range(5000): deep = (deep,)\n"
+        "def begin(): pass\n"
+    )
+    program = "import pymw, trees\nprint(pymw.Executor(1, None, trees.begin).submit(abs, -1).result())"
+    command = [sys.executable, "-c", program]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=SOON, check=False)
+    assert done.stdout == "1\n", done.stderr
+
+
 def test_an_initializer_shares_locks_of_loky():
     context = get_context("loky")
     shared = context.Queue()

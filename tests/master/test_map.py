@@ -292,3 +292,12 @@ def test_unordered_values_are_complete(interface, buffersize):
 def test_starmap_takes_the_arguments_of_each_call_from_one_item():
     with pymw.Executor(1) as executor:
         assert executor.starmap(int, iter([("11", 2), ["7"], ()])) == [3, 7, 0]
+
+
+def test_an_argument_of_shared_tuples_is_not_walked_as_a_tree():
+    tree = ()
+    for _ in range(60):
+        tree = (tree, tree)
+    with pymw.Master(1) as master:
+        assert list(master.map(len, [tree, tree])) == [2, 2]
+        assert list(master.map(len, itertools.repeat(tree, 2))) == [2, 2]

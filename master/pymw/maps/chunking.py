@@ -149,7 +149,7 @@ def _is_plain(value: Any) -> bool:
 def _is_fixed(value: Any) -> bool:
     """Return whether nothing can change it, such as the tuples of numbers that itertools.product yields."""
     parts = immutable.parts(value)
-    return parts is not None and (are_atoms(parts) or all(map(_is_fixed, parts)))
+    return parts is not None and (are_atoms(parts) or all(fixed for _, fixed in immutable.walk(value)))
 
 
 def _as_now(iterable: Iterable[Any]) -> Iterable[Any]:

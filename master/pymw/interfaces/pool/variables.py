@@ -151,18 +151,10 @@ def _is_internal(owner: Any, variable: str) -> bool:
 
 def _may_change(value: Any) -> bool:
     """Return whether code can change an object without an assignment; a function may fill a cache."""
-    seen: dict[int, Any] = {}  # tuples that share their parts would take exponential time
-    waiting = [value]
-    while waiting:
-        one = waiting.pop()
-        if id(one) in seen or isinstance(one, type | ModuleType):
-            continue
-        seen[id(one)] = one
-        if isinstance(one, FunctionType):
-            if one.__closure__ is not None and one.__code__.co_freevars != ("__class__",):
-                return True
-        elif (parts := immutable.parts(one)) is None or hasattr(one, "cache_clear"):
-            return True
-        else:
-            waiting += parts
-    return False
+    return any(_has_state(*part) for part in immutable.walk(value))
+
+
+def _has_state(value: Any, is_immutable: bool) -> bool:
+    if isinstance(value, FunctionType):
+        return value.__closure__ is not None and value.__code__.co_freevars != ("__class__",)
+    return not isinstance(value, type | ModuleType) and (not is_immutable or hasattr(value, "cache_clear"))

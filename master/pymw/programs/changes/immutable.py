@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
@@ -72,6 +72,22 @@ def parts(value: Any) -> Iterable[Any] | None:
     if kind is functools.partial or kind is functools.partialmethod:
         return value.func, value.args, *value.keywords.values()
     return () if _is_of_numpy(kind) else None
+
+
+def walk(value: Any) -> Iterator[tuple[Any, bool]]:
+    """Yield a value and its `parts` at any depth, each with whether it is immutable itself.
+
+    Each comes once: tuples that share their parts would otherwise take exponential time.
+    """
+    seen: dict[int, Any] = {}
+    waiting = [value]
+    while waiting:
+        one = waiting.pop()
+        if id(one) not in seen:
+            seen[id(one)] = one
+            inside = parts(one)
+            waiting += inside or ()
+            yield one, inside is not None
 
 
 def home_of(obj: Any) -> tuple[ModuleType, str] | None:

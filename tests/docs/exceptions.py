@@ -12,7 +12,7 @@ NOT_RUN = [
     (
         "docs/boinc-server.md",
         "",
-        "sets up a stock BOINC server, as root; tests/stock has one that is played",
+        "sets up a stock BOINC server, as root; tests/stock has a fake one",
     ),
     (
         "docs/embedded-project.md",
@@ -82,6 +82,6 @@ INSTEAD = [
     (
         "pymw project serve",
         "the same with --host and --port",
-        "it ends with the page; its app versions have no Python; one volunteer is played",
+        "it ends with the page; its app versions have no Python; one volunteer is a fake",
     ),
 ]

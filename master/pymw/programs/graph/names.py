@@ -19,12 +19,14 @@ NAME = re.compile(r"\b[^\W\d]\w*")
 _MARKED_NAME = re.compile(r"@([^\W\d]\w*)")  # as in table.query("a > @limit")
 # Both patterns are searched in the instructions, written as words by _word. This one has the uses of
 # globals(), getattr and the like that miss nothing: the name is in the code, or they only write.
+# The number of a call's arguments shows that the text is the whole name, and not the start of an expression.
+_CONSTANT = "(TEXT|LOAD_CONST|LOAD_SMALL_INT)"
 _HARMLESS = re.compile(
-    r"globals CALL (TEXT \[\]|get TEXT (CALL|TEXT|LOAD_CONST|LOAD_SMALL_INT)|\S+ STORE_SUBSCR|update)"
-    r"|TEXT globals CALL CONTAINS_OP|(get|has)attr \S+ TEXT (?!\S+ (BINARY|FORMAT))"
-    r"|(import_module|__import__) TEXT CALL|modules CALL"
+    rf"globals CALL0 (TEXT \[\]|get TEXT (CALL1|{_CONSTANT} CALL2)|\S+ STORE_SUBSCR|update)"
+    rf"|TEXT globals CALL0 CONTAINS_OP|(get|has)attr \S+ TEXT (CALL2|{_CONSTANT} CALL3)\b"
+    r"|(import_module|__import__) TEXT CALL1\b|modules CALL"
 )
-_WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL POP_TOP")  # as in a[0] = 1, a += 1, a.sort()
+_WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL\d* POP_TOP")  # as in a[0] = 1, a += 1, a.sort()
 # The means by which code finds variables, attributes and modules by their names.
 OF_GLOBALS = frozenset(("globals", "__globals__", "f_globals"))
 OF_OBJECTS = frozenset(("getattr", "hasattr", "vars", "__dict__"))
@@ -107,6 +109,8 @@ def _word(step: dis.Instruction) -> str:
         return "[]" if step.argrepr in ("", "[]") else "INPLACE" if step.argrepr.endswith("=") else name
     if step.opcode in dis.hasconst and isinstance(step.argval, str):
         return "TEXT"
+    if name in ("CALL", "CALL_FUNCTION", "CALL_METHOD"):
+        return f"CALL{step.arg}"
     return "" if name in ("PUSH_NULL", "PRECALL") else "CALL" if name.startswith("CALL") else name
 
 

@@ -43,7 +43,7 @@ _UNLOADABLE: dict[str, tuple[type[errors.TaskError], str]] = {
         errors.Refused,
         "sign with a key that the app version trusts (pymw-package --check says which)",
     ),
-    "module": (errors.ModuleMissing, "name its package in packages=, or install it there"),
+    "module": (errors.ModuleMissing, "name it in packages= (your own in modules=), or install it there"),
 }
 
 _OF_RUNTIME = "the wasi runtime "

@@ -78,6 +78,9 @@ FILES = {
         sim.kind.register(int, lambda value: "int")
         for name in ["patched"]: setattr(json, name, 5)
     """,
+    "models/__init__.py": "",
+    "models/sir.py": "BETA = 1",
+    "models/seir.py": "BETA = 1",
     "login.py": """
         import os
         API_TOKEN = os.environ.get("SERVICE_TOKEN", "")
@@ -135,6 +138,39 @@ PROGRAMS = {
             check(lambda given: (xml.dom.minidom.parseString("<a/>").toxml(), mean([1]), given is NONE), NONE)
         os.environ["PYMW_TEST"] = "2"
         check(os.getenv, "PYMW_TEST")
+    """,
+    "changes that are undone": """
+        from unittest import mock
+        import sim
+        class Particle:
+            drag = 1
+            def mass(self): return 1
+        class Heavy(Particle): pass
+        def look(): return Heavy.drag, Heavy().mass(), sim.count.__name__
+        check(look)
+        for change in (sim, "count", len), (Heavy, "drag", 2), (Heavy, "mass", lambda self: 2):
+            for _ in range(1 + is_local):  # a worker may still have the bundle
+                with mock.patch.object(*change):
+                    check(look)
+                check(look)
+    """,
+    "values that no pickle names": """
+        import enum, importlib, time
+        class Planet(enum.Enum):
+            EARTH = TERRA = 5.9, 6.3
+            def __init__(self, mass, radius): self.mass, self.radius = mass, radius
+        def size(planet): return planet.mass, Planet.TERRA.radius
+        check(size, Planet.EARTH)
+        Planet.EARTH.mass = 6
+        check(size, Planet.EARTH)
+        def rate(name): return importlib.import_module("models." + name).BETA
+        for name in "sir", "seir":
+            importlib.import_module("models." + name).BETA = 2
+            check(rate, name)
+        for zone in ("JST-9", "EST5") if is_local else ():
+            os.environ["TZ"] = zone
+            time.tzset()
+            check(time.ctime, 0)
     """,
     "what is said": """
         import itertools, sqlite3

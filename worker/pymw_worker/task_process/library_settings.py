@@ -11,6 +11,7 @@ import functools
 import os
 import pickle
 import sys
+import time
 
 from pymw_worker import text
 
@@ -614,6 +615,8 @@ def _write_variables(owner, name, value):
             os.environ.pop(key, None)
         elif os.environ.get(key) != value[key]:
             os.environ[key] = value[key]
+    if "TZ" in value and hasattr(time, "tzset"):  # the C library has read it when the process began
+        time.tzset()
 
 
 def _peek_variables(owner, name):

@@ -57,6 +57,7 @@ class Loader(object):
         finally:
             if program_state.entered() is not before:
                 self.state = program_state.entered()
+                self._trim()
             self._is_function = False
             self._name_all()
 
@@ -82,8 +83,13 @@ class Loader(object):
             self._set(owner, name, value)
         if self.state is not None:
             self.state.enter()
+            self._trim()
         else:
             library_settings.leave()
+
+    def _trim(self):
+        if self.state is not None and self._class_states:
+            self.state.trim(dict([(cls, state[0]) for cls, _, state in self._class_states]))
 
     def leave(self):
         """Undo the assignments of the function's pickle to modules."""

@@ -36,6 +36,7 @@ _NOTHING = object()
 _here = _local()  # state, function: other libraries' workers run tasks in several threads
 _entered = []  # the State whose variables are in place
 _held = {}  # by variable of a class that was sent by value: the State that has assigned it
+_given = weakref.WeakKeyDictionary()  # by such a class: the names that the last State has sent of it
 _modules = weakref.WeakKeyDictionary()  # the _Imported of each of the program's modules
 
 
@@ -91,6 +92,26 @@ class State(object):
                 for held, variable, mark in marks:
                     held[variable] = mark
         self._is_new = False
+
+    def trim(self, defined):
+        """Remove what only other states have given the classes, of which a process has one each.
+
+        defined: by class, the names that are sent with it and not as variables.
+        """
+        variables = {}  # their names, by (home, path)
+        for group in self._groups:
+            for home, path, name in group[0]:
+                variables.setdefault((home, path), set()).add(name)
+        for (home, path), cls in self.named.items():
+            if isinstance(cls, type) and cls in defined:
+                own = variables.get((home, (path,)), set())
+                names = own.union(defined[cls])
+                for name in _given.get(cls, own) - own:
+                    _held.pop((home, (path,), name), None)
+                    is_of_python = hasattr(vars(type).get(name), "__set__")  # such as __doc__
+                    if name not in names and name in vars(cls) and not is_of_python:
+                        type.__delattr__(cls, name)
+                _given[cls] = names
 
     def _import(self):
         """Import the modules, and reset those that have another state; return their _Imported by name."""
@@ -158,6 +179,8 @@ class State(object):
         for step in path[1:]:
             if isinstance(step, int):
                 found = found.__closure__[step]
+            elif isinstance(found, type) and step in vars(found).get("_member_map_", ()):  # of an enumeration
+                found = vars(found._member_map_[step])
             else:
                 found = vars(found)[step] if isinstance(found, type) else getattr(found, step)
         return found

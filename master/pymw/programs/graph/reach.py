@@ -10,8 +10,9 @@ import sys
 import types
 from abc import ABCMeta
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from enum import EnumMeta
 from functools import partial
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
@@ -116,7 +117,7 @@ class Reach:
         owners: The ids of the functions whose defaults and attributes are variables, and of their cells.
         of_classes: By id of a class that is sent by value, the names of its variables.
         changed: The variables of imported modules that the program has assigned.
-        listings: For each module and class, the names that it has.
+        listings: For each module and class, the names that it has, and which of them are variables.
         homes: The modules that are sent by value. views: those that code imports.
         modules: The program's other modules. libraries: all others. imports: those used as attributes.
         names: All names in the code that it can run. stored: those that this code assigns.
@@ -163,6 +164,7 @@ class Reach:
         self._queue: deque[Callable[[], object]] = deque()
         self._seen: dict[Any, Any] = {}  # ids with their objects, so that no others get them
         self._members: list[tuple[str, Callable[[], object]]] = []  # of modules, not visited yet
+        self._of_modules: set[Variable] = set()  # the variables of imported modules and of their classes
         self._objects: set[str] = set()
         self._whole: set[str] = set()  # modules that code passes around, or gets as arguments
         self._lookups: set[str] = set()
@@ -177,10 +179,7 @@ class Reach:
         self.used = set(self.readings)
         self._covered = set(self._seen)
         self.imports = sorted(self._submodules())
-        # The rest of the program's modules is sent too, but affects no error, warning or key.
-        self._is_using = False
-        while self._members or self._queue:
-            (self._queue.popleft() if self._queue else self._members.pop()[1])()
+        self._visit_rest()
         self.watch.start()
 
     def covers(self, roots: Roots) -> bool:
@@ -216,6 +215,15 @@ class Reach:
             if not self._queue:
                 return
             self._members = [one for one in self._members if not (everything or one[0] in self.names)]
+
+    def _visit_rest(self) -> None:
+        """Visit the rest of the program's modules: it is sent too, but affects no error, warning or key."""
+        self._is_using = False
+        while self._members or self._queue:
+            (self._queue.popleft() if self._queue else self._members.pop()[1])()
+        # A function is a variable only while the program has replaced it: putting it back is a change, too.
+        for home, path, name in sorted(self._of_modules):
+            self.listings[home, path, ""] += f" {name!r}".encode()
 
     def _need(self, variables: Iterable[Variable]) -> None:
         if self._is_using:
@@ -311,8 +319,9 @@ class Reach:
             if record is None:
                 self._need([(home, path, name)])
                 self.of_classes.setdefault(id(owner), []).append(name)
-            elif not is_first:
-                self.changed.add((home, path, name))
+            else:
+                self._of_modules.add((home, path, name))
+                self.changed.update([] if is_first else [(home, path, name)])
         elif record is None:
             self._with_class((home, path, name), value, is_internal or name.endswith("_"))
 
@@ -336,12 +345,24 @@ class Reach:
         self.watch.mapping(vars(obj))
         for key, value in self._values(home, (name,), obj):
             self._member(home, (name,), obj, key, value)
+        members: Mapping[str, Any] = obj.__members__ if isinstance(obj, EnumMeta) else {}
+        for key, member in members.items():
+            self.watch.mapping(vars(member))
+            for attribute, value in vars(member).copy().items():
+                if not (attribute.startswith("_") and attribute.endswith("_")):  # such as _value_
+                    visit = partial(self._of_member, (home, (name, key), attribute), value)
+                    self._members.append((attribute, visit))
         others = [*obj.__bases__, type(obj)]
         self._queue += [partial(self._named, other) for other in others if references.is_named(other)]
         if is_by_value(home):
             self._annotations(home, obj)
             self._with_class((home, (name,), "__bases__"), (*others, own_annotations.of(obj)), True)
         self._members.append(("__subclasses__", partial(self._subclasses, obj)))
+
+    def _of_member(self, variable: Variable, value: Any) -> None:
+        """Visit an attribute of an enumeration's member: cloudpickle sends only its name and value."""
+        self._variable(variable, value)
+        self._need([variable] if is_by_value(variable[0]) else [])
 
     def _subclasses(self, cls: type) -> None:
         if "__subclasses__" in self.names:
@@ -416,6 +437,9 @@ class Reach:
         for one in source_imports.of_code(code, values.get("__package__") or ""):
             for name in (one.module, *one.taken()):
                 self._import(name, is_whole=name != one.module or not one.names)
+            if "*" in one.names and is_own(one.module):  # as in import_module("models." + name)
+                names_inside = (name for name in sys.modules.copy() if name.startswith(f"{one.module}."))
+                self._follow(Roots(modules=frozenset(names_inside)))
         if "modules" in names.all:  # as in sys.modules[__name__]
             for name in {home} if "__name__" in names.read else names.all & {"__main__"}:
                 self._import(name, is_whole=True)

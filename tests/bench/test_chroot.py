@@ -15,7 +15,7 @@ def mounts_in(chroot: Chroot) -> list[str]:
 
 
 def processes_in(chroot: Chroot) -> list[str]:
-    """Command lines of the processes that run with this root, or wait to enter it."""
+    """Command lines of our sleepers that have this root, or wait to enter it: other tests use it, too."""
     found = []
     for process in Path("/proc").glob("[0-9]*"):
         try:
@@ -24,7 +24,7 @@ def processes_in(chroot: Chroot) -> list[str]:
                 found.append(" ".join(command))
         except OSError:
             continue  # it has just ended, or is another user's
-    return found
+    return [command for command in found if "sleep 47" in command]
 
 
 def nothing_runs_in(chroot: Chroot) -> bool:
@@ -68,6 +68,7 @@ def test_closing_the_leash_ends_a_command_that_ignores_every_signal_it_can(chroo
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdin is not None and process.stdout is not None
         assert process.stdout.readline() == "on\n"
+        assert processes_in(chroot)
         process.stdin.close()
         assert process.wait(10) != 0
     assert nothing_runs_in(chroot)

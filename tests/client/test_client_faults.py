@@ -24,7 +24,7 @@ from tests.worker.job import alive, processes_in, tasks_in
 
 Volunteer = Callable[..., Trial]
 COMPLAINTS = re.compile(
-    r"no 'finished' file|If this happens repeatedly|timed? ?out|kill|too many", re.IGNORECASE
+    r"no 'finished' file|If this happens repeatedly|timed? ?out|\bkill|too many", re.IGNORECASE
 )
 
 

@@ -226,6 +226,9 @@ class BOINCInterface(Interface):
         # Add them before submitting, because a job may end before `submit` returns.
         self._submitting = tasks_by_name.keys()
         self._add(tasks_by_name)
+        for task in tasks_by_name.values():
+            if task.cancelled():  # while its job had no name here
+                self.cancel(task)
         try:
             self._submit(jobs, tasks_by_name, self._batch)
         except PyMWError:
@@ -432,11 +435,12 @@ class BOINCInterface(Interface):
 
     def _cancel_jobs(self) -> None:
         with self._lock:
-            names = list(self._cancelled)
+            # A project ignores the cancellation of a job that it does not have yet.
+            names = {name for name in self._cancelled if name not in self._submitting}
         if names:
-            self._backend.cancel(names)
+            self._backend.cancel(sorted(names))
             with self._lock:
-                del self._cancelled[: len(names)]
+                self._cancelled = [name for name in self._cancelled if name not in names]
 
     def _report(self, jobs: Sequence[FinishedJob]) -> None:
         with self._lock:

@@ -1,0 +1,32 @@
+"""A task that is cancelled while its job is being submitted does not stay in the project."""
+
+import queue
+import threading
+
+import pymw
+import pytest
+from pymw.boinc.embedded.project import Project
+from pymw.interfaces.boinc import BOINCInterface
+
+from tests.embedded.server import wait_for
+
+
+@pytest.mark.parametrize("step", ["_add", "_submit"])
+def test_a_task_is_cancelled_before_the_project_has_its_job(
+    project: Project, monkeypatch: pytest.MonkeyPatch, step: str
+) -> None:
+    interface = BOINCInterface(project.folder)
+    original, futures, submitted = getattr(interface, step), queue.SimpleQueue(), threading.Event()
+
+    def cancelling(*arguments):
+        assert futures.get(timeout=30).cancel()
+        interface._cancel_jobs()  # as its other thread may at any time
+        original(*arguments)
+
+    monkeypatch.setattr(interface, step, cancelling)
+    start = interface.start
+    monkeypatch.setattr(interface, "start", lambda tasks: (start(tasks), submitted.set()))
+    with pymw.Master(interface, environment=False) as master:
+        futures.put(master.submit(abs, -1))
+        assert submitted.wait(30)
+        wait_for(lambda: not project.counts().results_unsent, 30, "the job to be cancelled", str)

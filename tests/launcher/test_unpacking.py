@@ -71,7 +71,7 @@ def steps(application: Application) -> list[tuple[str, int]]:
     trace = application.root / "trace"
     assert application.run(before=["strace", "-qq", "-o", str(trace)]).returncode == 0
     names = re.findall(r"^(\w+)\(", trace.read_text(errors="replace"), re.MULTILINE)
-    names = [name for name in names[: names.index("execve", 1)] if name != "futex"]
+    names = [name for name in names[: names.index("execve", 1)] if name not in ("futex", "restart_syscall")]
     return [(name, names[: index + 1].count(name)) for index, name in enumerate(names)][1:]
 
 

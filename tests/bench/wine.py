@@ -1,5 +1,6 @@
 """A Windows for one test: a copy of the one from scripts/chroot, with its own registry and drive C:."""
 
+import secrets
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -39,6 +40,12 @@ class Wine:
             ignore=lambda folder, names: ["windows"] if folder == str(windows.parent) else [],
         )
         (prefix / "drive_c" / "windows").symlink_to(chroot.inside(windows))
+        # Debian's Wine picks the folder of its server's socket at the first start, without a lock. Of two
+        # programs that start together, as a client's tasks do, one would look for the server elsewhere.
+        sockets = chroot.path / "tmp" / f"wine-{secrets.token_urlsafe(6)[:6]}"
+        sockets.mkdir(mode=0o700)
+        (prefix / "wineserver").write_text(sockets.name)
+        (prefix / "wineserver").chmod(0o400)  # or Wine replaces it
         return cls(chroot, prefix)
 
     @property

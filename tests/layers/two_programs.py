@@ -70,7 +70,7 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
         unpacking = _matches(downloads, f"*/*.layer*{folders.TEMPORARY}/python*")
         wait_for(lambda: bool(unpacking() or lab.project.hosts()[0].errors), SOON, "unpacking", str)
         client.kill()
-        assert unpacking()
+        assert unpacking(), [future.state for future in futures]
         client.start()
         system = "win32" if platform.startswith("windows") else "linux"
         values = [future.result(SOON) for future in futures]

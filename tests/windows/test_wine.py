@@ -25,3 +25,11 @@ def test_paths_mean_the_same_file_on_both_sides(wine: Wine) -> None:
         path.parent.mkdir(exist_ok=True)
         path.write_text(f"in {path.name}")
         assert wine.run(["cmd", "/c", "type", wine.path(path)]).stdout == f"in {path.name}"
+
+
+def test_the_first_programs_of_a_windows_may_start_together(wine: Wine) -> None:
+    chosen = (wine.prefix / "wineserver").read_text()
+    script = "for n in 1 2 3 4; do wine cmd /c echo $n & done; wait"
+    done = wine.chroot.run(["sh", "-c", script], wine.c, wine.environment())
+    assert sorted(done.stdout.split()) == list("1234"), done.stderr
+    assert list((wine.chroot.path / "tmp" / chosen).glob("server-*/lock"))

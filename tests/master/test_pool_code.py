@@ -97,9 +97,16 @@ def test_functions_are_forgotten_by_size(monkeypatch: pytest.MonkeyPatch, tmp_pa
         assert call(code.load(one.digest, one.data, str(tmp_path))) == 1_000_000
         code.load(bundles[0].digest, bundles[0].data)
     assert len(list(tmp_path.iterdir())) == 3
-    assert [code.knows(one.digest) for one in bundles] == [True, False, False, True, True]
+    assert [one.digest in code._known for one in bundles] == [True, False, False, True, True]
     with pytest.raises(code.Missing):
         code.load(bundles[1].digest, None)
     large = made(os.urandom(5_000_000))
     assert call(code.load(large.digest, large.data)) == 5_000_000
-    assert [code.knows(one.digest) for one in [large, *bundles]] == [True, True, False, False, False, False]
+    assert [one.digest in code._known for one in [large, *bundles]] == [
+        True,
+        True,
+        False,
+        False,
+        False,
+        False,
+    ]

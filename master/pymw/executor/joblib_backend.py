@@ -107,7 +107,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     ) -> int:
         """Get ready for one Parallel call, and return how many calls run at once.
 
-        options: of joblib's own pools; the initializer is the one that concerns others.
+        Of the options for joblib's own pools, only the initializer is used.
         """
         first = {name: options[name] for name in ("initializer", "initargs") if options.get(name)}
         number = self.effective_n_jobs(n_jobs)

@@ -165,8 +165,8 @@ class Executor(Master):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Wait for the tasks, then close the interface.
 
-        With wait=False, tasks continue, and the end of the program waits for them. cancel_futures: cancel the
-        tasks that no worker has begun.
+        With wait=False, tasks continue, and the end of the program waits for them. With cancel_futures,
+        tasks that no worker has begun are cancelled.
         """
         if cancel_futures:
             for mapping in list(self._maps):

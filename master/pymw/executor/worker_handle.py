@@ -12,7 +12,7 @@ _PAUSE = 0.01  # seconds between checks whether it has ended
 
 
 class WorkerHandle:
-    """A value of `Executor._processes`. pid: the process's number."""
+    """A value of `Executor._processes`."""
 
     def __init__(self, interface: MulticoreInterface, process: Process) -> None:
         self._interface = interface

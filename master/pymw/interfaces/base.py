@@ -193,7 +193,7 @@ class Interface(OriginalMethods, ABC):
         """
         return False
 
-    def patience(self, options: Options) -> float | None:
+    def stop_after(self, options: Options) -> float | None:
         """Return the seconds after `started` when the master must stop a task; None: never.
 
         More than options.timeout if the workers enforce that limit themselves.

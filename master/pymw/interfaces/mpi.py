@@ -42,13 +42,13 @@ class MPIInterface(ExecutorInterface):
         """Use `num_workers` new processes, unless mpiexec has started them. Raises InterfaceError."""
         if checks.whole("num_workers", num_workers, None) < 1:
             raise InterfaceError(f"the number of workers is {num_workers}: it must be 1 or more")
-        self._lines = lifeline.Lifelines()
+        self._lifelines = lifeline.Lifelines()
         self._broken = self._shut = False
         self._python_args = _python_args(hash_seed.of_program())
         try:
-            super().__init__(_executor(num_workers, self._lines.address, self._python_args), num_workers)
+            super().__init__(_executor(num_workers, self._lifelines.address, self._python_args), num_workers)
         except InterfaceError:
-            self._lines.close()
+            self._lifelines.close()
             raise
 
     def open(self, listener: Listener) -> None:
@@ -56,7 +56,7 @@ class MPIInterface(ExecutorInterface):
         super().open(listener)
         if self.hash_seed is not None:
             self._python_args[:] = _python_args(self.hash_seed)  # mpi4py reads them when it starts workers
-        self._lines.watch(self._died)
+        self._lifelines.watch(self._died)
         problem = self._boot()
         if problem:
             self._broken = True
@@ -87,14 +87,14 @@ class MPIInterface(ExecutorInterface):
         if self._shut:
             return
         self._shut = True
-        self._lines.stop()
+        self._lifelines.stop()
         if not self._broken:
             ender = _in_thread(self.executor.shutdown)
             ender.join(_GRACE)
             self._broken = ender.is_alive()
         if self._broken:
             _end_without(self.executor)
-        self._lines.close()
+        self._lifelines.close()
 
     def _boot(self) -> str:
         """Wait for the workers to start; return the problem, or ""."""

@@ -117,22 +117,6 @@ class Piece:
         stored: The number and size of each of its large arrays.
     """
 
-    __slots__ = (
-        "_calls",
-        "_futures",
-        "_is_chunk",
-        "_open",
-        "_over",
-        "_tasks",
-        "is_over",
-        "refused",
-        "seconds",
-        "sent",
-        "size",
-        "stored",
-        "weight",
-    )
-
     def __init__(self, tasks: Tasks, calls: list[Any], over: Callable[[Piece], None]) -> None:
         """Submit the calls. Raises as Tasks.together, but no ArgumentError.
 
@@ -159,9 +143,6 @@ class Piece:
     def listen(self) -> None:
         """From now on, notice the ends of the tasks."""
         self._open = len(self._futures)
-        if self._open == 1:
-            self._futures[0].add_done_callback(self._ended)
-            return
         for future in list(self._futures):
             future.add_done_callback(self._ended)
 

@@ -22,7 +22,7 @@ def test_lifelines_work_in_a_folder_whose_path_is_too_long_for_a_socket(
     try:
         lifeline.hold(lines.address)
         assert not died.wait(0.2)
-        lifeline._lines.pop().close()
+        lifeline._sockets.pop().close()
         assert died.wait(30)
     finally:
         lines.close()

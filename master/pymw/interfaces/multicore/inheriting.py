@@ -33,11 +33,11 @@ class Descriptor:
             child = get_spawning_popen()
             if not self._is_socket:
                 return Descriptor, (child.duplicate_for_child(msvcrt.get_osfhandle(self.number)),)
-            line = socket.socket(fileno=self.number)
+            connection = socket.socket(fileno=self.number)
             try:
-                return Descriptor, (line.share(child.pid),)
+                return Descriptor, (connection.share(child.pid),)
             finally:
-                line.detach()
+                connection.detach()
         return _received, (reduction.DupFd(self.number),)
 
 
@@ -69,7 +69,9 @@ class Inheriting:
         """Start it. Raises OSError, and any exception from pickling `initargs` if they are not inherited."""
         life, mine = os.pipe()
         self.stdin: IO[bytes] = os.fdopen(mine, "wb", buffering=0)
-        given = {name: Descriptor(fd, name == "line") for name, fd in {**descriptors, "life": life}.items()}
+        given = {
+            name: Descriptor(fd, name == "connection") for name, fd in {**descriptors, "life": life}.items()
+        }
         maker: Any = context
         try:
             self._process = maker.Process(

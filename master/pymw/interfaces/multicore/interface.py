@@ -49,9 +49,11 @@ class MulticoreInterface(Interface):
     has_cards = in_place = True
 
     def __init__(self, num_workers: int | None = None, python_loc: str | None = None) -> None:
-        """num_workers: None for one a core that this process may use.
+        """Create the interface; processes start with the first tasks. Raises InterfaceError.
 
-        python_loc: as the original's; only this very Python can be given. Raises InterfaceError.
+        Args:
+            num_workers: How many tasks run at once; None: one for each core that this process may use.
+            python_loc: For the original's programs. It must be this program's Python.
         """
         if num_workers is not None and checks.whole("num_workers", num_workers, None) < 1:
             raise InterfaceError(f"the number of workers is {num_workers}: it must be 1 or more")
@@ -87,7 +89,7 @@ class MulticoreInterface(Interface):
         self._first = initializer, tuple(initargs), context
 
     def be_for_joblib(self, variables: dict[str, str]) -> None:
-        """Behave like joblib's processes, before the first task. variables: for their environment."""
+        """Behave like joblib's processes, with these environment variables. Call it before the first task."""
         self._variables = variables
         self._data.shares_files = True
         self._pool.settings.is_single = self._may_fork = False

@@ -31,10 +31,12 @@ _numbers = itertools.count(1)
 class Settings:
     """How worker processes behave.
 
-    shows_output: whether the program shows the output and logs of tasks while they run. max_tasks: how many
-    tasks a process runs before it is replaced; None: unlimited. initializer: what each process begins with.
-    warns_of_leaks: whether to warn when the next process is replaced because it has grown. is_single:
-    whether there is one worker, whose tasks hand on variables.
+    Attributes:
+        shows_output: Whether the program shows the output and logs of tasks while they run.
+        max_tasks: How many tasks a process runs before it is replaced; None: unlimited.
+        initializer: What each process begins with.
+        warns_of_leaks: Whether to warn when the next process is replaced because it has grown.
+        is_single: Whether there is one worker, whose tasks hand on variables.
     """
 
     shows_output: bool = False
@@ -47,7 +49,7 @@ class Settings:
 def start(
     shared: IO[bytes],
     crash: IO[bytes],
-    line: socket.socket,
+    connection: socket.socket,
     closed: list[int],
     environment: dict[str, str],
     settings: Settings,
@@ -55,20 +57,23 @@ def start(
 ) -> subprocess.Popen[bytes] | Inheriting:
     """Start a process, and send it its setup (pymw.interfaces.pool.process.main).
 
-    shared, crash, line: descriptors that it inherits. closed: the standard streams that this program lacks.
-    ours: the other end of the socket. Raises OSError, or any exception from pickling an argument of the
-    initializer.
+    Raises OSError, or any exception from pickling an argument of the initializer.
+
+    Args:
+        shared, crash, connection: The files that it inherits.
+        closed: The standard streams that this program lacks.
+        ours: The master's end of the connection.
     """
     setup = _setup(settings)
     initializer = settings.initializer
     if initializer is not None and initializer.context is not None:
         from pymw.interfaces.multicore.inheriting import Inheriting  # noqa: PLC0415  few programs need it
 
-        descriptors = {"shared": shared.fileno(), "crash": crash.fileno(), "line": line.fileno()}
+        descriptors = {"shared": shared.fileno(), "crash": crash.fileno(), "connection": connection.fileno()}
         setup.update(stderr=None, environment=environment)
         return Inheriting(initializer.context, descriptors, setup, initializer.inherited, (ours,))
     stdout = subprocess.DEVNULL if 1 in closed else None
-    popen, inherited = _begin(shared, crash, line, stdout, 2 not in closed, environment)
+    popen, inherited = _begin(shared, crash, connection, stdout, 2 not in closed, environment)
     assert popen.stdin is not None
     with suppress(OSError):  # it is dead, which will be detected later
         popen.stdin.write(marshal.dumps({**setup, **inherited}))
@@ -97,7 +102,7 @@ if sys.platform == "win32":
     def _begin(
         shared: IO[bytes],
         crash: IO[bytes],
-        line: socket.socket,
+        connection: socket.socket,
         stdout: int | None,
         has_stderr: bool,
         environment: dict[str, str],
@@ -124,7 +129,7 @@ if sys.platform == "win32":
         return popen, {
             "shared": handles[0],
             "crash": handles[1],
-            "line": line.share(popen.pid),
+            "connection": connection.share(popen.pid),
             "stderr": None,
         }
 
@@ -133,14 +138,19 @@ else:
     def _begin(
         shared: IO[bytes],
         crash: IO[bytes],
-        line: socket.socket,
+        connection: socket.socket,
         stdout: int | None,
         has_stderr: bool,
         environment: dict[str, str],
     ) -> Started:
         # Until the worker runs, errors are written to the crash file, and then to our stderr.
         stderr = os.dup(2) if has_stderr else os.open(os.devnull, os.O_RDWR)
-        setup = {"shared": shared.fileno(), "crash": crash.fileno(), "line": line.fileno(), "stderr": stderr}
+        setup = {
+            "shared": shared.fileno(),
+            "crash": crash.fileno(),
+            "connection": connection.fileno(),
+            "stderr": stderr,
+        }
         try:
             # A worker's own tracker would remove the program's SharedMemory when that worker ends.
             if "multiprocessing.shared_memory" in sys.modules:

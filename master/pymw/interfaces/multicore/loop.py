@@ -169,7 +169,7 @@ class Loop:
         except BaseException:
             log.exception("a callback at the end of a task failed")
 
-    # Lines and processes.
+    # Sockets and processes.
 
     def _register(self) -> None:
         """With the lock held: register what to send and receive with the selector."""
@@ -177,17 +177,17 @@ class Loop:
             process = worker.process
             if process is None or process.cut_at is not None:
                 continue
-            events = selectors.EVENT_READ | (selectors.EVENT_WRITE if process.line.is_sending else 0)
+            events = selectors.EVENT_READ | (selectors.EVENT_WRITE if process.connection.is_sending else 0)
             if process not in self._events:
-                self._selector.register(process.line, events, worker)
+                self._selector.register(process.connection, events, worker)
             elif self._events[process] != events:
-                self._selector.modify(process.line, events, worker)
+                self._selector.modify(process.connection, events, worker)
             self._events[process] = events
 
     def _forget(self, process: Process) -> None:
         """Stop listening to a process."""
         if self._events.pop(process, None) is not None:
-            self._selector.unregister(process.line)
+            self._selector.unregister(process.connection)
 
     def _start(self, worker: Worker) -> None:
         """Start a process for a worker, which takes a few milliseconds."""
@@ -219,7 +219,7 @@ class Loop:
             if process is None or self._pool.closed:
                 return
             if events & selectors.EVENT_WRITE:
-                process.line.push()
+                process.connection.push()
             if events & selectors.EVENT_READ:
                 self._read(worker, process, ended)
             ended += self._feed()
@@ -229,7 +229,7 @@ class Loop:
     def _read(self, worker: Worker, process: Process, ended: Reports) -> None:
         """Process the messages of a process."""
         try:
-            for message in process.line.receive():
+            for message in process.connection.receive():
                 if message is not None:
                     ended += self._pool.take_message(worker, message)
                     continue

@@ -19,7 +19,7 @@ from pymw_worker.posix import census
 from pymw_worker.supervisor.process import describe
 
 from pymw.interfaces.multicore.launching import Settings, no_standard_descriptors, start
-from pymw.interfaces.pool.frames import Line
+from pymw.interfaces.pool.frames import MasterEnd
 from pymw.interfaces.pool.shared import SharedState, memory_file, new_file
 
 _EXIT_TIMEOUT = 1.0  # seconds for a process to exit after SIGTERM, or after it has closed its socket
@@ -27,13 +27,10 @@ _MAX_GROWTH = 300_000_000  # bytes, as in loky
 
 
 class Process:
-    """A worker process. pid: its number, which is also that of its process group."""
+    """A worker process. Its `pid` is also the number of its process group."""
 
     def __init__(self, environment: dict[str, str], settings: Settings, card: Any = None) -> None:
-        """Start it; it is ready when it takes its first batch. Raises the exceptions of launching.start.
-
-        card: the graphics card of its tasks, if any.
-        """
+        """Start it, for tasks with this graphics card or none. Raises the exceptions of launching.start."""
         self.card = card
         if card is not None:
             own = {**cards.environment(card, environment), names.CARD_VARIABLE: card.line()}
@@ -59,7 +56,7 @@ class Process:
             finally:
                 worker_end.close()
         master_end.setblocking(False)
-        self.line = Line(master_end)
+        self.connection = MasterEnd(master_end)
         self.pid = self._popen.pid
 
     @property
@@ -148,7 +145,7 @@ class Process:
 
     def let_end(self) -> None:
         """Let it end by itself: it gets no more batches."""
-        self.line.finish()
+        self.connection.finish()
 
     def wait(self, timeout: float) -> None:
         """Wait until it ends, and kill it if that takes too long."""
@@ -165,7 +162,7 @@ class Process:
 
     def let_go(self) -> None:
         """Close its connections. The last process with an open lifeline keeps it alive."""
-        self.line.close()
+        self.connection.close()
         if self._popen.stdin is not None:
             with suppress(OSError):
                 self._popen.stdin.close()

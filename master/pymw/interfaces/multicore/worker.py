@@ -32,25 +32,16 @@ _WITHIN = 0.1  # share of its time limit that a task may take and still be in a 
 class Entry:
     """A task of the interface.
 
-    number: its position in the order of arrival. batch: its batch, None while it waits. position: its
-    position among its worker's tasks. told: whether the listener knows that it has started. worker: name of
-    the worker that must run it, None for any. is_special: whether not every worker can run it at every
-    moment. late: how it ends, once it has exceeded its time limit. cards: as LocalCards.of returns them,
-    if it needs one.
+    Attributes:
+        number: Its position in the order of arrival.
+        batch: Its batch; None while it waits.
+        position: Its position among its worker's tasks.
+        told: Whether the listener knows that it has started.
+        worker: The name of the worker that must run it; None for any.
+        is_special: Whether some workers cannot run it, or not at every moment.
+        late: How it ends, once it has exceeded its time limit.
+        cards: As LocalCards.of returns them, if it needs one.
     """
-
-    __slots__ = (
-        "batch",
-        "cards",
-        "is_special",
-        "late",
-        "number",
-        "position",
-        "task",
-        "told",
-        "wanted",
-        "worker",
-    )
 
     def __init__(self, task: Task, number: int, cards: Mapping[int, Any] | None = None) -> None:
         self.task = task
@@ -69,7 +60,7 @@ class Entry:
 
 
 class Batch:
-    """Tasks that were sent together. first: position of the first. seconds: their estimated time."""
+    """Tasks that were sent together, from the position `first` on, and estimated to take `seconds`."""
 
     def __init__(self, first: int, entries: list[Entry], seconds: float) -> None:
         self.first = first
@@ -177,7 +168,7 @@ class Worker:
         self._next += len(entries)
         self._known.update(bundles)
         self.process.served += 1
-        self.process.line.send(message)
+        self.process.connection.send(message)
 
     def resend_code(self) -> None:
         """Send all code again, because the process has dropped functions."""
@@ -212,7 +203,7 @@ class Worker:
         """Return whether a process must be started or replaced, or does not accept everything at once."""
         if self.process is None:
             return self.is_wanted
-        return self.process.line.is_sending or (self.is_worn and not self.batches)
+        return self.process.connection.is_sending or (self.is_worn and not self.batches)
 
     @property
     def hurry(self) -> bool:

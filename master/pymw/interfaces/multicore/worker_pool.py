@@ -70,7 +70,7 @@ class WorkerPool:
         self._uses_cards = False
 
     def add(self, tasks: list[Task], cards: Mapping[Task, Mapping[int, Any]]) -> None:
-        """Queue tasks. cards: for those that need a graphics card, as LocalCards.of returns them."""
+        """Queue tasks. Those that need a graphics card are in `cards`, as LocalCards.of returns them."""
         for task in tasks:
             entry = self.entries[task] = Entry(task, next(self._numbers), cards.get(task) if cards else None)
             self._put(entry)
@@ -265,7 +265,7 @@ class WorkerPool:
     def take_last_output(self, process: Process) -> None:
         """Take what a process has printed while the pool was being closed."""
         with suppress(MemoryError, OverflowError):  # a task has written to the socket
-            for message in process.line.receive():
+            for message in process.connection.receive():
                 if message is not None and message[:1] in _SHOWN:
                     self.printed.append((bytes(message[:1]), bytes(message[1:])))
 

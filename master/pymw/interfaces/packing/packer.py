@@ -42,7 +42,7 @@ class Packer(Interface):
     """
 
     def __init__(self, interface: Interface, to_keep: bool) -> None:
-        """interface: runs the jobs. to_keep: whether each value is needed as bytes, for a run."""
+        """Wrap the interface that runs the jobs. With `to_keep`, each value is needed as bytes, for a run."""
         self._interface = interface
         self._to_keep = to_keep
         self.must_start_early = interface.must_start_early
@@ -133,8 +133,8 @@ class Packer(Interface):
         """Leave jobs where they are, including those of which only some calls are needed."""
         self._interface.detach(lambda: {handle.partition(":")[0] for handle in wanted()})
 
-    def patience(self, options: Options) -> float | None:
-        return self._interface.patience(options)
+    def stop_after(self, options: Options) -> float | None:
+        return self._interface.stop_after(options)
 
     def progress(self, task: Task) -> float:
         """Return the progress of the task's job."""
@@ -158,9 +158,6 @@ class Packer(Interface):
 
     def get_available_workers(self) -> list[Any]:
         return self._interface.get_available_workers()
-
-    def get_status(self) -> dict[str, Any]:
-        return self._interface.get_status()
 
     def read(self, data: bytes) -> Any:
         return self._interface.read(data)
@@ -225,7 +222,7 @@ class Packer(Interface):
         return groups[task.bundle.digest]
 
     def _note_computer(self, worker: Any, processors: int) -> None:
-        """Record a computer, whose name may be "7" or "computer 7". processors: 0 if unknown."""
+        """Record a computer, whose name may be "7" or "computer 7", and its processors (0 if unknown)."""
         for name in re.findall(r"\d+", str(worker)):
             self._computers[name] = min(processors, _MAX_PROCESSORS) or self._computers.get(name, _PROCESSORS)
 
@@ -299,7 +296,7 @@ class Packer(Interface):
             raise
 
     def _start(self, group: Group | None, jobs: list[Task]) -> None:
-        """Without the lock: start these jobs. group: for jobs with several calls."""
+        """Without the lock: start these jobs; those with several calls need their group."""
         try:
             for job in jobs:
                 if isinstance(job, PackedJob):

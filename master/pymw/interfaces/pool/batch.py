@@ -14,7 +14,7 @@ from pymw_worker.task_process import library_settings
 from pymw.interfaces.pool import call as calls
 from pymw.interfaces.pool import code, shared, variables
 from pymw.interfaces.pool.call import Report
-from pymw.interfaces.pool.frames import WorkerLine
+from pymw.interfaces.pool.frames import WorkerEnd
 from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.output_files import Wanted
 from pymw.interfaces.pool.shared import IDLE, SharedState
@@ -39,13 +39,13 @@ class Runner:
 
     def __init__(
         self,
-        line: WorkerLine,
+        connection: WorkerEnd,
         state: SharedState,
         streams: Streams,
         surroundings: Surroundings,
         live: TaskFeedback,
     ) -> None:
-        self._line = line
+        self._connection = connection
         self._state = state
         self._streams = streams
         self._surroundings = surroundings
@@ -121,7 +121,7 @@ class Runner:
             )
             if self._is_copy:
                 os._exit(0)  # pickling a value forked the process; a function's own forks exit by themselves
-            self._check_line(report)
+            self._check_connection(report)
             packed = pickle.dumps(report, pickle.HIGHEST_PROTOCOL)
             # The output and logs of a task went through the socket, and must arrive before its end.
             if _has_words(report) or not state.add_report(position, packed):
@@ -132,15 +132,15 @@ class Runner:
 
     def _send(self, kind: bytes, *data: bytes) -> None:
         """Send the saved reports, and more data."""
-        if not self._line.is_intact:
+        if not self._connection.is_intact:
             self._give_up()
         kept = b"" if kind == FACTS else self._state.reports()
-        self._line.send(kind, kept, *data)
+        self._connection.send(kind, kept, *data)
         if kept:
             self._state.clear_reports()
 
-    def _check_line(self, report: Report) -> None:
-        if not self._line.is_open:
+    def _check_connection(self, report: Report) -> None:
+        if not self._connection.is_open:
             self._state.keep_words(1, calls.ending_of(report, {}).stderr.encode("utf-8", "replace"))
             self._give_up()
 
@@ -153,7 +153,7 @@ class Runner:
         """Note that this process was forked by a task, and must not answer the master."""
         self._is_copy = True
         self._streams.pass_on()
-        self._line.close()
+        self._connection.close()
 
 
 def _has_words(report: Report) -> bool:

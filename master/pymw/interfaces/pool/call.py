@@ -231,24 +231,13 @@ def run_in_thread(
     function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], live: TaskFeedback
 ) -> Ending:
     """Call a function in a thread of the master's own process; the value is not pickled."""
-    with live.hearing_thread():
-        end = _ending_in_thread(function, args, kwargs)
-    end.records = live.records
-    return end
-
-
-def _ending_in_thread(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> Ending:
     started = time.time()
-    try:
-        value = function(*args, **kwargs)
-        elapsed = time.time() - started
-    except BaseException as error:  # including SystemExit: it would silently end the pool's thread
-        return Ending(
-            ending.EXCEPTION,
-            type=values.type_name(error),
-            message=text.message_of(error),
-            traceback=_traceback(error),
-            started=started,
-            error=error,
-        )
-    return Ending(ending.VALUE, value=value, started=started, elapsed=elapsed)
+    with live.hearing_thread():
+        try:
+            value = function(*args, **kwargs)
+            end = Ending(ending.VALUE, value=value, elapsed=time.time() - started)
+        except BaseException as error:  # including SystemExit: it would silently end the pool's thread
+            name, message = values.type_name(error), text.message_of(error)
+            end = Ending(ending.EXCEPTION, None, name, message, _traceback(error), error=error)
+    end.started, end.records = started, live.records
+    return end

@@ -45,7 +45,7 @@ _entered: list[Loader] = []  # the loader of the function whose program is in pl
 _replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
 _scratch: list[TemporaryFolder] = []
 
-__all__ = ["Code", "Missing", "Unloadable", "knows", "leave", "load", "load_names"]
+__all__ = ["Code", "Missing", "Unloadable", "leave", "load", "load_names"]
 
 
 class Missing(Exception):
@@ -252,11 +252,6 @@ def load(digest: str, data: bytes | None, scratch: str | None = None) -> Code:
     _known[digest] = code  # moves it to the end, so that it is dropped last
     _last[:] = [digest]
     return code
-
-
-def knows(digest: str) -> bool:
-    """Return whether this process has loaded this code bundle."""
-    return digest in _known
 
 
 def leave() -> None:

@@ -14,57 +14,40 @@ _LENGTH = struct.Struct("<Q")
 _PIECE = 1 << 18  # bytes to read at once while the length is unknown
 
 
-def send(line: socket.socket, *parts: bytes) -> None:
-    """Send one message made of these parts, and wait until the other side accepts it. Raises OSError."""
-    size = sum(map(len, parts))
-    head = _LENGTH.pack(size)
-    if size < _PIECE:
-        line.sendall(b"".join((head, *parts)))
-    else:  # do not copy large ones
-        for part in (head, *parts):
-            line.sendall(part)
-
-
-def receive(line: socket.socket) -> bytearray | None:
-    """Wait for the next message; return None if the other side has closed the socket. Raises OSError."""
-    head = _exactly(line, _LENGTH.size)
-    return None if head is None else _exactly(line, _LENGTH.unpack(head)[0])
-
-
-def _exactly(line: socket.socket, size: int) -> bytearray | None:
-    data = bytearray(size)
-    view, got = memoryview(data), 0
-    while got < size:
-        count = line.recv_into(view[got:])
-        if not count:
-            return None
-        got += count
-    return data
-
-
-class WorkerLine:
+class WorkerEnd:
     """The worker's side. Any thread of a task may use it, and a task may do anything to its descriptor."""
 
-    def __init__(self, line: socket.socket) -> None:
-        self._line = line
-        self._number = line.fileno()
+    def __init__(self, connection: socket.socket) -> None:
+        self._socket = connection
+        self._number = connection.fileno()
         self._identity = _identity(self._number)
         self._lock = threading.Lock()
 
     def send(self, *parts: bytes) -> None:
-        """Send one message made of these parts. Raises OSError."""
+        """Send one message made of these parts, and wait until the master accepts it. Raises OSError."""
+        size = sum(map(len, parts))
+        pieces = (_LENGTH.pack(size), *parts)
         with self._lock:
-            send(self._line, *parts)
+            for piece in [b"".join(pieces)] if size < _PIECE else pieces:  # do not copy large ones
+                self._socket.sendall(piece)
 
     def receive(self) -> bytearray | None:
         """Wait for the next message; return None if the master has closed the socket. Raises OSError."""
-        return receive(self._line)
+        head = self._exactly(_LENGTH.size)
+        return None if head is None else self._exactly(_LENGTH.unpack(head)[0])
+
+    def _exactly(self, size: int) -> bytearray | None:
+        data = bytearray(size)
+        rest = memoryview(data)
+        while rest and (count := self._socket.recv_into(rest)):
+            rest = rest[count:]
+        return None if rest else data
 
     @property
     def is_open(self) -> bool:
         """Return whether it is still open."""
         try:
-            self._line.get_inheritable()
+            self._socket.get_inheritable()
         except OSError:
             return False
         return True
@@ -76,14 +59,14 @@ class WorkerLine:
 
     def close(self) -> None:
         """Close the socket."""
-        self._line.close()
+        self._socket.close()
 
 
-class Line:
+class MasterEnd:
     """The master's side, which never waits: the socket must be non-blocking."""
 
-    def __init__(self, line: socket.socket) -> None:
-        self._line = line
+    def __init__(self, connection: socket.socket) -> None:
+        self._socket = connection
         self._out: deque[memoryview] = deque()
         self._head = bytearray()
         self._body: bytearray | None = None
@@ -91,7 +74,7 @@ class Line:
 
     def fileno(self) -> int:
         """Return the socket's number."""
-        return self._line.fileno()
+        return self._socket.fileno()
 
     @property
     def is_sending(self) -> bool:
@@ -111,7 +94,7 @@ class Line:
         """Send waiting data. Ignores a broken connection, which `receive` reports."""
         try:
             while self._out:
-                sent = self._line.send(self._out[0])
+                sent = self._socket.send(self._out[0])
                 if sent == len(self._out[0]):
                     self._out.popleft()
                 else:
@@ -126,10 +109,10 @@ class Line:
         while True:
             try:
                 if self._body is not None:
-                    count = self._line.recv_into(memoryview(self._body)[self._got :])
+                    count = self._socket.recv_into(memoryview(self._body)[self._got :])
                     self._got += count
                 else:
-                    piece = self._line.recv(_PIECE)
+                    piece = self._socket.recv(_PIECE)
                     count = len(piece)
                     self._head += piece
             except BlockingIOError:
@@ -164,12 +147,12 @@ class Line:
     def finish(self) -> None:
         """Tell the other side that no more messages will follow."""
         with suppress(OSError):
-            self._line.shutdown(socket.SHUT_WR)
+            self._socket.shutdown(socket.SHUT_WR)
 
     def close(self) -> None:
         """Close the socket."""
         self._out.clear()
-        self._line.close()
+        self._socket.close()
 
 
 def _identity(descriptor: int) -> tuple[int, int] | None:

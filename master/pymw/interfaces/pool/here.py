@@ -48,7 +48,7 @@ def run(
 ) -> Any:
     """Run a task. Return its Ending in the master's process, elsewhere the result of call.run_alone.
 
-    key: "" for a task with its own files, which needs call.run_alone everywhere.
+    The key is "" for a task with its own files, which needs call.run_alone everywhere.
     """
     run_here = _masters.get(key)
     if run_here is not None:

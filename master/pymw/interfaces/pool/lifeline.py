@@ -18,22 +18,23 @@ from pymw.system.temporary_folder import TemporaryFolder
 
 _PAUSE = 0.5  # seconds between checks whether to stop
 
-_lines: list[socket.socket] = []
+_sockets: list[socket.socket] = []
 
 
 def hold(address: str) -> None:
     """In a worker: keep a socket to the master open, unless it is on another computer."""
     if hasattr(socket, "AF_UNIX"):
-        line = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         with suppress(OSError):
-            line.connect(address)
-            _lines.append(line)
+            connection.connect(address)
+            _sockets.append(connection)
 
 
 class Lifelines:
-    """In the master: calls `died` once, in a separate thread, when one of the workers' lines is cut.
+    """In the master: calls `died` once, in a separate thread, when a worker's socket is closed.
 
-    address: the argument that workers pass to `hold`.
+    Attributes:
+        address: The argument that workers pass to `hold`.
     """
 
     def __init__(self) -> None:
@@ -57,19 +58,19 @@ class Lifelines:
         self._thread.start()
 
     def _watch(self, server: socket.socket, died: Callable[[], None]) -> None:
-        lines: list[socket.socket] = []
+        sockets: list[socket.socket] = []
         with selectors.DefaultSelector() as selector, server:
             selector.register(server, selectors.EVENT_READ)
             cut = False
             while not cut and not self._stopped.is_set():
                 for key, _ in selector.select(_PAUSE):
                     if key.fileobj is server:
-                        lines.append(server.accept()[0])
-                        selector.register(lines[-1], selectors.EVENT_READ)
+                        sockets.append(server.accept()[0])
+                        selector.register(sockets[-1], selectors.EVENT_READ)
                     else:
                         cut = True
-        for line in lines:
-            line.close()
+        for connection in sockets:
+            connection.close()
         if cut and not self._stopped.is_set():
             died()
 

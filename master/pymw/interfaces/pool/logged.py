@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import logging
 import pickle
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 
 def levels() -> dict[str, int]:
     """Return the levels of the program's loggers by name, "" for the root; {} if none are configured."""
-    if "logging" not in sys.modules:
-        return {}
     known = [one for one in list(logging.root.manager.loggerDict.values()) if isinstance(one, logging.Logger)]
     loggers = [logging.root, *known]
     if all(type(handler) is logging.NullHandler for logger in loggers for handler in logger.handlers):

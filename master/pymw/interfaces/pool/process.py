@@ -46,7 +46,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     Args:
         setup: A dictionary with these entries; files are descriptors.
             path, argv: The master's sys.path and sys.argv.
-            shared, line: The shared memory, and the socket to the master.
+            shared, connection: The shared memory, and the socket to the master.
             crash: A file for Python's traceback of a crash. It has been stderr so far.
             stderr: The terminal's; None if this process already has that.
             life: A pipe that ends with the master, if stdin does not.
@@ -85,17 +85,17 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     os.close(handle)
     heard = TaskFeedback(shared)
     heard.hear_process()
-    line = frames.WorkerLine(_socket(setup["line"]))
-    streams = _streams(shared, line, setup["shown"])
-    runner = batch.Runner(line, shared, streams, Surroundings(), heard)
+    connection = frames.WorkerEnd(_socket(setup["connection"]))
+    streams = _streams(shared, connection, setup["shown"])
+    runner = batch.Runner(connection, shared, streams, Surroundings(), heard)
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
     variables.kept.update(setup.get("variables", {}))
     variables.is_single.extend([True] * setup["is_single"])
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
-        line.close()  # the master then waits only a moment for threads of the initializer
+        connection.close()  # the master then waits only a moment for threads of the initializer
         return
-    while (message := line.receive()) is not None:
+    while (message := connection.receive()) is not None:
         runner.run(message)
         del message
     streams.pass_on()  # threads of tasks, and exit handlers, may still print
@@ -114,14 +114,14 @@ def _be_child(number: int, master: int, life: int) -> None:
         module._parent_process = module._ParentProcess("MainProcess", master, life)
 
 
-def _streams(shared: SharedState, line: frames.WorkerLine, shown: dict[str, int] | None) -> Streams:
+def _streams(shared: SharedState, connection: frames.WorkerEnd, shown: dict[str, int] | None) -> Streams:
     if shown is None:
         return Streams(shared)
-    streams = Streams(shared, lambda number, data: line.send(batch.PRINTED[number], data))
+    streams = Streams(shared, lambda number, data: connection.send(batch.PRINTED[number], data))
     if shown:
         from pymw.interfaces.pool import logged  # noqa: PLC0415
 
-        logged.forward(shown, partial(line.send, batch.LOGGED), partial(streams.keep, 1))
+        logged.forward(shown, partial(connection.send, batch.LOGGED), partial(streams.keep, 1))
     return streams
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 import os
 import signal
+import socket
 import sys
 import warnings
 from collections.abc import Callable
@@ -41,7 +42,7 @@ class Surroundings:
         self._own_path = sys.path
         self._recursion = sys.getrecursionlimit()
         self._filters = list(warnings.filters)
-        self._socket_timeout = _socket_timeout()
+        self._socket_timeout = socket.getdefaulttimeout()
         if "variables" in self._touched:
             self._variables = dict(os.environ)
         if "signals" in self._touched:
@@ -82,8 +83,7 @@ class Surroundings:
             warnings.filters[:] = self._filters  # type: ignore[index]
             with warnings.catch_warnings():  # makes the module notice the change
                 pass
-        if _socket_timeout() != self._socket_timeout:
-            sys.modules["socket"].setdefaulttimeout(self._socket_timeout)
+        socket.setdefaulttimeout(self._socket_timeout)
         if self._touched:
             self._restore_touched()
 
@@ -111,11 +111,6 @@ def _folder() -> str | None:
         return os.getcwd()  # noqa: PTH109  called for each task
     except OSError:
         return None
-
-
-def _socket_timeout() -> float | None:
-    sockets = sys.modules.get("socket")
-    return None if sockets is None else sockets.getdefaulttimeout()
 
 
 def _handlers() -> dict[int, Any]:

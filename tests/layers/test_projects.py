@@ -1,5 +1,6 @@
 """Programs with different environments share a project whose app version has no packages."""
 
+import errno
 import time
 from collections.abc import Callable
 from contextlib import closing
@@ -16,8 +17,10 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import input_files
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
 from pymw.boinc.remote import account_key
+from pymw.boinc.remote.backend import RemoteBackend
+from pymw.boinc.remote.http import Unreachable
 from pymw.cli.main import main
-from pymw.interfaces import environments
+from pymw.interfaces import boinc, environments
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
@@ -126,7 +129,20 @@ def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_l
     assert f"and {len(LINUX)} bytes of packages" in linux.http.get("/pymw/").text.replace("\xa0", " ")
 
 
+def fail_once(monkeypatch: pytest.MonkeyPatch, method: str, error: Exception) -> None:
+    """Let the next call of a method of RemoteBackend raise an error."""
+    original = getattr(RemoteBackend, method)
+
+    def fail(*_: object) -> None:
+        monkeypatch.setattr(RemoteBackend, method, original)
+        raise error
+
+    monkeypatch.setattr(RemoteBackend, method, fail)
+
+
+@pytest.mark.parametrize("outage", [False, True])
 def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later(
+    outage: bool,
     project: Project,  # noqa: F811
     packages: Packages,
     http: httpx.Client,  # noqa: F811
@@ -136,6 +152,8 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later(
 ) -> None:
     monkeypatch.setattr(Layout, "is_served", lambda self: True)
     monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
+    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.0)
+    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.1)
     monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
     project.add_version(packages.get(WINDOWS, "none"))
     index.add("shared")
@@ -144,7 +162,12 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later(
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
         future = master.submit(abs, -1)
         wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
-        wait_for(lambda: windows.ask().tasks(), SOON, "the job for Windows", str)
+        if outage:
+            fail_once(monkeypatch, "stage", OSError(errno.ENOSPC, "No space left on device"))
+            fail_once(monkeypatch, "submit", Unreachable("the network is down"))
+            fail_once(monkeypatch, "cancel", Unreachable("the network is down"))
+        wait_for(lambda: windows.ask().tasks() or future.done(), SOON, "the job for Windows", str)
+        assert not future.done(), future.exception()
         wait_for(lambda: not project.counts().results_unsent, SOON, "the end of the first job", str)
         assert linux.ask().tasks() == [] and not future.done()
         future.cancel()

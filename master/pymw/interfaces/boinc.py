@@ -226,13 +226,11 @@ class BOINCInterface(Interface):
         # Add them before submitting, because a job may end before `submit` returns.
         self._submitting = tasks_by_name.keys()
         self._add(tasks_by_name)
-        for task in tasks_by_name.values():
-            if task.cancelled():  # while its job had no name here
-                self.cancel(task)
         try:
             self._submit(jobs, tasks_by_name, self._batch)
-        except PyMWError:
-            self._remove(tasks_by_name)
+        except (PyMWError, OSError):
+            for task in tasks_by_name.values():  # the project may have some of the jobs
+                self.cancel(task)
             raise
         finally:
             self._submitting = frozenset()
@@ -273,20 +271,30 @@ class BOINCInterface(Interface):
         """Replace waiting jobs that lack the layers of a new platform: their signed list cannot grow."""
         if not self._making.acquire(blocking=False):  # making layers takes long, and results must not wait
             return
-        outdated = []
         try:
             with self._lock:
-                waiting = [task for task in self._tasks.values() if not task.running()]
-            outdated = self._jobs.environments.update(waiting)
-            for task in outdated:
-                self.cancel(task)
-            if outdated:
-                self._start(outdated)
-        except PyMWError as error:
-            self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in outdated])
-            raise
+                waiting = {task: name for name, task in self._tasks.items() if not task.running()}
+            with self._jobs.environments.updated(list(waiting)) as outdated:
+                if outdated:
+                    self._replace({waiting[task]: task for task in outdated})
+        except (PyMWError, OSError) as error:
+            log.warning("waiting tasks cannot go to a new platform yet: %s", error)
         finally:
             self._making.release()
+
+    def _replace(self, old: Mapping[str, Task]) -> None:
+        """Submit new jobs for the tasks of these jobs. If that fails, the tasks keep their old ones."""
+        with self._lock:
+            for name, task in old.items():
+                self._tasks.pop(name, None)
+                self._names.pop(task, None)
+        try:
+            self._start(list(old.values()))
+        except BaseException:
+            self._add(old)
+            raise
+        with self._lock:
+            self._cancelled += old
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Take over the jobs of an earlier program; report those that have ended at once."""
@@ -378,12 +386,9 @@ class BOINCInterface(Interface):
                     self._functions[name] = comparing(agree, task), self._jobs.limit(task.options)
             self._tasks.update(tasks)
             self._names.update((task, name) for name, task in tasks.items())
-
-    def _remove(self, names: Iterable[str]) -> None:
-        with self._lock:
-            for name in names:
-                if (task := self._tasks.pop(name, None)) is not None:
-                    self._names.pop(task, None)
+        for task in tasks.values():
+            if task.cancelled():  # while its job had no name here
+                self.cancel(task)
 
     # The thread that collects results.
 

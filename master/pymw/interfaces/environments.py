@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -64,16 +64,28 @@ class Environments:
                 raise InterfaceError(f"the task's environment cannot be used: {error}".rstrip(".")) from error
         return self._plans[key]
 
-    def update(self, tasks: Sequence[Task]) -> list[Task]:
-        """Look for changes of the project, and return which of these tasks can now go to more platforms."""
-        if self._known is None or time.monotonic() < self._next_look:
-            return []
-        known, self._next_look = self._targets(), time.monotonic() + _LOOK_SECONDS
-        if known == self._known:
-            return []
-        before = [self._platforms(task) for task in tasks]
-        self._known, self._plans = known, {}
-        return [task for task, old in zip(tasks, before, strict=True) if self._platforms(task) - old]
+    @contextmanager
+    def updated(self, tasks: Sequence[Task]) -> Iterator[list[Task]]:
+        """Look for changes of the project, and yield which of these tasks can now go to more platforms.
+
+        After an exception the changes count as unseen, so the next look yields the tasks again.
+        """
+        old_targets, old_plans = self._known, self._plans
+        if old_targets is None or time.monotonic() < self._next_look:
+            yield []
+            return
+        try:
+            if (targets := self._targets()) == old_targets:
+                yield []
+                return
+            before = {task: self._platforms(task) for task in tasks}
+            self._known, self._plans = targets, {}
+            yield [task for task in tasks if self._platforms(task) - before[task]]
+        except BaseException:
+            self._known, self._plans = old_targets, old_plans
+            raise
+        finally:
+            self._next_look = time.monotonic() + _LOOK_SECONDS
 
     def _platforms(self, task: Task) -> set[str]:
         with suppress(InterfaceError):  # its file of packages has been removed: the job stays as it is

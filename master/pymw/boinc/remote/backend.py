@@ -42,7 +42,7 @@ from pymw.boinc.remote.job_states import (
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
-from pymw.errors import ProjectError
+from pymw.errors import ProjectError, PyMWError
 from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import agreement as agreements
 
@@ -144,6 +144,9 @@ class RemoteBackend(DescribedBackend):
         self._jobs.add(RemoteBatch(name, batch_id, {job.name for job in jobs}), {})
         self._last_change, self._next_query = time.monotonic(), 0.0
 
+    def may_recover(self, error: PyMWError) -> bool:
+        return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP
+
     def poll(self, seconds: float) -> list[FinishedJob]:
         """Return this program's jobs that have ended. Their files exist until the next call."""
         self._remove_files(self._reported)
@@ -226,7 +229,7 @@ class RemoteBackend(DescribedBackend):
 
     def lost(self, names: Sequence[str]) -> set[str]:
         """Return the jobs that earlier answers of the project have shown to be missing."""
-        return self._jobs.take_lost(names)
+        return {name for name in names if self._jobs.status(name) is None}
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
         """Return which jobs are in a batch that is not retired, except cancelled ones."""

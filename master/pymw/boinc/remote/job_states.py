@@ -42,7 +42,6 @@ class JobStates:
         self._status: dict[str, str] = {}
         self._max_nbytes: dict[str, tuple[int, ...]] = {}
         self._running: dict[str, set[str]] = {}  # by batch: the unfinished jobs
-        self._lost: set[str] = set()
         self._unreported: dict[str, None] = {}  # finished jobs, in order
 
     def add(self, batch: RemoteBatch, statuses: Mapping[str, str]) -> None:
@@ -117,7 +116,7 @@ class JobStates:
             return set(self._running.get(batch, ()))
 
     def lose(self, jobs: Iterable[str]) -> None:
-        """Forget jobs that the project no longer has, and remember them for `take_lost`."""
+        """Forget jobs that the project no longer has."""
         with self._lock:
             for job in jobs:
                 if (batch := self._batch_of.pop(job, None)) is not None:
@@ -125,7 +124,6 @@ class JobStates:
                     self._running[batch.name].discard(job)
                     self._unreported.pop(job, None)
                     self._status.pop(job, None)
-                    self._lost.add(job)
 
     def reopen(self, job: str) -> None:
         """Record that a job is unfinished again, because an earlier state of the project was restored."""
@@ -133,12 +131,6 @@ class JobStates:
             self._unreported.pop(job, None)
             self._status[job] = UNSENT
             self._running[self._batch_of[job].name].add(job)
-
-    def take_lost(self, jobs: Iterable[str]) -> set[str]:
-        """Return those of these jobs that were lost since the last call."""
-        with self._lock:
-            lost, self._lost = self._lost, set()
-        return lost.intersection(jobs)
 
     def forget(self, prefix: str) -> None:
         """Forget the batches whose names begin with this prefix."""

@@ -1,5 +1,6 @@
 """Two programs with different Pythons and packages share one real client: a scenario for several systems."""
 
+import glob
 from collections.abc import Callable
 from importlib import metadata
 from pathlib import Path
@@ -92,5 +93,6 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
     return [future.log for future in futures]
 
 
-def _matches(folder: Path, pattern: str) -> Callable[[], list[Path]]:
-    return lambda: list(folder.glob(pattern))
+def _matches(folder: Path, pattern: str) -> Callable[[], list[str]]:
+    # Unlike Path.glob, this raises nothing if a folder is renamed meanwhile.
+    return lambda: glob.glob(pattern, root_dir=folder)  # noqa: PTH207

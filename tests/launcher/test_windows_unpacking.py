@@ -68,6 +68,7 @@ for number in range({number}):
     # A Python that was killed with its launcher may keep its file for a while.
     shutil.rmtree(project, ignore_errors=True)
 """,
+        timeout=30 * number,  # each round unpacks a Python twice
     )
     assert result["statuses"] == [0] * number
     assert (result["whole"], result["left"]) == (number, [])

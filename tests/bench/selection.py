@@ -4,6 +4,7 @@ A skip says that a machine lacks something. CI installs everything, so a skip th
 nothing checks.
 """
 
+import inspect
 from collections.abc import Generator
 
 import pytest
@@ -51,6 +52,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     left_out = {item for item in items if not _applies(item) or (quick and is_slow(item))}
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
+    for item in filter(_calls_rounds, items):
+        item.add_marker(pytest.mark.soak)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -73,6 +76,11 @@ def _is_beyond_sample(item: pytest.Item) -> bool:
     if not item.get_closest_marker("sampled") or item.get_closest_marker("sample"):
         return False
     return item.originalname not in vars(item.cls)
+
+
+def _calls_rounds(item: pytest.Item) -> bool:
+    code = getattr(inspect.unwrap(getattr(item, "function", None)), "__code__", None)
+    return code is not None and "rounds" in code.co_names
 
 
 def _applies(item: pytest.Item) -> bool:

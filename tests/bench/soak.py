@@ -8,7 +8,7 @@ SOAKING = os.environ.get("PYMW_SOAK", "") not in ("", "0")
 
 
 def rounds(usually: int, soaking: int) -> int:
-    """Return how often to try; the test is then marked `soak`, for `make soak` to find it."""
+    """Return how often to try. `make soak` finds a test that calls this in its body; others need its mark."""
     return soaking if SOAKING else usually
 
 

@@ -63,3 +63,10 @@ def test_a_sampled_class_leaves_its_other_inherited_tests_to_soak(
     pytester.makepyfile(test_some=SAMPLED)
     passed, _, _ = pytester.inline_run("-m", marked, plugins=[selection]).listoutcomes()
     assert [report.nodeid.rpartition("::")[2] for report in passed] == names
+
+
+def test_a_test_that_asks_for_its_rounds_is_in_soak_without_a_mark(pytester):
+    pytester.makeini("[pytest]\nmarkers = soak")
+    pytester.makepyfile(test_some="rounds = max\ndef test_random(): rounds(1, 9)\ndef test_plain(): pass")
+    passed, _, _ = pytester.inline_run("-m", "soak", plugins=[selection]).listoutcomes()
+    assert [report.nodeid.rpartition("::")[2] for report in passed] == ["test_random"]

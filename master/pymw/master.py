@@ -241,7 +241,8 @@ class Master(concurrent.futures.Executor):
             and self._sees_each_call()
         ):
             return super().map(fn, *iterables, timeout=timeout)
-        return self._map(fn, CallSource(iterables), end, chunksize, buffersize, errors, ordered)
+        source = CallSource(iterables, self._interface.store)
+        return self._map(fn, source, end, chunksize, buffersize, errors, ordered)
 
     def starmap(
         self,
@@ -252,7 +253,8 @@ class Master(concurrent.futures.Executor):
         errors: Literal["raise", "return"] = "raise",
     ) -> list[T]:
         """Return the list of fn(*arguments) for all items, as multiprocessing.Pool does. See `map`."""
-        return list(self._map(fn, CallSource((iterable,), star=True), None, chunksize, None, errors, True))
+        source = CallSource((iterable,), self._interface.store, star=True)
+        return list(self._map(fn, source, None, chunksize, None, errors, True))
 
     def _map(
         self,

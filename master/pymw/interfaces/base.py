@@ -13,6 +13,7 @@ from pymw.future import Future
 from pymw.interfaces.original.methods import OriginalMethods
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.shared_arguments import SharedArguments
+from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -176,6 +177,11 @@ class Interface(OriginalMethods, ABC):
     @cached_property
     def _shared_arguments(self) -> SharedArguments:
         return SharedArguments()
+
+    @property
+    def store(self) -> Store | None:
+        """Where it keeps large arrays once for all tasks; None if each task has a copy."""
+        return None
 
     def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
         """Return the arguments of one of several calls in a task. Raises ArgumentError."""

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import operator
-import pickle
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sized
-from functools import partial
 from itertools import chain, count, cycle, islice, repeat
 from typing import Any
 
-import cloudpickle
-
-from pymw import errors
-from pymw.programs.changes import digests, immutable
+from pymw.maps.waiting_arguments import WaitingArguments
+from pymw.programs.changes import immutable
 from pymw.programs.graph.call_arguments import are_atoms
+from pymw.programs.large_data.stored_data import Store
 from pymw.tasks.pace import Pace
 
 Arguments = tuple[Any, ...]
@@ -28,7 +25,6 @@ _TASK, _CALL = 1000, 100  # bytes that a task and a value take besides their con
 _TASKS = 100_000  # that may wait if it is unknown how many run at once
 _FEW_TASKS = 1000  # the same for iterables without a length, which may be endless
 _SPARE = 16  # tasks for each worker that may run ahead for such iterables
-_PICKLERS = partial(pickle.Pickler, protocol=5), cloudpickle.Pickler  # the first is faster
 
 
 class CallSource:
@@ -46,8 +42,8 @@ class CallSource:
         error: The exception that an iterable raised instead of returning its next value.
     """
 
-    def __init__(self, iterables: tuple[Iterable[Any], ...], star: bool = False) -> None:
-        """With `star`, the only iterable yields each call's arguments, as for itertools.starmap."""
+    def __init__(self, iterables: tuple[Iterable[Any], ...], store: Store | None, star: bool = False) -> None:
+        """With `star`, the only iterable yields each call's arguments. `store` is Interface.store."""
         iterables_now = [_as_now(iterable) for iterable in iterables]
         lengths = [len(iterable) for iterable in iterables_now if isinstance(iterable, Sized)]
         others = [iterable for iterable in iterables_now if not isinstance(iterable, Sized)]
@@ -63,7 +59,7 @@ class CallSource:
                 columns[position] = list(islice(iterable, 1))
                 iterables_now[position] = chain(columns[position], iterable)
         limits = [*lengths, *(operator.length_hint(one) + 1 for one in others if _is_counted(one))]
-        self._waiting = WaitingArguments(columns, min(limits, default=0))
+        self._waiting = WaitingArguments(columns, min(limits, default=0), store)
         self._calls: Iterator[Arguments] = zip(*iterables_now)  # noqa: B905  as map does
         if star:
             self._calls = map(tuple, *iterables_now)
@@ -106,44 +102,6 @@ class CallSource:
             self.left -= len(calls)
         self.is_over = len(calls) < number or self.left == 0
         return calls
-
-
-class WaitingArguments:
-    """The mutable arguments of a map's calls, which are sent later: warns if the program changes them.
-
-    Each object is hashed when the map begins, and before the last call that has it. Packing all calls at
-    once would need no warning, but as much memory as all arguments again.
-    """
-
-    def __init__(self, columns: Iterable[list[Any]], calls: int) -> None:
-        """Note the values of each argument; the last one of a column is that of all further calls."""
-        self._due: dict[int, list[tuple[Any, int, bytes]]] = {}  # by the number of the last call with them
-        last: dict[int, tuple[Any, int, int]] = {}
-        for position, column in enumerate(columns, 1):
-            values = [] if are_atoms(column) else column[:calls]
-            for number, value in enumerate(values):
-                due = calls - 1 if number == len(values) - 1 else number
-                if not _is_plain(value) and last.get(id(value), (0, 0, 0))[2] <= due:
-                    last[id(value)] = value, position, due
-        for value, position, due in last.values():
-            if (digest := digests.of(value, *_PICKLERS)) is None:  # the map ends there
-                break
-            self._due.setdefault(due, []).append((value, position, digest))
-
-    def check(self, number: int) -> None:
-        """Warn if an argument has changed that no call after this one has."""
-        for value, position, digest in self._due.pop(number, ()):
-            if digests.of(value, *_PICKLERS) != digest:
-                self._due.clear()
-                errors.warn(
-                    f"the program has changed argument {position} of a map, a {type(value).__name__}, before "
-                    "all calls were sent, and later calls have the new value: give `map` a copy"
-                )
-
-
-def _is_plain(value: Any) -> bool:
-    """Return whether it is a number, a text or a tuple of these."""
-    return are_atoms(value if type(value) is tuple else (value,))
 
 
 def _is_fixed(value: Any) -> bool:

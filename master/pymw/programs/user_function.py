@@ -24,9 +24,10 @@ from pymw.programs.changes import watch
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file
-from pymw.programs.graph import call_arguments, program
+from pymw.programs.graph import call_arguments
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.graph.reach import Reach, Roots
+from pymw.programs.graph.references import Pickler
 from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
 from pymw.programs.settings import values
@@ -135,10 +136,12 @@ class UserFunction:
             return built, PackedCall(*built.bundle.pack(args, kwargs), _NO_ROOTS)
         call, as_text = (args, dict(kwargs)), self._python != HERE
         first = self._built.get(_NO_ROOTS) or self._current(_NO_ROOTS)  # its own errors come first
+        pickler = Pickler(as_text=as_text, is_of_call=True)
         try:
-            data, pickler, needed = program.dumps_call(call, as_text)
+            data = pickler.dumps(call)
         except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
             raise call_arguments.explained(self.name, args, kwargs, False, as_text, error) from error
+        needed = Roots.of(pickler)
         roots = _NO_ROOTS if first.covers(needed) else needed
         built = self._current(roots)
         if roots is _NO_ROOTS and built is not first and not built.covers(needed):  # the program has changed

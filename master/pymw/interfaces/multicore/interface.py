@@ -161,9 +161,13 @@ class MulticoreInterface(Interface):
         with self._storing():
             return super().pack_one(work, args)
 
+    @property
+    def store(self) -> Store | None:
+        """Where it keeps large arrays; None in a run, whose later programs must find the same."""
+        return self._data if self.hash_seed is None else None
+
     def _storing(self) -> AbstractContextManager[None]:
-        in_run = self.hash_seed is not None  # whose later programs must find the same
-        return nullcontext() if in_run else mapped_data.storing(self._data)
+        return nullcontext() if self.store is None else mapped_data.storing(self._data)
 
     def room(self) -> int:
         """Return how many tasks would fill the workers' batches, and the next ones if these are short.

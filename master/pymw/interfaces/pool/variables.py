@@ -54,7 +54,7 @@ def preparing(sent: list[Owner]) -> Iterator[None]:
 def _digest(value: Any) -> bytes | None:
     """Return what changes with the contents of an object; None if that is unknown."""
     # Pickles have nothing of a function's cache.
-    return digests.of(value) if _may_change(value) and not callable(value) else None
+    return digests.Hash().of(value) if _may_change(value) and not callable(value) else None
 
 
 @contextmanager

@@ -112,15 +112,10 @@ class Watch:
 
     def _digest_now(self) -> bytes | None:
         """Return what changes with the contents of the mutable values; None if they cannot be pickled."""
-        made: list[references.Pickler] = []
-
-        def make(file: Any) -> references.Pickler:
-            made.append(references.Pickler(file, as_text=False))
-            return made[0]
-
-        digest = digests.of(self._mutable, make)
+        file = digests.Hash()
+        digest = file.of(self._mutable, pickler := references.Pickler(file))
         # Another function of the same name has the same pickle.
-        return digest and digest + repr([*made[0].named]).encode()
+        return digest and digest + repr([*pickler.named]).encode()
 
 
 def stamps(paths: Iterable[str | os.PathLike[str]]) -> object:

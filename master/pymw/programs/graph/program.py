@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Iterable
-from functools import partial
 from types import CellType, FunctionType
 from typing import Any, NamedTuple
 
@@ -21,7 +20,7 @@ from pymw.programs.changes import immutable, versions
 from pymw.programs.graph import call_arguments, references
 from pymw.programs.graph.parts import arrays_in, overlapping
 from pymw.programs.graph.parts import of as parts_of
-from pymw.programs.graph.reach import Reach, Reading, Roots
+from pymw.programs.graph.reach import Reach, Reading
 from pymw.programs.graph.references import Pickler, Variable
 from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
@@ -42,7 +41,7 @@ class Group(NamedTuple):
 
     Attributes:
         parts: The objects in them that have an identity, by id.
-        moved: Their paths into a module's folder, as references.dumps replaces them.
+        moved: Their paths into a module's folder, as Pickler.dumps replaces them.
         stored: The large data that their pickle refers to.
     """
 
@@ -155,16 +154,13 @@ class Program:
         if len(readings) == 1 and not moved:
             (reading,) = readings.values()
             return Group(tuple(readings), values, reading.data, parts, moved, reading.pickler.met.stored)
-        data, pickler = references.dumps(partial(Pickler, as_text=self.reach.as_text), values, replaced=moved)
+        pickler = Pickler(as_text=self.reach.as_text)
+        data = pickler.dumps(values, replaced=moved)
         return Group(tuple(readings), values, data, parts, moved, pickler.met.stored)
 
     def dumps(self, function: Any, settings: list[tuple[str, bytes]]) -> tuple[bytes, tuple[Any, ...]]:
         """Return the pickle of the function with its settings, and the stored data that it refers to."""
-        reach = self.reach
-
-        def make(file: Any) -> Pickler:
-            return Definitions(file, reach, reach.as_text)
-
+        reach, pickler = self.reach, Definitions(None, self.reach, self.reach.as_text)
         names = getattr(function, "__name__", type(function).__name__), getattr(function, "__module__", None)
         groups = [
             (
@@ -180,7 +176,7 @@ class Program:
         modules = sorted(reach.modules), self.versions.of_modules, self.versions.of_others
         imports = reach.imports, sorted(reach.views)
         arguments = names, homes, reach.named, modules, imports, groups, reach.is_anew, settings
-        data, pickler = references.dumps(make, PickledCall(program_state.State, *arguments))
+        data = pickler.dumps(PickledCall(program_state.State, *arguments))
         self.imports += [*(Import(name, (), False) for name in pickler.met.modules), *pickler.met.imports()]
         self.packages |= pickler.met.packages()
         return data, (*pickler.met.stored, *(one for group in self._groups for one in group.stored))
@@ -214,21 +210,10 @@ class Program:
             return data
         values = [value for group in groups for value in group.values]
         moved = {key: one for group in groups for key, one in group.moved.items()}
-
-        def make(file: Any) -> Pickler:
-            carrier = Pickler(file, self.reach.as_text, is_of_call=True)
-            carrier.remakes_locks = True  # those of the arguments were refused before
-            return carrier
-
-        carry = PickledCall(program_state.carry, variables, values)
-        data, carrier = references.dumps(make, carry, call, replaced=moved)
+        carrier = Pickler(as_text=self.reach.as_text, is_of_call=True)
+        carrier.remakes_locks = True  # those of the arguments were refused before
+        data = carrier.dumps(PickledCall(program_state.carry, variables, values), call, replaced=moved)
         return mapped_data.pickled(data, carrier.met.stored)
-
-
-def dumps_call(call: Any, as_text: bool) -> tuple[bytes, Pickler, Roots]:
-    """Pickle (args, kwargs) for a Program that covers the returned roots. Raises what their code raises."""
-    data, pickler = references.dumps(partial(Pickler, as_text=as_text, is_of_call=True), call)
-    return data, pickler, Roots.of(pickler)
 
 
 class _Home:

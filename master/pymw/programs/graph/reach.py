@@ -90,18 +90,13 @@ class Roots(NamedTuple):
 
 def read(value: Any, as_text: bool) -> Reading:
     """Pickle a variable's value."""
-    picklers: list[Pickler] = []
-
-    def make(file: Any) -> Pickler:
-        picklers.append(Pickler(file, as_text))
-        return picklers[0]
-
+    pickler = Pickler(as_text=as_text)
     try:
-        data, pickler = references.dumps(make, [value])
+        data = pickler.dumps([value])
     except (Exception, SystemExit) as error:
-        if handles.find(one for one in picklers[0].met.functions if references.home_of(one) is None):
+        if handles.find(one for one in pickler.met.functions if references.home_of(one) is None):
             return read(value, as_text)
-        return Reading(value, b"", picklers[0], {}, error.with_traceback(None))
+        return Reading(value, b"", pickler, {}, error.with_traceback(None))
     return Reading(value, data, pickler, pickler.finish())
 
 

@@ -7,7 +7,7 @@ import logging
 import os
 import pickle
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from enum import Enum
 from pathlib import PurePath
 from types import CellType, FunctionType, ModuleType
@@ -96,9 +96,12 @@ class Pickler(pickling.Complete):
         codes: The other functions that need globals, as (module, code).
     """
 
-    def __init__(self, file: Any, as_text: bool, is_of_call: bool = False) -> None:
-        """Write a variable to a file, or with `is_of_call` the arguments of a call."""
-        super().__init__(file, as_text, remakes_locks=not is_of_call)
+    memo: Any
+
+    def __init__(self, file: Any = None, as_text: bool = False, is_of_call: bool = False) -> None:
+        """Write a variable, or with `is_of_call` the arguments of a call. `dumps` needs no file."""
+        self._file = io.BytesIO() if file is None else file
+        super().__init__(self._file, as_text, remakes_locks=not is_of_call)
         self.named: dict[int, Any] = {}
         self.codes: dict[tuple[str, Any], None] = {}
         self.module_objects: set[str] = set()
@@ -125,6 +128,27 @@ class Pickler(pickling.Complete):
             arguments = obj.__code__, names, obj.__name__, None, obj.__closure__
             return make, arguments, self.attributes(obj), None, None, program_state.set_attributes
         return super().reducer_override(obj)
+
+    def dumps(self, *values: Any, replaced: Mapping[int, tuple[Any, Any]] | None = None) -> bytes:
+        """Return one pickle that loads all values and returns the last. Raises what their own code raises.
+
+        `replaced` has, by id of an object, itself and what is pickled in its place.
+        """
+        if replaced:
+            # Pickle calls no reducer for strings, but looks in its memo.
+            self._dump_before([other for _, other in replaced.values()])
+            memo = self.memo.copy()
+            memo.update({key: (memo.pop(id(other))[0], obj) for key, (obj, other) in replaced.items()})
+            self.memo = memo
+        for value in values[:-1]:
+            self._dump_before(value)
+        self.dump(values[-1])
+        return self._file.getvalue()
+
+    def _dump_before(self, value: Any) -> None:
+        self.dump(value)
+        self._file.seek(-len(pickle.STOP), os.SEEK_END)
+        self._file.write(pickle.POP)
 
     def finish(self) -> dict[int, Any]:
         """Return all objects that it has written, by id, and forget them."""
@@ -180,38 +204,8 @@ def _cell(value: list[Any]) -> Any:
     return program_state.make_cell, (), {"cell_contents": value[0]}, None, None, program_state.set_attributes
 
 
-def dumps(
-    make: Callable[[Any], Pickler], *values: Any, replaced: Mapping[int, tuple[Any, Any]] | None = None
-) -> tuple[bytes, Pickler]:
-    """Return one pickle that loads all values and returns the last. Raises what the values' own code raises.
-
-    Args:
-        make: Makes the pickler for a file.
-        values: What to pickle.
-        replaced: By id of an object, itself and what is pickled in its place.
-    """
-    stream = io.BytesIO()
-    pickler = make(stream)
-    if replaced:
-        # Pickle calls no reducer for strings, but looks in its memo.
-        _dump_before(pickler, stream, [other for _, other in replaced.values()])
-        memo = pickler.memo.copy()
-        memo.update({key: (memo.pop(id(other))[0], obj) for key, (obj, other) in replaced.items()})
-        pickler.memo = memo
-    for value in values[:-1]:
-        _dump_before(pickler, stream, value)
-    pickler.dump(values[-1])
-    return stream.getvalue(), pickler
-
-
-def _dump_before(pickler: Pickler, stream: io.BytesIO, value: Any) -> None:
-    pickler.dump(value)
-    stream.seek(-len(pickle.STOP), os.SEEK_END)
-    stream.write(pickle.POP)
-
-
 def moving_paths(objects: Iterable[Any], home: str, may_stay: bool) -> dict[int, tuple[Any, Any]]:
-    """Return the paths into the folder of a module, as `dumps` replaces them. Not those in its text."""
+    """Return the paths into the folder of a module, as Pickler.dumps replaces them. Not those in its text."""
     record = imported.of(home)
     found = {}
     for obj in objects if record and record.root else ():

@@ -42,10 +42,9 @@ class storing:
         _here.storing = self._outer
 
 
-def reducer(stored: list[Any]) -> Reducer | None:
-    """Return the Reducer for a new pickle; None unless this thread is storing."""
-    current: storing | None = getattr(_here, "storing", None)
-    return Reducer(current.store, current.task, stored) if current else None
+def current() -> storing | None:
+    """Return the context in which this thread is storing; None for none."""
+    return getattr(_here, "storing", None)
 
 
 class Pickled(bytes):
@@ -69,8 +68,8 @@ def pickled(data: bytes, stored: Sequence[Stored]) -> bytes:
 class Reducer:
     """Puts references into one pickle, and adds what must live as long as the pickle to `met`."""
 
-    def __init__(self, store: Store, task: Submission, met: list[Any]) -> None:
-        self._store, self._task, self._met = store, task, met
+    def __init__(self, context: storing, met: list[Any]) -> None:
+        self._store, self._task, self._met = context.store, context.task, met
         self._size = 0  # bytes of the arrays so far
         self._mappings: dict[File, PickledCall] = {}
         self._used: set[Stored] = set()

@@ -61,11 +61,15 @@ class File:
         self._size = start + written
         return start
 
+    def view(self, start: int, size: int) -> memoryview:
+        """Return a part of it, which must be released before the file can be removed."""
+        if not self._mapped or len(self._mapped[0]) < start + size:
+            self._mapped[:] = [mmap.mmap(self._file.fileno(), self._size, access=mmap.ACCESS_READ)]
+        return memoryview(self._mapped[0])[start : start + size]
+
     def holds(self, data: memoryview, start: int) -> bool:
         """Return whether it has these data at this position."""
-        if not self._mapped or len(self._mapped[0]) < start + len(data):
-            self._mapped[:] = [mmap.mmap(self._file.fileno(), self._size, access=mmap.ACCESS_READ)]
-        with memoryview(self._mapped[0])[start : start + len(data)] as mapped:
+        with self.view(start, len(data)) as mapped:
             if "numpy" in sys.modules:  # which knows addresses
                 return _memcmp()(_address(mapped), _address(data), len(mapped)) == 0
             parts = range(0, len(data), _BLOCK)

@@ -123,7 +123,8 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
         self.met = References()
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}
-        self._mapping = mapped_data.reducer(self.met.stored)
+        storing = mapped_data.current()
+        self._mapping = mapped_data.Reducer(storing, self.met.stored) if storing else None
         self._own: set[int] = set()  # ids of the locks that functions and classes name
 
     def reducer_override(self, obj: Any) -> Any:

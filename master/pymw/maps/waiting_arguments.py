@@ -1,0 +1,93 @@
+"""Warns if the program changes the arguments of a map's calls before these are sent."""
+
+from __future__ import annotations
+
+import pickle
+import sys
+from collections.abc import Iterable
+from typing import Any
+
+from pymw import errors
+from pymw.programs.changes.digests import Hash
+from pymw.programs.graph.call_arguments import are_atoms
+from pymw.programs.large_data import mapped_data
+from pymw.programs.large_data.stored_data import Store, Stored
+from pymw.programs.pickles.pickled_call import PickledCall
+
+# Arrays are stored ahead of their tasks until there are this many, or they have this many bytes.
+_AHEAD, _BYTES_AHEAD = 32, 1 << 29
+
+State = tuple[bytes | None, list[Stored]]  # the hash of a value's pickle, and the arrays that it leaves out
+
+
+class WaitingArguments:
+    """The mutable arguments of a map's calls, which are sent later.
+
+    Each object is read when the map begins, and before the last call that has it. Packing all calls at once
+    would need no warning, but as much memory as all arguments again. Large arrays are compared with the copy
+    that their tasks need anyway: hashing them twice takes as long as many tasks do.
+    """
+
+    def __init__(self, columns: Iterable[list[Any]], calls: int, store: Store | None) -> None:
+        """Note the values of each argument; the last one of a column is that of all further calls."""
+        # By the number of the last call with them.
+        self._due: dict[int, list[tuple[Any, int, Store | None, State]]] = {}
+        last: dict[int, tuple[Any, int, int]] = {}
+        for position, column in enumerate(columns, 1):
+            values = [] if are_atoms(column) else column[:calls]
+            for number, value in enumerate(values):
+                due = calls - 1 if number == len(values) - 1 else number
+                is_plain = are_atoms(value if type(value) is tuple else (value,))
+                if not is_plain and last.get(id(value), (0, 0, 0))[2] <= due:
+                    last[id(value)] = value, position, due
+        ahead: list[Stored] = []
+        for value, position, due in last.values():
+            if (state := _state(value, store))[0] is None:  # the map ends there
+                break
+            self._due.setdefault(due, []).append((value, position, store, state))
+            ahead += state[1]
+            if state[1] and (len(ahead) >= _AHEAD or sum(one.size for one in ahead) >= _BYTES_AHEAD):
+                store = None
+
+    def check(self, number: int) -> None:
+        """Warn if an argument has changed that no call after this one has."""
+        for value, position, store, (digest, stored) in self._due.pop(number, ()):
+            digest_now, stored_now = _state(value, store)
+            if digest_now != digest or not all(map(_are_equal, stored, stored_now)):
+                self._due.clear()
+                errors.warn(
+                    f"the program has changed argument {position} of a map, a {type(value).__name__}, before "
+                    "all calls were sent, and later calls have the new value: give `map` a copy"
+                )
+
+
+def _state(value: Any, store: Store | None) -> State:
+    file, stored = Hash(), list[Stored]()
+    pickler = pickle.Pickler(file, 5) if store is None else _WithoutArrays(file, store, stored)
+    if (digest := file.of(value, pickler)) is None:  # the slower cloudpickle takes lambdas, too
+        return Hash().of(value), []
+    return digest, stored
+
+
+def _are_equal(one: Stored, other: Stored) -> bool:
+    """Compare two copies. An unchanged object has a second one if each pickle of it makes a new array."""
+    with one.file.view(one.start, one.size) as data:
+        return one is other or other.holds(data)
+
+
+class _WithoutArrays(pickle.Pickler):
+    """Puts large arrays into a store and a list, and writes only their sizes."""
+
+    def __init__(self, file: Hash, store: Store, stored: list[Stored]) -> None:
+        super().__init__(file, 5)
+        self._reducer = _Sizes(mapped_data.storing(store), stored)
+
+    def reducer_override(self, obj: Any) -> Any:
+        is_array = issubclass(type(obj), getattr(sys.modules.get("numpy"), "ndarray", ()))
+        return self._reducer.reduced(obj, 5, None) if is_array else NotImplemented
+
+
+class _Sizes(mapped_data.Reducer):
+    def _reference(self, stored: Stored, is_fixed: bool) -> PickledCall:
+        self._met.append(stored)
+        return PickledCall(int, stored.size)

@@ -9,7 +9,7 @@ from pymw.boinc.embedded.http import serve
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import app_versions
-from pymw.boinc.embedded.records.app_versions import AppFile, Prepared
+from pymw.boinc.embedded.records.app_versions import AppFile, AppVersion
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 
@@ -24,7 +24,7 @@ def add(project: Project, folder: str, number: int = 100) -> None:
     """Let the project have an app version, as if it had been built into a folder of this name."""
     files = tuple(AppFile(f"{kind}_{number}_{folder}", 1, "00", "s\n") for kind in ("pymw", "python"))
     with project._writing() as db:
-        assert app_versions.record(db, Prepared(folder, number, "7", files), time.time())
+        assert app_versions.record(db, AppVersion(0, folder, number, "7", files), time.time())
 
 
 def given(reply: Reply) -> dict[str, tuple[str, str]]:

@@ -133,7 +133,8 @@ class EmbeddedBackend(Backend):
 
     def working(self, names: Sequence[str]) -> dict[str, str]:
         states = self._project.state_of(names)
-        return {name: _hosts(state.hosts) for name, state in states.items() if state.hosts}
+        hosts = {name: ", ".join(map(str, state.hosts)) for name, state in states.items()}
+        return {name: f"computer {numbers}" for name, numbers in hosts.items() if numbers}
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         return self._project.reasons(names)
@@ -189,7 +190,3 @@ def _ended(finished: Finished) -> FinishedJob:
             files=files.get(names.FILES),
         )
     return endings.failed(finished.name, outcome.mask, outcome.attempts)
-
-
-def _hosts(hosts: Sequence[int]) -> str:
-    return "computer " + ", ".join(str(host) for host in hosts)

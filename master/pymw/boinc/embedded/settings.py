@@ -168,11 +168,13 @@ class Settings:
                 "the setting name must have 1 to 100 characters, without quotes, < > and &, and is "
                 f"{self.name!r}",
             )
-        try:
-            object.__setattr__(self, "url", normal_url(self.url))
-        except ProjectError as error:
-            raise WrongSetting("url", str(error)) from error
-        self._check_files_url()
+        for name in ("url", "files_url") if self.files_url else ("url",):
+            try:
+                object.__setattr__(self, name, normal_url(getattr(self, name)))
+            except ProjectError as error:
+                raise WrongSetting(name, str(error)) from error
+        if self.files_url and urlsplit(self.files_url).path != self.path:
+            raise WrongSetting("files_url", f"the setting files_url must end with {self.path}, as url does")
         self._check_texts()
         for field in dataclasses.fields(self):
             value = getattr(self, field.name)
@@ -182,16 +184,6 @@ class Settings:
             if not 0 < value < 1e9 and not (may_be_0 and value == 0):
                 least = "0 or more" if may_be_0 else "greater than 0"
                 raise WrongSetting(field.name, f"the setting {field.name} must be {least}, and is {value}")
-
-    def _check_files_url(self) -> None:
-        if not self.files_url:
-            return
-        try:
-            object.__setattr__(self, "files_url", normal_url(self.files_url))
-        except ProjectError as error:
-            raise WrongSetting("files_url", str(error)) from error
-        if urlsplit(self.files_url).path != self.path:
-            raise WrongSetting("files_url", f"the setting files_url must end with {self.path}, as url does")
 
     def _check_texts(self) -> None:
         if len(self.description) > 5000:

@@ -130,11 +130,6 @@ def no_folder(folder: object) -> str:
     return f"the project's folder {folder} is gone"
 
 
-def of_project(project: Situation, now: float) -> Reason | None:
-    """Return why no tasks are being sent at all; None if computers ask and get tasks."""
-    return next(obstacles(project, now), None)
-
-
 def obstacles(project: Situation, now: float) -> Iterator[Reason]:
     """Return all reasons why no tasks are being sent, in the order to fix them."""
     kind = f"{project.runtime} " if project.runtime else ""
@@ -171,7 +166,7 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
 
 def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     """Return why a job has not ended. `job` is None if the project does not have it yet."""
-    general = of_project(project, now)
+    general = next(obstacles(project, now), None)
     if general is not None and (general.kind == "stopped" or job is None):
         return general
     if job is None:

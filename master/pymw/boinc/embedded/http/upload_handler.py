@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import re
 import sqlite3
 from collections.abc import AsyncIterator
 from functools import partial
@@ -25,11 +24,11 @@ from pymw.boinc.embedded.http.uploads import (
     UploadRefused,
     Uploads,
 )
+from pymw.boinc.embedded.records import removal
 
 log = logging.getLogger(__name__)
 
 _DATA = b"<data>\n"
-_OUTPUT = re.compile(r"(.{1,180})_r([0-9]{1,18})_[0-9]{1,3}")
 _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 _TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
 _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
@@ -79,16 +78,9 @@ class UploadHandler:
         announced = uploads.read_head(head, self._secret)
         if not has_data:
             raise UploadRefused(NEVER, "Missing <data> tag")
-        if not self._is_ours(announced.name):
+        if not removal.is_output(self._reader, announced.name):
             raise UploadRefused(NEVER, "the task of this file is not known any more")
         return announced
-
-    def _is_ours(self, name: str) -> bool:
-        match = _OUTPUT.fullmatch(name)
-        if match is None:
-            return False
-        row = self._reader.execute("SELECT nonce FROM result WHERE name = ?", (match[1],)).fetchone()
-        return row is not None and row["nonce"] == int(match[2])
 
 
 async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:

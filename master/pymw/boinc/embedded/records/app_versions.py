@@ -60,23 +60,10 @@ class AppVersion:
         return "network" if any(file.name.startswith(names.NETWORK_WORKER) for file in self.files) else ""
 
 
-@dataclass(frozen=True, slots=True)
-class Prepared:
-    """An app version whose files are ready for download, but which is not in the database yet.
-
-    Its platform includes the runtime (PLATFORM__wasi), so that older servers never hand it out.
-    """
-
-    platform: str
-    version_num: int
-    api_version: str
-    files: tuple[AppFile, ...]
-
-
-def prepare(layout: Layout, folder: Path, key: PrivateKey) -> Prepared:
+def prepare(layout: Layout, folder: Path, key: PrivateKey) -> AppVersion:
     """Check, copy and sign the files of the app version in `…/pymw/VERSION/PLATFORM`.
 
-    Files with a signature beside them (NAME.sig) keep it. Raises ProjectError.
+    Files with a signature beside them (NAME.sig) keep it. The result is for `record`. Raises ProjectError.
     """
     from pymw_packager import check  # noqa: PLC0415  slow to import, and most programs add no version
 
@@ -89,7 +76,8 @@ def prepare(layout: Layout, folder: Path, key: PrivateKey) -> Prepared:
     if verdict.faults:
         raise ProjectError(f"{folder} is not a good app version: {verdict.faults[0].rstrip('.')}")
     files = tuple(_file(layout, folder / name, key) for name in version.files)
-    return Prepared(folder.name, version_num, version.api_version, files)
+    # The stored platform includes the runtime (PLATFORM__wasi), so that older servers never hand it out.
+    return AppVersion(0, folder.name, version_num, version.api_version, files)
 
 
 def require_trust(folder: Path) -> None:
@@ -106,7 +94,7 @@ def require_trust(folder: Path) -> None:
         )
 
 
-def record(db: sqlite3.Connection, version: Prepared, now: float) -> bool:
+def record(db: sqlite3.Connection, version: AppVersion, now: float) -> bool:
     """Start to offer an app version; return False if it exists already. Call it in a transaction."""
     existing = db.execute(
         "SELECT id FROM app_version WHERE platform = ? AND version_num = ?",
@@ -215,7 +203,8 @@ def gpus(layout: Layout, versions: Sequence[AppVersion]) -> tuple[str, ...]:
 
 
 def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
-    archives = [file.name for version in newest(versions) for file in version.files if _is_worker(file.name)]
+    files = [file.name for version in newest(versions) for file in version.files]
+    archives = [name for name in files if name.startswith("pymw_worker") and name.endswith(".zip")]
     return not archives or any(_has(layout.download(name), module) for name in archives)
 
 
@@ -242,10 +231,6 @@ def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
     for version in versions:
         newest.setdefault((version.platform, version.runtime), version)
     return list(newest.values())
-
-
-def _is_worker(name: str) -> bool:
-    return name.startswith("pymw_worker") and name.endswith(".zip")
 
 
 @functools.lru_cache(maxsize=100)

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 
 from pymw.boinc.embedded.records import accounts
 from pymw.boinc.embedded.validation import transitions
-from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.errors import ProjectError
 
@@ -110,8 +109,4 @@ def _give_up_tasks(db: sqlite3.Connection, computers: Iterable[int], now: float)
     for computer in computers:
         held = "SELECT id, workunit FROM result WHERE host = ? AND state = ?"
         for row in db.execute(held, (computer, State.IN_PROGRESS)).fetchall():
-            db.execute(
-                "UPDATE result SET state = ?, outcome = ?, fault = ? WHERE id = ?",
-                (State.OVER, Outcome.CLIENT_DETACHED, Fault.NONE, row["id"]),
-            )
-            transitions.settle(db, row["workunit"], now)
+            transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)

@@ -76,7 +76,7 @@ def identify(
     """
     row = _claimed(db, request, account, address)
     if row is not None and row["rpc_seqno"] <= request.rpc_seqno:
-        return _update(db, request, row, address, now)
+        return _store(db, request, row["id"], account, address, now, assigned=False)
     cpid, known = request.computer.cpid, None
     if request.hostid:  # it may have been given a new id in a reply that was lost
         known = db.execute(
@@ -92,12 +92,12 @@ def identify(
             (account, cpid, _REPLACED + cpid, request.computer.domain_name),
         ).fetchone()
     if known is not None:
-        return _update(db, request, known, address, now, assigned=True)
+        return _store(db, request, known["id"], account, address, now, assigned=True)
     newest = "SELECT created FROM host WHERE account = ? ORDER BY created DESC LIMIT 1 OFFSET ?"
     last = db.execute(newest, (account, most_new - 1)).fetchone()
     if last is not None and last["created"] > now - _DAY:
         raise TooManyHosts
-    return _insert(db, request, account, address, now)
+    return _store(db, request, None, account, address, now, assigned=True)
 
 
 def _claimed(
@@ -110,7 +110,7 @@ def _claimed(
     cpid = request.computer.cpid
     if row is None or row["cpid"] in (cpid, _REPLACED + cpid):
         return row
-    return row if row["cpid"].startswith(_REPLACED) and _looks(request, address) == _looks_of(row) else None
+    return row if row["cpid"].startswith(_REPLACED) and _looks_the_same(row, request, address) else None
 
 
 def knows_itself(db: sqlite3.Connection, request: SchedulerRequest, account: int, address: str) -> bool:
@@ -138,20 +138,17 @@ def keep_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) ->
     )
 
 
-def _looks(request: SchedulerRequest, address: str) -> tuple[object, ...]:
-    """Return the properties of a computer that are not secret."""
+def _looks_the_same(row: sqlite3.Row, request: SchedulerRequest, address: str) -> bool:
+    """Return whether a request has a known computer's properties, as far as they are not secret."""
     computer = request.computer
-    return computer.domain_name, address, computer.os, computer.ncpus, computer.memory
-
-
-def _looks_of(row: sqlite3.Row) -> tuple[object, ...]:
-    return tuple(row[name] for name in _LOOKS)
+    looks = computer.domain_name, address, computer.os, computer.ncpus, computer.memory
+    return looks == tuple(row[name] for name in _LOOKS)
 
 
 def _is_alike(row: sqlite3.Row, request: SchedulerRequest, address: str) -> bool:
     """Return whether a restored folder, and not a copied one, explains a sequence number that goes back."""
     is_described = bool(request.computer.domain_name and address and request.computer.os)
-    return is_described and not request.multiple_clients and _looks(request, address) == _looks_of(row)
+    return is_described and not request.multiple_clients and _looks_the_same(row, request, address)
 
 
 def allowance(host: Host, settings: Settings, now: float) -> int:
@@ -201,52 +198,30 @@ def raise_quota(db: sqlite3.Connection, host: int, successes: int, settings: Set
     db.execute(update, (2.0 ** min(successes, 30), most, host, most))
 
 
-def _values(
-    request: SchedulerRequest, address: str, seqno: int, now: float, assigned: bool = False
-) -> tuple[object, ...]:
-    """Return the values of _COLUMNS."""
+def _store(
+    db: sqlite3.Connection,
+    request: SchedulerRequest,
+    host: int | None,
+    account: int,
+    address: str,
+    now: float,
+    assigned: bool,
+) -> Host:
+    """Record the description of a known computer, or of a new one if `host` is None."""
     computer = request.computer
+    seqno = _FIRST_SEQNO if assigned else request.rpc_seqno
     cpid = f"{_REPLACED}{computer.cpid}" if assigned and request.hostid else computer.cpid
     platform = request.platforms[0] if request.platforms else ""
-    return (
+    values = (
         *(seqno, now, cpid, computer.domain_name, platform, " ".join(request.platforms)),
         *(computer.os, request.client, computer.ncpus, computer.fpops, computer.memory, address),
         *(computer.processors, computer.lent_disk, computer.lent_memory, cards.to_text(computer.cards)),
     )
-
-
-def _insert(
-    db: sqlite3.Connection, request: SchedulerRequest, account: int, address: str, now: float
-) -> Host:
-    identity = db.execute(
-        f"INSERT INTO host (account, created, {_COLUMNS}) VALUES ({','.join('?' * 18)})",
-        (account, now, *_values(request, address, _FIRST_SEQNO, now, True)),
-    ).lastrowid
-    assert identity is not None
-    computer = request.computer
-    return Host(identity, account, True, computer.ncpus, computer.fpops, computer.memory, 0.0, 0, 0.0)
-
-
-def _update(
-    db: sqlite3.Connection,
-    request: SchedulerRequest,
-    row: sqlite3.Row,
-    address: str,
-    now: float,
-    assigned: bool = False,
-) -> Host:
-    computer, marks = request.computer, ",".join("?" * 16)
-    seqno = _FIRST_SEQNO if assigned else request.rpc_seqno
-    values = (*_values(request, address, seqno, now, assigned), row["id"])
-    db.execute(f"UPDATE host SET ({_COLUMNS}) = ({marks}) WHERE id = ?", values)
-    return Host(
-        row["id"],
-        row["account"],
-        assigned,
-        computer.ncpus,
-        computer.fpops,
-        computer.memory,
-        row["credit"],
-        row["errors"],
-        row["last_error"],
-    )
+    marks = ",".join("?" * len(values))
+    if host is None:
+        insert = f"INSERT INTO host (account, created, {_COLUMNS}) VALUES (?, ?, {marks})"
+        host = db.execute(insert, (account, now, *values)).lastrowid
+    else:
+        db.execute(f"UPDATE host SET ({_COLUMNS}) = ({marks}) WHERE id = ?", (*values, host))
+    query = "SELECT id, account, ncpus, fpops, memory, credit, errors, last_error FROM host WHERE id = ?"
+    return Host(assigned=assigned, **db.execute(query, (host,)).fetchone())

@@ -53,14 +53,9 @@ class Leftovers:
             uploads.forget(name)
 
 
-def is_open(db: sqlite3.Connection, batch: str) -> bool:
-    """Return whether some workunits of a batch are not over."""
-    return db.execute(_IS_OPEN, (batch,)).fetchone() is not None
-
-
 def require_end(db: sqlite3.Connection, batch: str) -> None:
     """Raise ProjectError if some workunits of a batch are not over."""
-    if is_open(db, batch):
+    if db.execute(_IS_OPEN, (batch,)).fetchone() is not None:
         raise ProjectError(f"the batch {batch} is not over: cancel it first")
 
 
@@ -115,5 +110,10 @@ def _is_known(db: sqlite3.Connection, kind: str, path: Path) -> bool:
     name = _PART.sub("", path.name)
     if kind == "download":
         return name == path.name and db.execute(_IS_INPUT, {"name": name}).fetchone() is not None
+    return is_output(db, name)
+
+
+def is_output(db: sqlite3.Connection, name: str) -> bool:
+    """Return whether a file is an output of one of the project's results, as jobs.output_name names them."""
     match = _UPLOADED.fullmatch(name)
     return match is not None and db.execute(_IS_RESULT, (match[1], int(match[2]))).fetchone() is not None

@@ -32,10 +32,8 @@ def submit(db: sqlite3.Connection, workunits: Iterable[Workunit], now: float) ->
 
     Raises ProjectError if an input was not staged, ProjectConflict if a name is another workunit's.
     """
-    staged, new = set[str](), 0
-    for workunit in workunits:
-        new += _submit(db, workunit, staged, now)
-    return new
+    staged = set[str]()
+    return sum(_submit(db, workunit, staged, now) for workunit in workunits)
 
 
 def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: float) -> int:

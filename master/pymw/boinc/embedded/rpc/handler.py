@@ -237,16 +237,13 @@ def _read_form(body: bytes) -> tuple[str, str]:
 
 def _split(text: str) -> tuple[str, str]:
     """Return the name and the content of a request's root element; two empty strings if it has none."""
-    for command, content in markup.elements(text.strip()):
-        return command, content
-    return "", ""
+    return next(markup.elements(text.strip()), ("", ""))
 
 
 async def _text(part: Part) -> str:
-    pieces, size = [], 0
+    data = bytearray()
     async for piece in part.content:
-        pieces.append(piece)
-        size += len(piece)
-        if size > _REQUEST_BYTES:
+        data += piece
+        if len(data) > _REQUEST_BYTES:
             raise request_limits.TooLarge("a request is too large")
-    return b"".join(pieces).decode("utf-8", "replace")
+    return data.decode("utf-8", "replace")

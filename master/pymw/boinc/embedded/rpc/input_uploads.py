@@ -14,9 +14,7 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import BinaryIO
 
-from pymw.boinc.embedded.http import uploads
 from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
 from pymw.boinc.embedded.http.writer import Writer
@@ -35,7 +33,6 @@ _BOUNDARY = re.compile(
 _NAME = re.compile(r'content-disposition:\s*form-data;(?:[^\r\n]*;)?\s*name="([^"\r\n]*)"', re.I)
 
 _FILE_BYTES = 1 << 31  # bytes of a file
-_BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 
 
 @dataclass(frozen=True)
@@ -144,35 +141,26 @@ class InputFiles:
         return absent
 
     async def _take(self, name: str, pieces: AsyncIterator[bytes]) -> Staged:
-        path = self._layout.download(name)
+        path, md5, nbytes = self._layout.download(name), hashlib.md5(usedforsecurity=False), 0
         new = await self._disk.run(lambda: files.NewFile(path))
         try:
-            staged = await self._receive(name, pieces, new.file)
+            async for piece in pieces:
+                md5.update(piece)
+                nbytes += len(piece)
+                if nbytes > _FILE_BYTES:
+                    raise TooLarge(f"an input file is larger than {_FILE_BYTES} bytes")
+                await self._disk.run(partial(new.file.write, piece))
+            staged = Staged(name, nbytes, md5.hexdigest())
             await self._disk.run(lambda: _keep(new, path, staged))
         finally:
             new.discard()
         return staged
 
-    async def _receive(self, name: str, pieces: AsyncIterator[bytes], file: BinaryIO) -> Staged:
-        md5, nbytes, buffer, size = hashlib.md5(usedforsecurity=False), 0, list[bytes](), 0
-        async for piece in pieces:
-            md5.update(piece)
-            nbytes += len(piece)
-            if nbytes > _FILE_BYTES:
-                raise TooLarge(f"an input file is larger than {_FILE_BYTES} bytes")
-            buffer.append(piece)
-            size += len(piece)
-            if size >= _BUFFER_BYTES:
-                await self._disk.run(partial(file.writelines, buffer))
-                buffer, size = [], 0
-        await self._disk.run(partial(file.writelines, buffer))
-        return Staged(name, nbytes, md5.hexdigest())
-
 
 def _keep(new: NewFile, path: Path, staged: Staged) -> None:
     """Give an upload its final name, unless that name has other content. Raises Refusal, OSError."""
     if path.is_file():
-        existing = uploads.digest_of(path)
+        existing = files.hashes(path)
         if (existing.nbytes, existing.md5) != (staged.nbytes, staged.md5):
             raise Refusal(f"file immutability violation for {staged.name}")
         return

@@ -22,7 +22,7 @@ from pymw.boinc.protocol.markup import Fields, block, element, elements
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 
 _LARGEST_ID = 2**62
-_MOST_REASONS = 200
+_MAX_REASONS = 200
 _VALIDITY = {
     Validity.INIT: "Completed, waiting for validation",
     Validity.VALID: "Completed and validated",
@@ -156,7 +156,7 @@ def query_messages(db: sqlite3.Connection, layout: Layout, request: str) -> str:
 
 def query_reasons(settings: Settings, db: sqlite3.Connection, layout: Layout, request: str) -> str:
     """Return why jobs have not ended."""
-    names = [name.strip() for tag, name in elements(request) if tag == "job_name"][:_MOST_REASONS]
+    names = [name.strip() for tag, name in elements(request) if tag == "job_name"][:_MAX_REASONS]
     reasons = waiting.of_workunits(db, settings, names, time.time())
     return "".join(
         block(

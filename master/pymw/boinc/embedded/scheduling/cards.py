@@ -16,7 +16,7 @@ from pymw.boinc.protocol.markup import Fields
 
 ANY = "*"  # the column `card` of a result that waits for any card; it is "" for processors
 _TYPES = {"coproc_cuda": NVIDIA, "coproc_ati": AMD, "coproc_intel_gpu": INTEL, "coproc_apple_gpu": APPLE}
-_MOST_TYPES, _MOST_CARDS = 8, 64  # a client's own limits
+_MAX_TYPES, _MAX_CARDS = 8, 64  # a client's own limits
 _HOSTS = "SELECT id, cards FROM host WHERE cards != '' AND last_rpc > ?"
 
 
@@ -52,7 +52,7 @@ class Cards(NamedTuple):
 def read(coprocs: str) -> tuple[Cards, ...]:
     """Read the content of a request's <coprocs>."""
     found = dict[str, Cards]()
-    for tag, content in islice(markup.elements(coprocs), _MOST_TYPES):
+    for tag, content in islice(markup.elements(coprocs), _MAX_TYPES):
         fields = Fields(content)
         opencl = Fields(fields.get("coproc_opencl", ""))
         type_ = _TYPES.get(tag) or fields.text("type")
@@ -62,7 +62,7 @@ def read(coprocs: str) -> tuple[Cards, ...]:
         kinds = [OPENCL] * bool(opencl) + [WEBGPU] * has_webgpu + [CUDA] * has_cuda
         cards = Cards(
             type_,
-            fields.integer("count", 0, 0, _MOST_CARDS),
+            fields.integer("count", 0, 0, _MAX_CARDS),
             opencl.text("name", 100) or fields.text("name", 100) or fields.text("model", 100) or type_,
             opencl.text("opencl_driver_version", 100) or fields.text("drvVersion", 100),
             opencl.number("global_mem_size") or fields.number("totalGlobalMem"),

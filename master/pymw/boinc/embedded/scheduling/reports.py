@@ -14,7 +14,7 @@ from pymw_worker.boinc.exit_codes import true_status
 from pymw.boinc.embedded.http.uploads import Digest, Uploads
 from pymw.boinc.embedded.records import hosts, messages
 from pymw.boinc.embedded.scheduling import learning
-from pymw.boinc.embedded.scheduling.request import ReportedResult, SchedulerRequest
+from pymw.boinc.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import comparisons, transitions
 from pymw.boinc.protocol import endings, jobs
@@ -64,8 +64,6 @@ def take(
     outputs, so its report is ignored in that case.
     """
     reports = request.reports[request.taken :]
-    if not reports:
-        return
     names = json.dumps([report.name for report in reports])
     outputs = {name for report in reports for name in report.files}
     rows = {
@@ -166,14 +164,11 @@ def _verified(
     for position, output in enumerate(workunit.outputs):
         name = jobs.output_name(report.name, nonce, position)
         reported, actual = report.files.get(name), digests.get(name)
-        is_right = reported is not None and not reported.refused and actual is not None
-        if is_right and reported is not None and actual is not None:
-            is_right = (reported.nbytes, reported.md5) == (actual.nbytes, actual.md5)
-        if not is_right and output.optional:
+        if not reported or not actual or reported != UploadedFile(actual.nbytes, actual.md5, refused=False):
+            if not output.optional:
+                log.info("%s: the output %s is missing, or not what was reported", report.name, name)
+                return None
             actual = None
-        elif not is_right:
-            log.info("%s: the output %s is missing, or not what was reported", report.name, name)
-            return None
         if output.validated:
             combined.update(actual.sha256 if actual else b"\0" * 32)
     return combined.digest()

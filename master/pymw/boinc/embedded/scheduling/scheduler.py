@@ -7,7 +7,7 @@
                  │          chooses work (work_choice.py), sets the pause (pauses.py), replies (replies.py)
               database ◄─── programs and `pymw project`, in other processes, submit and cancel jobs
 
-Only the database is shared. What a Scheduler keeps in memory (positions in the queue, shares, app versions)
+Only the database is shared. What a Scheduler keeps in memory (positions in the queue, app versions)
 is a hint that a restart or a rollback may drop. Each request may come twice, late, or after its reply was
 lost. So the scheduler compares the tasks that a client has with those that it was given: missing ones are
 sent again, useless ones are aborted.
@@ -41,7 +41,7 @@ from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
 from pymw.boinc.embedded.scheduling.work_choice import Assignment, ResultQueue, SilentHosts, WorkRequest
-from pymw.boinc.embedded.scheduling.workload import Shares, Task, Workload, width
+from pymw.boinc.embedded.scheduling.workload import Task, Workload, share_of, width
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import transitions
 from pymw.boinc.protocol import jobs
@@ -58,7 +58,7 @@ _UNKNOWN_KEY = (
     "accounts were removed, or are newer than a restored backup, their volunteers must remove the project "
     "and add it again."
 )
-_MOST_TASKS = 5000  # of a client, that are looked up in a request
+_MAX_TASKS = 5000  # of a client, that are looked up in a request
 
 # Also those that another computer has: see reports.take.
 _HELD = f"""
@@ -101,7 +101,6 @@ class Scheduler:
         self._forget = forget
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
-        self._shares = Shares(settings.next_rpc_delay)
         self._silent_hosts = SilentHosts(settings)
         self._versions: Sequence[AppVersion] = ()
         self._newest = 0
@@ -218,9 +217,8 @@ class Scheduler:
             return notice + element("request_delay", NO_APPLICATION_SECONDS)
         rows = db.execute(_IN_PROGRESS, (host.id,)).fetchall()
         estimates = Estimates(db, host)
-        resent, log_lines = self._resend_lost(db, request, rows, versions, estimates, now), ""
-        if resent:
-            log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
+        resent = self._resend_lost(db, request, rows, versions, estimates, now)
+        log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
         assigned, notes = list(resent), set[str]()
         # Cards come first: the limits of a reply and of a day are for all tasks together.
         for cards in (*request.computer.cards, None) if request.wants_work else ():
@@ -237,7 +235,7 @@ class Scheduler:
                 continue
             processors = cards.number if cards else request.computer.processors
             workload = _workload(request, processors, held, resent, host, estimates, now)
-            share = self._shares.of(db, host.ncpus * host.fpops, processors, workload.cores, pause, now)
+            share = share_of(db, host, workload, self.settings.next_rpc_delay, pause, now)
             wanted = WorkRequest(
                 request=request,
                 host=host,
@@ -298,9 +296,7 @@ class Scheduler:
             card = cards.get(row["card"])
             lacks_card = row["card"] and not (card and card.fit(jobs.read(row["job"])))
             if over or lacks_card or request.no_new_tasks:
-                ended = (State.OVER, Outcome.CLIENT_DETACHED, row["id"])
-                db.execute("UPDATE result SET state = ?, outcome = ? WHERE id = ?", ended)
-                transitions.settle(db, row["workunit"], now)
+                transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)
                 continue
             if card and not card.want_work:
                 continue
@@ -368,7 +364,7 @@ def _client_identity(account: Account, host: Host) -> str:
 
 def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
     """Return the elements that abort the client's tasks which are no longer needed."""
-    names = sorted(filter(None, request.others or ()))[:_MOST_TASKS]
+    names = sorted(filter(None, request.others or ()))[:_MAX_TASKS]
     values = (json.dumps(names), host.id, host.account)
     rows = {row["name"]: row for row in db.execute(_HELD, values)} if names else {}
     useless, unneeded = list[str](), list[str]()
@@ -383,9 +379,7 @@ def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host
 
 def _unused_files(db: sqlite3.Connection, names: Sequence[str]) -> str:
     """Return the elements that make the client delete input files which the project has removed."""
-    if not names:
-        return ""
-    removed = db.execute(_REMOVED, (json.dumps(names[:_MOST_TASKS]),))
+    removed = db.execute(_REMOVED, (json.dumps(names[:_MAX_TASKS]),))
     return "".join(element("delete_file_info", row["value"]) for row in removed)
 
 

@@ -32,11 +32,11 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 
 _FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
-_MOST_EXAMINED = 2000  # results in one request
+_MAX_EXAMINED = 2000  # results in one request
 # Tasks of unknown run time for each processor: a client never learns the run time afterwards.
 _UNKNOWN = 4
 # Results that a computer may skip because it is too busy, before the search ends.
-_MOST_LATER = 64
+_MAX_POSTPONED = 64
 # After this time a computer looks at the whole queue again: it may have more memory now.
 _REMEMBER_SECONDS = 600.0
 _HOSTS = 100_000  # whose position in the queue is remembered
@@ -147,12 +147,12 @@ class ResultQueue:
             position = positions.get((card, retry), 0)
             window = _FIRST_WINDOW
             later: int | None = None  # the position before the first result that is for later
-            while examined < _MOST_EXAMINED:
+            while examined < _MAX_EXAMINED:
                 rows = db.execute(_QUEUE, (ANY if cards else "", retry, position, window)).fetchall()
                 for row in rows:
                     filled = seconds >= asked.seconds and cores >= asked.instances
                     filled = filled or not wanted.share.allows_more(workload.cores, workload.seconds)
-                    if filled or len(taken) >= wanted.limit or postponed >= _MOST_LATER:
+                    if filled or len(taken) >= wanted.limit or postponed >= _MAX_POSTPONED:
                         positions[card, retry] = position if later is None else later
                         return taken
                     examined += 1

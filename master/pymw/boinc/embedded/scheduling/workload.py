@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pymw.boinc.embedded.records import tallies
+from pymw.boinc.embedded.records.hosts import Host
 from pymw.boinc.embedded.scheduling import pauses
 from pymw.boinc.embedded.scheduling.cards import Cards, fitting_hosts
 from pymw.boinc.embedded.scheduling.request import Computer
@@ -162,33 +163,15 @@ def share(waiting: int, held: int, part: float) -> float:
     return (waiting + held) * part / (2 if part < 1 else 1)
 
 
-class Shares:
-    """Tracks the total speed of the active computers."""
-
-    def __init__(self, next_rpc_delay: float) -> None:
-        """Track computers that ask every `next_rpc_delay` seconds while they are idle."""
-        self._soon = 2 * next_rpc_delay + _TRANSFERS
-        self._present = max(_PRESENT, _PERIODS * next_rpc_delay)
-        self._seen: tuple[int, int] = (0, 0)
-        self._computers, self._power = 0, 0.0
-
-    def of(
-        self, db: sqlite3.Connection, power: float, processors: int, held: int, pause: float, now: float
-    ) -> Share:
-        """Return the share of a computer.
-
-        Args:
-            power: its operations per second.
-            held: the number of its tasks.
-            pause: the least seconds until its next request.
-        """
-        # Counted once a second, and when there is a new computer.
-        seen = int(now), db.execute("SELECT max(id) FROM host").fetchone()[0]
-        if seen != self._seen:
-            self._computers, self._power = db.execute(_POWER, (now - self._present,)).fetchone()
-            self._seen = seen
-        part = min(1.0, power / self._power) if self._computers > 1 and self._power else 1.0
-        return Share(share(tallies.tally(db).unsent, held, part), processors, self._soon + pause)
+def share_of(
+    db: sqlite3.Connection, host: Host, workload: Workload, next_rpc_delay: float, pause: float, now: float
+) -> Share:
+    """Return the share of a computer that must wait `pause` seconds until its next request."""
+    since = now - max(_PRESENT, _PERIODS * next_rpc_delay)
+    computers, power = db.execute(_POWER, (since,)).fetchone()
+    part = min(1.0, host.ncpus * host.fpops / power) if computers > 1 and power else 1.0
+    soon = 2 * next_rpc_delay + _TRANSFERS + pause
+    return Share(share(tallies.tally(db).unsent, workload.cores, part), workload.processors, soon)
 
 
 def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None) -> str:

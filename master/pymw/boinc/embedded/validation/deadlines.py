@@ -83,11 +83,7 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
         return False
     overdue = db.execute(_OVERDUE, (now - settings.deadline_grace,)).fetchall()
     for row in overdue:
-        db.execute(
-            "UPDATE result SET state = ?, outcome = ?, fault = ? WHERE id = ?",
-            (State.OVER, Outcome.NO_REPLY, Fault.NONE, row["id"]),
-        )
-        transitions.settle(db, row["workunit"], now)
+        transitions.give_up(db, row, Outcome.NO_REPLY, now)
     untaken = db.execute(_UNTAKEN, (now, uptime)).fetchall()
     transitions.fail(db, [row["workunit"] for row in untaken], ErrorMask.COULDNT_SEND)
     if uptime > settings.retry_patience:

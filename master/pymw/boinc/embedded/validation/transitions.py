@@ -239,6 +239,12 @@ def settle(db: sqlite3.Connection, workunit: int, now: float) -> None:
         grant(db, decision.judged(Validity.VALID), canonical)
 
 
+def give_up(db: sqlite3.Connection, result: sqlite3.Row, outcome: Outcome, now: float) -> None:
+    """End a result in progress that will not be reported, given its `id` and `workunit`."""
+    db.execute("UPDATE result SET state = ?, outcome = ? WHERE id = ?", (State.OVER, outcome, result["id"]))
+    settle(db, result["workunit"], now)
+
+
 def make_results(
     db: sqlite3.Connection, workunit: int, name: str, first: int, count: int, target: int, now: float
 ) -> None:

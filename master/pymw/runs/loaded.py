@@ -104,16 +104,9 @@ class KeptTask:
 class Run(Sequence[KeptTask]):
     """The tasks of a run at the time of loading, by number."""
 
-    def __init__(
-        self,
-        run: str | PathLike[str],
-        allow: Iterable[type | str] = (),
-        trusted: bool = False,
-        all_versions: bool = False,
-    ) -> None:
-        """See load_run."""
-        self.folder = run_folder.find(run)
-        self._read = results.read_trusted if trusted else results.untrusted_reader(allow)
+    def __init__(self, folder: Path, read: results.Reader, all_versions: bool) -> None:
+        self.folder = folder
+        self._read = read
         self._lock = threading.Lock()
         self._connection = store.open_to_read(self.folder)
         weakref.finalize(self, self._connection.close)
@@ -245,4 +238,5 @@ def load_run(
     Raises:
         RunError: The run does not exist, or cannot be read.
     """
-    return Run(run, allow, trusted, all_versions)
+    read = results.read_trusted if trusted else results.untrusted_reader(allow)
+    return Run(run_folder.find(run), read, all_versions)

@@ -13,10 +13,9 @@ from collections.abc import Callable
 from pymw.dispatching.dispatcher import Settled
 from pymw.errors import RunError
 from pymw.runs.record import TaskRecord, ending_row, task_row, times_row
-from pymw.runs.store import HANDED, WAITING, Changes, Store
+from pymw.runs.store import HANDED, WAITING, Change, Changes, Row, Store
 from pymw.system import interrupts
 
-_LARGEST_CODE = 64 << 20  # the largest code bundle that is saved, for `pymw retry`
 _NEW_AT_ONCE = 5000  # tasks that are written before checking for something more urgent
 
 
@@ -24,13 +23,13 @@ class _Batch:
     """The data of the next write."""
 
     def __init__(self) -> None:
-        self.rows = Changes()
+        self.rows = Changes(list)
         # These become rows only when they are written, because a task may have got its first row by then.
         self.handed: list[tuple[TaskRecord, int]] = []
         self.ended: list[tuple[TaskRecord, Settled]] = []
 
     def __bool__(self) -> bool:
-        return bool(self.handed or self.ended) or self.rows != Changes()
+        return bool(self.handed or self.ended or any(self.rows.values()))
 
 
 class Recorder:
@@ -66,31 +65,17 @@ class Recorder:
 
     # Events. Any thread may call these methods.
 
-    def function(self, number: int, key: bytes, name: str, code: bytes, options: str) -> None:
-        """Write a new function, with its code bundle and its first task's options as JSON."""
+    def write(self, *rows: tuple[Change, Row]) -> None:
+        """Write these rows soon, in one transaction."""
         with self._lock:
-            self._batch.rows.functions.append((number, key, name))
-            if len(code) <= _LARGEST_CODE:
-                self._batch.rows.code.append((number, code, options))
-
-    def use(self, function: int, program: int, source: bytes | None, python: str) -> None:
-        """Write that a program calls a function. For `source` see CodeBundle.lasting_key."""
-        with self._lock:
-            self._batch.rows.uses.append((function, program))
-            if source is not None:
-                self._batch.rows.sources.append((source, function, python))
+            for change, row in rows:
+                self._batch.rows[change].append(row)
             self._change.notify()
 
     def new(self, record: TaskRecord) -> None:
         """Write a task that the store does not have."""
         with self._lock:
             self._new.append(record)
-            self._change.notify()
-
-    def again(self, number: int) -> None:
-        """Write that a task that failed in an earlier program is waiting again."""
-        with self._lock:
-            self._batch.rows.again.append((number,))
             self._change.notify()
 
     def hand_over(self, tasks: list[tuple[TaskRecord, int]]) -> None:
@@ -105,7 +90,7 @@ class Recorder:
     def note(self, handles: list[tuple[TaskRecord, str]]) -> None:
         """Write the interface's handles; wait until they are on the disk. Raises RunError."""
         with self._lock:
-            self._batch.rows.handles += [(text, record.number) for record, text in handles]
+            self._batch.rows[Change.HANDLE] += [(text, record.number) for record, text in handles]
             self._wait()
 
     def flush(self) -> None:
@@ -126,12 +111,6 @@ class Recorder:
             self._batch.ended += settled
             self._change.notify()
         return True
-
-    def release(self, record: TaskRecord) -> None:
-        """Write that a task was cancelled while the interface had it."""
-        with self._lock:
-            self._batch.rows.released.append((record.number,))
-            self._change.notify()
 
     def close(self) -> None:
         """Write the remaining events, and close the store. May be called twice, and by `kept`."""
@@ -186,18 +165,20 @@ class Recorder:
         changes = batch.rows
         for record, attempts in batch.handed:
             if record.arguments is None:
-                changes.handed.append((attempts, record.number))
+                changes[Change.HAND_OVER].append((attempts, record.number))
             else:  # it reached the interface before it was written
-                changes.new.append(task_row(record, HANDED, attempts))
+                changes[Change.NEW].append(task_row(record, HANDED, attempts))
         refused = [record for record, _ in batch.ended]  # tasks may end before they are handed over
-        changes.new += [
+        changes[Change.NEW] += [
             task_row(record, WAITING, 0) for record in refused + new if record.arguments is not None
         ]
         # A failure must not replace a value that the run has already.
         kept = [(record, end) for record, end in batch.ended if end[2] is None or not record.has_value]
-        changes.ended = [times_row(*ended) for ended in kept]
-        changes.endings = [ending_row(*ended) for ended in kept]
-        changes.released += [(record.number,) for record, end in batch.ended if end[2] and record.has_value]
+        changes[Change.END] = [times_row(*ended) for ended in kept]
+        changes[Change.ENDING] = [ending_row(*ended) for ended in kept]
+        changes[Change.RELEASE] += [
+            (record.number,) for record, end in batch.ended if end[2] and record.has_value
+        ]
         return changes
 
     def _give_up(self, error: Exception, batch: _Batch) -> None:

@@ -29,7 +29,7 @@ from pymw.runs import record, run_folder, store
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
-from pymw.runs.store import Store, StoredTask
+from pymw.runs.store import Change, Store, StoredTask
 from pymw.system import interrupts
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -37,6 +37,7 @@ from pymw.tasks.options import Options
 
 log = logging.getLogger("pymw")
 
+_LARGEST_CODE = 64 << 20  # the largest code bundle that is saved, for `pymw retry`
 _SIZE = 16  # bytes of a task's key: enough to be unique for any number of tasks that fit on a disk
 
 
@@ -70,7 +71,7 @@ class RunDispatcher(Dispatcher):
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         # Jobs that wait for a later program must be withdrawn by the interface that has them.
         if self.is_program and interface.origin and (self._adopts or not self._store.left()):
-            self._store.set_interface(interface.origin)
+            self._store.set("interface", json.dumps(interface.origin))
         interface.hash_seed = self._store.hash_seed
         try:
             self._files_to: Path | None = files_to
@@ -135,11 +136,15 @@ class RunDispatcher(Dispatcher):
             return bundle.key, 0
         self._keys = self._keys or FunctionKeys(self._store)
         numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
+        rows: list[tuple[Change, store.Row]] = []
         if key not in numbers:
             numbers[key] = max(numbers.values(), default=0) + 1
-            name, kept = store.sqlite_text(bundle.entry), json.dumps(options.to_keep())
-            self._recorder.function(numbers[key], key, name, bundle.data, kept)
-        self._recorder.use(numbers[key], self._store.program, source, bundle.python)
+            rows.append((Change.FUNCTION, (numbers[key], key, store.sqlite_text(bundle.entry))))
+            if len(bundle.data) <= _LARGEST_CODE:
+                rows.append((Change.CODE, (numbers[key], bundle.data, json.dumps(options.to_keep()))))
+        if source is not None:
+            rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
+        self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))
         return self._known.setdefault(bundle.key + context, (key, numbers[key]))
 
     def add(self, task: Task) -> None:
@@ -157,7 +162,7 @@ class RunDispatcher(Dispatcher):
         if stored.state == store.HANDED:
             record.handed, record.handle = True, stored.handle or ""
         elif stored.state == store.FAILED:
-            self._recorder.again(stored.number)
+            self._recorder.write((Change.AGAIN, (stored.number,)))
         else:
             record.has_value = stored.state == store.FINISHED
         super().add(task)
@@ -241,13 +246,13 @@ class RunDispatcher(Dispatcher):
         super().abandon(task)
         record = task.record
         if task.attempts and not (self._is_leaving if self._adopts else record.handle):
-            self._recorder.release(record)
+            self._recorder.write((Change.RELEASE, (record.number,)))
 
     def postpone(self, task: Task) -> None:
         """Take back a task. The same program started again runs it."""
         super().postpone(task)
         if task.attempts:
-            self._recorder.release(task.record)
+            self._recorder.write((Change.RELEASE, (task.record.number,)))
 
     def note(self, handles: list[tuple[Task, str]]) -> None:
         """Save the interface's handles of tasks; they are on the disk when this returns."""

@@ -122,13 +122,5 @@ def _rates(facts: dict[str, Any], connection: sqlite3.Connection) -> dict[str, A
 
 
 def _part(what: str, row: tuple[Any, ...]) -> dict[str, Any]:
-    name, finished, failed, unfinished, average, total, last = row
-    return {
-        what: name,
-        "finished": finished,
-        "failed": failed,
-        "unfinished": unfinished,
-        "seconds_each": average,
-        "seconds": total,
-        "last_result": last,
-    }
+    names = what, "finished", "failed", "unfinished", "seconds_each", "seconds", "last_result"
+    return dict(zip(names, row, strict=True))

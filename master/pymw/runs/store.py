@@ -10,8 +10,9 @@ import json
 import os
 import sqlite3
 import threading
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections import defaultdict
+from dataclasses import dataclass
+from enum import Enum
 from pathlib import Path
 from typing import Any
 
@@ -82,40 +83,26 @@ class StoredTask:
     handle: str | None
 
 
-@dataclass(slots=True)
-class Changes:
-    """Rows that are written together, in this order. Later ones of a task take precedence."""
+class Change(Enum):
+    """The kinds of rows that a recorder writes. One write has them in this order: later ones prevail."""
 
-    functions: list[Row] = field(default_factory=list)  # id, key, name
-    code: list[Row] = field(default_factory=list)  # function, bundle, options
-    uses: list[Row] = field(default_factory=list)  # function, program
-    sources: list[Row] = field(default_factory=list)  # lasting key, function, Python
-    new: list[Row] = field(default_factory=list)  # as named in _STATEMENTS
-    handed: list[Row] = field(default_factory=list)  # attempts to add, number
-    handles: list[Row] = field(default_factory=list)  # handle, number
-    ended: list[Row] = field(default_factory=list)  # state, started, finished, elapsed, worker, number
-    endings: list[Row] = field(default_factory=list)  # task, status, kind, message, log, data
-    released: list[Row] = field(default_factory=list)  # number: handed over, but without an end to save
-    again: list[Row] = field(default_factory=list)  # number: failed earlier, waiting again
+    FUNCTION = "INSERT INTO functions (id, key, name) VALUES (?, ?, ?)"
+    CODE = "INSERT OR IGNORE INTO code (function, bundle, options) VALUES (?, ?, ?)"
+    USE = "INSERT OR REPLACE INTO uses (function, program) VALUES (?, ?)"
+    SOURCE = "INSERT OR IGNORE INTO sources (source, function, python) VALUES (?, ?, ?)"  # by lasting key
+    NEW = """INSERT INTO tasks (number, key, function, state, attempts, submitted, arguments)
+        VALUES (?, ?, ?, ?, ?, ?, ?)"""
+    AGAIN = f"UPDATE tasks SET state = {WAITING} WHERE number = ? AND state = {FAILED}"
+    HAND_OVER = f"UPDATE tasks SET state = {HANDED}, attempts = attempts + ? WHERE number = ?"
+    HANDLE = "UPDATE tasks SET handle = ? WHERE number = ?"
+    END = "UPDATE tasks SET state = ?, started = ?, finished = ?, elapsed = ?, worker = ? WHERE number = ?"
+    ENDING = "INSERT OR REPLACE INTO endings (task, status, kind, message, log, data) VALUES (?,?,?,?,?,?)"
+    # The interface had the task, and there is no end to save.
+    RELEASE = f"""UPDATE tasks SET state = CASE WHEN {_HAS_VALUE} THEN {FINISHED} ELSE {WAITING} END
+        WHERE number = ? AND state = {HANDED}"""
 
 
-_STATEMENTS = {
-    "functions": "INSERT INTO functions (id, key, name) VALUES (?, ?, ?)",
-    "code": "INSERT OR IGNORE INTO code (function, bundle, options) VALUES (?, ?, ?)",
-    "uses": "INSERT OR REPLACE INTO uses (function, program) VALUES (?, ?)",
-    "sources": "INSERT OR IGNORE INTO sources (source, function, python) VALUES (?, ?, ?)",
-    "new": "INSERT INTO tasks (number, key, function, state, attempts, submitted, arguments)"
-    " VALUES (?, ?, ?, ?, ?, ?, ?)",
-    "again": f"UPDATE tasks SET state = {WAITING} WHERE number = ? AND state = {FAILED}",
-    "handed": f"UPDATE tasks SET state = {HANDED}, attempts = attempts + ? WHERE number = ?",
-    "handles": "UPDATE tasks SET handle = ? WHERE number = ?",
-    "ended": "UPDATE tasks SET state = ?, started = ?, finished = ?, elapsed = ?, worker = ?"
-    " WHERE number = ?",
-    "endings": "INSERT OR REPLACE INTO endings (task, status, kind, message, log, data)"
-    " VALUES (?, ?, ?, ?, ?, ?)",
-    "released": f"UPDATE tasks SET state = CASE WHEN {_HAS_VALUE} THEN {FINISHED} ELSE {WAITING} END"
-    f" WHERE number = ? AND state = {HANDED}",
-}
+Changes = defaultdict[Change, list[Row]]
 
 
 class Store:
@@ -240,10 +227,6 @@ class Store:
         with error_context(self.folder, "written"), self._writing:
             self._writer.execute("INSERT OR REPLACE INTO settings VALUES (?, ?)", (name, value))
 
-    def set_interface(self, origin: Mapping[str, Any]) -> None:
-        """Save the arguments that create the run's interface. Raises RunError."""
-        self.set("interface", json.dumps(origin))
-
     def release_all(self) -> None:
         """Record that interfaces have no tasks. Raises RunError."""
         with error_context(self.folder, "written"):
@@ -253,9 +236,9 @@ class Store:
         """Write all changes, or none. Raises RunError."""
         with error_context(self.folder, "written"), self._writing:
             with transaction(self._writer):
-                for name, statement in _STATEMENTS.items():
-                    if rows := getattr(changes, name):
-                        self._writer.executemany(statement, rows)
+                for change in Change:
+                    if rows := changes[change]:
+                        self._writer.executemany(change.value, rows)
             self._keep_log()
 
     def find(self, key: bytes) -> StoredTask | None:

@@ -128,7 +128,10 @@ class PyMW_Master(Master):
             raise TaskException("Executable must be a filename or function")
         task.executable = task._raw_exec = executable
         task.input_data, task._file_input = input_data, input_from_file
-        return self._submit_known(task)
+        self._tasks.know(task)
+        if not task.done():
+            self._add(task)
+        return task
 
     def get_result(
         self, task: PyMW_Task | list[PyMW_Task] | None = None, blocking: bool = True
@@ -238,12 +241,6 @@ class PyMW_Master(Master):
         assert isinstance(task, PyMW_Task)
         task._is_script, task._read = True, self._interface.read
         task._task_name = f"{path}_{self._started}_{next(self._numbers)}"
-        return task
-
-    def _submit_known(self, task: PyMW_Task) -> PyMW_Task:
-        self._tasks.know(task)
-        if not task.done():
-            self._add(task)
         return task
 
     def _close(self) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from itertools import accumulate, pairwise
 from typing import Any, Protocol
 
 from pymw_packager.user_path import user_path
@@ -14,6 +16,7 @@ from pymw.interfaces.original.task import PyMW_Task
 from pymw.tasks import checks
 from pymw.tasks.ending import Ending
 
+Step = Callable[[Any], Any]
 Block = list[Any]  # path, first byte, byte after the last
 
 
@@ -60,41 +63,24 @@ class PyMW_MapReduce:
             checks.whole("red_worker", red_worker)
         data = list(input_data or ())
         parts = file_parts(data, num_worker) if file_input else split(data, num_worker)
-        name = f"{exec_map.__name__}_{exec_reduce.__name__}_MR"
-        steps = _Steps(self._master, name, parts, exec_map, exec_reduce, tuple(modules), tuple(dep_funcs))
-        return steps.begin(red_worker)
+        submit = partial(self._master.inner_task, modules=tuple(modules), dep_funcs=tuple(dep_funcs))
+        steps = _Steps(submit, num_worker + (num_worker if red_worker == -1 else red_worker))
+        whole = self._master.whole_task(exec_map, f"{exec_map.__name__}_{exec_reduce.__name__}_MR", steps)
+        maps = [steps.submit(exec_map, part) for part in parts]
+        whole.run()
+        arguments = whole, maps, exec_reduce, red_worker
+        threading.Thread(target=steps.finish, args=arguments, name=f"pymw {whole}", daemon=True).start()
+        return whole
 
 
 class _Steps(Owner):
     """A running map-reduce: a thread waits for the maps, submits the reductions, and waits for them."""
 
-    def __init__(
-        self,
-        master: Master,
-        name: str,
-        parts: list[list[Any]],
-        exec_map: Callable[[Any], Any],
-        exec_reduce: Callable[[Any], Any],
-        modules: tuple[Any, ...],
-        dep_funcs: tuple[Callable[..., Any], ...],
-    ) -> None:
-        self._master = master
-        self._parts = parts
-        self._map, self._reduce = exec_map, exec_reduce
-        self._modules, self._dep_funcs = modules, dep_funcs
+    def __init__(self, submit: Callable[[Step, Any], PyMW_Task], expected: int) -> None:
+        """Prepare for an expected number of steps, which `submit` makes of a function and its arguments."""
+        self._submit_step = submit
         self._steps: list[PyMW_Task] = []
-        self._steps_expected = 2 * len(parts)
-        self._whole = master.whole_task(exec_map, name, self)
-
-    def begin(self, red_worker: int) -> PyMW_Task:
-        if red_worker != -1:
-            self._steps_expected = len(self._parts) + red_worker
-        maps = [self._submit(self._map, part) for part in self._parts]
-        self._whole.run()
-        threading.Thread(
-            target=self._finish, args=(maps, red_worker), name=f"pymw {self._whole}", daemon=True
-        ).start()
-        return self._whole
+        self._steps_expected = expected
 
     def abandon(self, task: Any) -> None:
         for step in self._steps:
@@ -103,59 +89,48 @@ class _Steps(Owner):
     def progress(self, task: Any) -> float:
         return sum(step.done() for step in self._steps) / max(1, self._steps_expected)
 
-    def _submit(self, function: Callable[[Any], Any], data: Any) -> PyMW_Task:
-        step = self._master.inner_task(function, (data,), self._modules, self._dep_funcs)
-        self._steps.append(step)
-        return step
+    def submit(self, function: Step, data: Any) -> PyMW_Task:
+        self._steps.append(self._submit_step(function, (data,)))
+        return self._steps[-1]
 
-    def _finish(self, maps: list[PyMW_Task], red_worker: int) -> None:
+    def finish(self, whole: PyMW_Task, maps: list[PyMW_Task], reduce: Step, red_worker: int) -> None:
+        value, error = None, None
         try:
             mapped = [task.result() for task in maps]
             if red_worker != -1:
                 mapped = split([item for part in mapped for item in part], red_worker)
-            reductions = [self._submit(self._reduce, part) for part in mapped]
+            reductions = [self.submit(reduce, part) for part in mapped]
             value = [task.result() for task in reductions]
-        except BaseException as error:  # from a step, or CancelledError: the whole map-reduce fails with it
-            self._settle(None, error)
-            self.abandon(self._whole)
-        else:
-            self._settle(value, None)
-
-    def _settle(self, value: Any, error: BaseException | None) -> None:
-        last = max((step.finished or 0.0 for step in self._steps), default=self._whole.submitted)
+        except BaseException as raised:  # from a step, or CancelledError: the whole map-reduce fails with it
+            error = raised
+        last = max(step.finished or 0.0 for step in self._steps)
         end = Ending(outcome.VALUE if error is None else outcome.EXCEPTION, finished=last)
         end.stdout = "".join(step.stdout for step in self._steps)
         end.stderr = "".join(step.stderr for step in self._steps)
-        failed = next((step for step in self._steps if step.traceback), None)
-        end.traceback = failed.traceback if failed else ""
-        self._whole.settle(value, error, end)
+        end.traceback = next((step.traceback for step in self._steps if step.traceback), "")
+        whole.settle(value, error, end)
+        self.abandon(whole)  # the other steps, after a failure
 
 
 def split(data: list[Any], number: int) -> list[list[Any]]:
     """Split a list into `number` parts whose lengths differ by at most one; the longer ones come first."""
-    size, longer = divmod(len(data), number)
-    parts, start = [], 0
-    for index in range(number):
-        end = start + size + (index < longer)
-        parts.append(data[start:end])
-        start = end
-    return parts
+    return [data[start:end] for start, end in _bounds(len(data), number)]
+
+
+def _bounds(length: int, number: int) -> Iterable[tuple[int, int]]:
+    size, longer = divmod(length, number)
+    return pairwise(index * size + min(index, longer) for index in range(number + 1))
 
 
 def file_parts(files: list[Any], number: int) -> list[list[Block]]:
     """Split the bytes of all files, taken together, into `number` shares of consecutive blocks."""
     paths = [user_path(file[0]).absolute() for file in files]
-    sizes = [(str(path), path.stat().st_size) for path in paths]
-    size, longer = divmod(sum(length for _, length in sizes), number)
-    shares: list[list[Block]] = [[] for _ in range(number)]
-    share, room = 0, size + (longer > 0)
-    for path, length in sizes:
-        start = 0
-        while start < length:
-            while room == 0:
-                share += 1
-                room = size + (share < longer)
-            taken = min(room, length - start)
-            shares[share].append([path, start, start + taken])
-            start, room = start + taken, room - taken
-    return shares
+    bounds = list(accumulate((path.stat().st_size for path in paths), initial=0))
+    return [
+        [
+            [str(path), max(start, first) - first, min(end, last) - first]
+            for path, (first, last) in zip(paths, pairwise(bounds), strict=True)
+            if max(start, first) < min(end, last)
+        ]
+        for start, end in _bounds(bounds[-1], number)
+    ]

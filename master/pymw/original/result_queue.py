@@ -68,9 +68,7 @@ class ResultQueue:
         None if there is none yet and `blocking` is not set. Raises TaskError if there will never be one.
         """
         with self._change:
-            task = self._ready(wanted) if wanted else self._ready_of_all()
-            if task is None:
-                task = self._wait(wanted, blocking) if wanted else self._wait_for_any(blocking)
+            task = (self._ready(wanted) or self._wait(wanted, blocking)) if wanted else self._any(blocking)
             if task is not None:
                 self._fetched.add(task)
             return task
@@ -89,13 +87,18 @@ class ResultQueue:
                 return task
         return None
 
-    def _ready_of_all(self) -> PyMW_Task | None:
-        while self._next < len(self._ended):
-            task = self._ended[self._next]
-            self._next += 1
-            if task not in self._fetched:
-                return task
-        return None
+    def _any(self, blocking: bool) -> PyMW_Task | None:
+        """Return the first task that has ended and was not returned yet."""
+        while len(self._fetched) < len(self._known):
+            if self._next < len(self._ended):
+                self._next += 1
+                if (task := self._ended[self._next - 1]) not in self._fetched:
+                    return task
+            elif blocking:
+                self._change.wait()
+            else:
+                return None
+        raise TaskError(_NO_MORE)
 
     def _wait(self, wanted: Tasks, blocking: bool) -> PyMW_Task | None:
         """Wait for one of these tasks to end. Looks at each task that ends once."""
@@ -111,15 +114,6 @@ class ResultQueue:
                     left.remove(task)
                     if len(wanted) == 1 or task not in self._fetched:
                         return task
-        raise TaskError(_NO_MORE)
-
-    def _wait_for_any(self, blocking: bool) -> PyMW_Task | None:
-        while len(self._fetched) < len(self._known):
-            if not blocking:
-                return None
-            self._change.wait()
-            if (task := self._ready_of_all()) is not None:
-                return task
         raise TaskError(_NO_MORE)
 
     def _note_end(self, task: PyMW_Task) -> None:

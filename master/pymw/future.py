@@ -267,14 +267,14 @@ class Future(concurrent.futures.Future[T]):
 
     # For the code that runs the task.
 
-    def run(self, worker: Any = None, moment: float | None = None) -> bool:
+    def run(self, worker: Any = None) -> bool:
         """Mark the task as running on a worker; return False if it has ended already."""
         with _making:
             if self._state not in (PENDING, RUNNING):
                 return False
             self._state = RUNNING
         self.worker = worker
-        self.started = moment or time.time()
+        self.started = time.time()
         return True
 
     def wait_again(self) -> bool:

@@ -142,7 +142,8 @@ def test_times_and_progress_follow_the_task() -> None:
     assert (one.started, one.finished, one.total_time, one.execution_time, one.progress) == (None,) * 4 + (
         0.0,
     )
-    one.run("worker", one.submitted + 1)
+    one.run("worker")
+    one.started = one.submitted + 1
     assert one.worker == "worker" and one.progress == 0.0
     one.settle(1, None, Ending(ending.VALUE, finished=one.submitted + 3, stdout="out", facts={"python": "3"}))
     assert (one.total_time, one.execution_time, one.progress) == (3.0, 2.0, 1.0)

@@ -17,12 +17,10 @@ users of this computer could see."""
 
 def add_to(commands: Any) -> None:
     """Add the command `account` to the subparsers of `pymw`; each sets `command`, as the others do."""
-    raw = argparse.RawDescriptionHelpFormatter
     account = commands.add_parser(
         "account",
         help="manage the account keys for projects on other computers",
         description=DESCRIPTION,
-        formatter_class=raw,
     )
     actions = account.add_subparsers(metavar="ACTION", required=True)
     add = actions.add_parser("add", help="check a key with its project, and save it")

@@ -109,11 +109,7 @@ def _this_computer() -> Iterator[Finding]:
 def _remote(url: str) -> Iterator[Finding]:
     from pymw.interfaces import boinc_backends  # noqa: PLC0415
 
-    backend = boinc_backends.open_backend(url, None)
-    try:
-        backend.pythons()
-    finally:
-        backend.close()
+    boinc_backends.open_backend(url, None).close()
     yield ok(f"{url} answers, and takes your tasks")
 
 

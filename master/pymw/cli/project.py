@@ -29,11 +29,7 @@ def add_to(commands: Any) -> None:
     project = commands.add_parser(
         "project", help="run a BOINC project", description=DESCRIPTION, epilog=EXAMPLES
     )
-    add_commands(project.add_subparsers(metavar="COMMAND", required=True))
-
-
-def add_commands(actions: Any) -> None:
-    """Add the commands of `pymw project` themselves."""
+    actions = project.add_subparsers(metavar="COMMAND", required=True)
     create = _command(actions, "create", "create a project", "create")
     create.add_argument("--name", help="the name that clients show (default: the folder's name)")
     create.add_argument("--url", help="where clients reach it (default: this computer, port 8080)")

@@ -60,60 +60,11 @@ _QUEUED = "all workers are busy with other tasks"
 _HOPELESS = (ending.UNLOADABLE, ending.UNRETURNABLE, ending.UNREAD)
 
 
-class Settler(Owner):
-    """Settles the tasks of one master, and keeps their `counts` by outcome."""
-
-    def __init__(self) -> None:
-        self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
-        self._begin()
-
-    def _begin(self) -> None:
-        self._lock = threading.RLock()  # a Condition reacquires an RLock without being interrupted
-        self._idle = interrupts.Condition(self._lock)
-        self._open = 0  # tasks that are not settled
-
-    def wait(self, timeout: float | None = None) -> bool:
-        """Wait until all tasks are settled; return False if the timeout ends first."""
-        with self._lock:
-            return self._idle.wait_for(lambda: self._open == 0, timeout)
-
-    def settle(self, settled: list[Settled]) -> None:
-        """Settle the futures of tasks that have ended."""
-        finished = failed = 0
-        raised: BaseException | None = None
-        for task, value, error, end in settled:
-            try:
-                settled_now = task.settle(value, error, end)
-            except BaseException as cause:  # Exceptions are logged by concurrent.futures
-                settled_now = True
-                if threading.current_thread() is threading.main_thread():  # Ctrl-C, or sys.exit
-                    raised = cause
-                else:
-                    log.exception("a callback of the program (add_done_callback) failed")
-            if settled_now:
-                finished += error is None
-                failed += error is not None
-        self._count(finished=finished, failed=failed)
-        if raised is not None:
-            raise raised
-
-    def _count(self, **ended: int) -> None:
-        with self._lock:
-            for how, number in ended.items():
-                self.counts[how] += number
-                self._open -= number
-            if self._open == 0:
-                self._idle.notify_all()
-                self._all_settled()
-
-    def _all_settled(self) -> None:
-        """Called, with the lock held, when no task is left."""
-
-
-class Dispatcher(Settler):
+class Dispatcher(Owner):
     """Runs the tasks of one master on one interface.
 
     Attributes:
+        counts: Its tasks by outcome.
         keeps_running: Whether a task counts as running as soon as the interface has it.
     """
 
@@ -127,17 +78,15 @@ class Dispatcher(Settler):
                 to any worker.
             files: Keeps the output files of tasks; None for the default folder.
         """
-        super().__init__()
+        self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
+        self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
         self._folders = TaskFolders()
         self._match = match
-        self._queue = TaskQueue()
         self._limits = Limits()
-        self._running: set[Task] = set()
         # By function: whether its first value was refused. If so, the program can't use any of its values.
         self._refused: weakref.WeakKeyDictionary[Any, UntrustedResult | None] = weakref.WeakKeyDictionary()
-        self._change = interrupts.Condition(self._lock)
         self._wakeups = 0  # counts the events that may give the thread something to do
         self._closing = self._ended = False
         self.is_to_finish = False
@@ -151,6 +100,14 @@ class Dispatcher(Settler):
             interface.close()
             raise
         program_end.register(self)
+
+    def _begin(self) -> None:
+        self._lock = threading.RLock()  # a Condition reacquires an RLock without being interrupted
+        self._idle = interrupts.Condition(self._lock)
+        self._change = interrupts.Condition(self._lock)
+        self._queue = TaskQueue()
+        self._running: set[Task] = set()
+        self._open = 0  # tasks that are not settled
 
     # Called by the master.
 
@@ -199,6 +156,11 @@ class Dispatcher(Settler):
         if queued:
             lines.append(waiting_reasons.summary([Reason("queued", _QUEUED)], queued))
         return "\n".join(lines)
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Wait until all tasks are settled; return False if the timeout ends first."""
+        with self._lock:
+            return self._idle.wait_for(lambda: self._open == 0, timeout)
 
     def finish(self) -> None:
         """Accept no more tasks, and close when the submitted ones have ended."""
@@ -250,9 +212,6 @@ class Dispatcher(Settler):
     def forget(self) -> None:
         """Drop tasks and interface in a fork: they belong to the parent process."""
         self._begin()  # another thread of the parent may have held the lock
-        self._change = interrupts.Condition(self._lock)
-        self._queue = TaskQueue()
-        self._running = set()
         self._closing = self._ended = True
 
     @property
@@ -349,6 +308,37 @@ class Dispatcher(Settler):
         if refused:
             self._hold_back(refused)
 
+    def settle(self, settled: list[Settled]) -> None:
+        """Settle the futures of tasks that have ended."""
+        finished = failed = 0
+        raised: BaseException | None = None
+        for task, value, error, end in settled:
+            try:
+                settled_now = task.settle(value, error, end)
+            except BaseException as cause:  # Exceptions are logged by concurrent.futures
+                settled_now = True
+                if threading.current_thread() is threading.main_thread():  # Ctrl-C, or sys.exit
+                    raised = cause
+                else:
+                    log.exception("a callback of the program (add_done_callback) failed")
+            if settled_now:
+                finished += error is None
+                failed += error is not None
+        self._count(finished=finished, failed=failed)
+        if raised is not None:
+            raise raised
+
+    def _count(self, **ended: int) -> None:
+        with self._lock:
+            for how, number in ended.items():
+                self.counts[how] += number
+                self._open -= number
+            if self._open == 0:
+                self._idle.notify_all()
+                if self.is_to_finish:
+                    self._closing = True
+                    self._tell()
+
     def _hold_back(self, refused: list[Any]) -> None:
         """End the other tasks of functions whose values are refused, instead of computing them in vain.
 
@@ -358,7 +348,8 @@ class Dispatcher(Settler):
             if task.work in refused:
                 error = self._refused[task.work]
                 self.postpone(task)
-                self.settle([(task, None, _not_computed(error), Ending(ending.REFUSED, error=error))])
+                skipped = f"not computed, because another value of this function was refused: {error}"
+                self.settle([(task, None, UntrustedResult(skipped), Ending(ending.REFUSED, error=error))])
 
     @property
     def _read(self) -> Callable[[bytes], Any]:
@@ -396,11 +387,6 @@ class Dispatcher(Settler):
     def keep(self, settled: list[Settled]) -> None:
         """Settle tasks that have ended; a run saves them first."""
         self.settle(settled)
-
-    def _all_settled(self) -> None:
-        if self.is_to_finish:
-            self._closing = True
-            self._tell()
 
     def _try_again(self, task: Task, end: Ending, error: BaseException) -> bool:
         """Queue a failed task again, if it has attempts left."""
@@ -548,11 +534,6 @@ class Dispatcher(Settler):
             if not self._interface.time_out(task, end):
                 self._interface.cancel(task)
                 self.ended([(task, end)])
-
-
-def _not_computed(refused: UntrustedResult | None) -> UntrustedResult:
-    """Return the error of a task that was skipped because the first value of its function was refused."""
-    return UntrustedResult(f"not computed, because another value of this function was refused: {refused}")
 
 
 def _caused(message: str, cause: BaseException) -> InterfaceError:

@@ -18,7 +18,7 @@ from pymw_packager.trial import Trial
 from tests.bench.packages import job_of, value_in
 from tests.client import jobs
 
-PATIENCE = 60  # seconds
+TIMEOUT = 60  # seconds
 
 
 @pytest.fixture
@@ -43,14 +43,14 @@ def signed(job: Job, key: TaskKey) -> Job:
 
 def test_a_signed_task_runs(trusting: Path, key: TaskKey, tmp_path: Path) -> None:
     with Trial(tmp_path / "client", trusting, signed(job_of(jobs.total, [20, 22]), key)) as trial:
-        ended = trial.wait(PATIENCE)
+        ended = trial.wait(TIMEOUT)
     assert ended.succeeded, ended.stderr
     assert value_in(ended.outputs["pymw_result"]) == 42
 
 
 def test_an_unsigned_task_is_refused_with_exit_status_206(trusting: Path, tmp_path: Path) -> None:
     with Trial(tmp_path / "client", trusting, job_of(jobs.total, [20, 22])) as trial:
-        ended = trial.wait(PATIENCE)
+        ended = trial.wait(TIMEOUT)
     assert not ended.succeeded
     assert ended.exit_status == 206
     assert "the code bundle is not signed, and this application runs only signed code" in ended.stderr
@@ -60,6 +60,6 @@ def test_a_task_of_another_name_is_refused(trusting: Path, key: TaskKey, tmp_pat
     job = signed(job_of(jobs.total, [20, 22]), key)
     job = replace(job, command_line=job.command_line.replace("--task test", "--task other"))
     with Trial(tmp_path / "client", trusting, job) as trial:
-        ended = trial.wait(PATIENCE)
+        ended = trial.wait(TIMEOUT)
     assert not ended.succeeded
     assert "the arguments were signed for another task" in ended.stderr

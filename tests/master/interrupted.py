@@ -20,7 +20,7 @@ from pymw import Master
 
 MOMENTS = 1.2  # seconds in which the signal comes
 INTERFACES = ("multicore", "generic")
-PATIENCE = 60.0  # seconds for a program to stop: its machine may be busy
+TIMEOUT = 60.0  # seconds for a program to stop: its machine may be busy
 
 
 def add(x: int) -> int:
@@ -125,7 +125,7 @@ def stops(child: int, log: int) -> bool:
     Python's own weak collections drop one that comes while they forget something, in every program. Then it
     is sent again.
     """
-    end, was_dropped = time.monotonic() + PATIENCE, False
+    end, was_dropped = time.monotonic() + TIMEOUT, False
     while time.monotonic() < end:
         if not was_dropped and b"Exception ignored in: <function Weak" in written(log):
             was_dropped = True

@@ -9,7 +9,7 @@ import uuid
 from pathlib import Path
 from typing import NamedTuple
 
-PATIENCE = 60  # seconds in which a program that ends at once has ended, on a busy machine
+TIMEOUT = 60  # seconds in which a program that ends at once has ended, on a busy machine
 
 
 class Done(NamedTuple):
@@ -52,7 +52,7 @@ def run(folder, source, *options, interrupt=None, cwd=None, environment=None, sh
             if interrupt is not None:
                 wait_for(interrupt)
                 os.killpg(process.pid, signal.SIGINT)
-            out, err = process.communicate(timeout=PATIENCE)
+            out, err = process.communicate(timeout=TIMEOUT)
         except BaseException:
             kill(mark)
             process.kill()
@@ -62,7 +62,7 @@ def run(folder, source, *options, interrupt=None, cwd=None, environment=None, sh
 
 def wait_for(path):
     """Wait until a program has made a file."""
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not path.exists():
         assert time.monotonic() < end, f"{path} never came"
         time.sleep(0.01)

@@ -19,7 +19,7 @@ from tests.master.interfaces.tasks import SOON, die_if
 
 pytestmark = pytest.mark.slow
 
-PATIENCE = 4 * SOON
+TIMEOUT = 4 * SOON
 
 
 def act(kind, number):
@@ -62,7 +62,7 @@ def test_each_task_ends_with_its_expected_outcome(workers, seed):
             if chance.random() < 0.02:
                 time.sleep(chance.random() * 0.2)
         late = [future for *_, future in futures if future not in wait([future], 0).done]
-        assert not wait(late, PATIENCE).not_done
+        assert not wait(late, TIMEOUT).not_done
     for kind, number, future in futures:
         if "cancelled" not in kind:
             check(kind, number, future)
@@ -77,11 +77,11 @@ def test_processes_that_are_killed_from_outside_cost_one_task_each():
             master.submit(act, "long" if number % 50 == 0 else "quick", number) for number in range(5000)
         ]
         for future in futures[:: rounds(700, 100)]:
-            wait([future], PATIENCE)  # so that tasks make progress however slowly processes start
+            wait([future], TIMEOUT)  # so that tasks make progress however slowly processes start
             for pid in master.status()["interface"]["processes"]:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
-        assert not wait(futures, PATIENCE).not_done
+        assert not wait(futures, TIMEOUT).not_done
         assert [future.result() for future in futures] == list(range(5000))
 
 
@@ -110,7 +110,7 @@ def test_cancelling_everything_at_any_moment():
             futures = [master.submit(act, "quick", number) for number in range(2000)]
             time.sleep(pause)
             master.cancel()
-            assert not wait(futures, PATIENCE).not_done
+            assert not wait(futures, TIMEOUT).not_done
             for number, future in enumerate(futures):
                 with suppress(CancelledError):
                     assert future.result() == number

@@ -23,7 +23,7 @@ COUNT = (
     "    out.flush()\n"
     "    time.sleep(0.01)\n"
 )
-PATIENCE = 20.0  # seconds; computers that test are busy
+TIMEOUT = 20.0  # seconds; computers that test are busy
 
 
 def has_ps():
@@ -60,7 +60,7 @@ class TreeCase(running.FolderCase):
         return self.tree
 
     def wait(self, condition):
-        deadline = time.time() + PATIENCE
+        deadline = time.time() + TIMEOUT
         while not condition():
             self.assertTrue(time.time() < deadline, "waited in vain")
             time.sleep(0.01)
@@ -237,13 +237,13 @@ class Capture(TreeCase):
     def test_the_last_bytes_are_kept_and_the_rest_is_counted(self):
         self.start("for _ in range(1000): sys.stdout.write('0123456789' * 10)\nsys.stdout.write('end')")
         found = process.Capture(self.tree.stdout, 250)
-        data, cut = found.finish(PATIENCE)
+        data, cut = found.finish(TIMEOUT)
         self.assertEqual((len(data), data[-5:].decode("ascii"), cut), (250, "89end", 100003 - 250))
         self.assertTrue(found.closed)
 
     def test_a_process_without_output_leaves_an_empty_capture(self):
         self.start("")
-        data, cut = process.Capture(self.tree.stdout).finish(PATIENCE)
+        data, cut = process.Capture(self.tree.stdout).finish(TIMEOUT)
         self.assertEqual((len(data), cut), (0, 0))
 
     def test_finish_does_not_wait_for_ever(self):
@@ -252,7 +252,7 @@ class Capture(TreeCase):
         self.wait(lambda: found.finish(0.1)[0])
         watch = clock.Clock()
         self.assertTrue(found.finish(0.1)[0].decode("ascii").startswith("first"))
-        self.assertTrue(watch.now() < PATIENCE)
+        self.assertTrue(watch.now() < TIMEOUT)
         self.assertFalse(found.closed)
 
 

@@ -11,7 +11,7 @@ import running
 from pymw_worker import arguments, bundle, names, outcome, text, words
 
 START = names.START % "__main__"
-PATIENCE = 20.0  # seconds; computers that test are busy
+TIMEOUT = 20.0  # seconds; computers that test are busy
 
 
 class Serve(running.FolderCase):
@@ -73,7 +73,7 @@ class Serve(running.FolderCase):
             "import time\ndef task(seconds):\n    open('../began', 'w').close()\n    time.sleep(seconds)\n"
         )
         self.start("first", source, 60)
-        deadline = time.time() + PATIENCE
+        deadline = time.time() + TIMEOUT
         while not os.path.exists(self.path("first", "began")):
             self.assertTrue(time.time() < deadline, "waited in vain")
             time.sleep(0.01)
@@ -87,7 +87,7 @@ class Serve(running.FolderCase):
         started = time.time()
         self.worker.stdin.close()
         self.assertEqual(self.worker.wait(), 0)
-        self.assertTrue(time.time() - started < PATIENCE)
+        self.assertTrue(time.time() - started < TIMEOUT)
 
     def test_an_invalid_request_exits_with_status_2(self):
         self.say("walk")

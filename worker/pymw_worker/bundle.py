@@ -85,8 +85,10 @@ class Bundle(object):
     def unpack(self, folder, prefix=""):
         """Write modules and data files into `folder`. Raises FormatError, OSError or IOError.
 
-        Existing files stay as they are: an earlier run of the task may have changed them. prefix: MODULES or
-        FILES, to write only these.
+        Existing files stay as they are: an earlier run of the task may have changed them.
+
+        Args:
+            prefix: MODULES or FILES, to write only these.
         """
         written = {}
         for name, path in sorted(self._paths.items()):

@@ -38,9 +38,12 @@ _STATE, _BUFFERS = "state", "buffers"
 def save(state, name=""):
     """Save the state. When this returns, the state is on the disk, and the task may be stopped without loss.
 
-    state: anything that can be pickled. Large numpy arrays are written directly, without a copy in memory,
-    from Python 3.8 on. name: one of several independent checkpoints. Raises OSError, IOError or whatever
-    pickle raises; the previous state then stays.
+    Raises OSError, IOError or whatever pickle raises; the previous state then stays.
+
+    Args:
+        state: anything that can be pickled. Large numpy arrays are written directly, without a copy in
+            memory, from Python 3.8 on.
+        name: one of several independent checkpoints.
     """
     path = _path()
     if not path:
@@ -75,7 +78,10 @@ def every(seconds=0, name=""):
     """Return whether it is time to save: True at most once in this many seconds.
 
     It can be called a million times. The volunteer may have set a longer time between two writes to the disk
-    (BOINC's default is 60 seconds), and saving takes at most a twentieth of the time. name: as for `save`.
+    (BOINC's default is 60 seconds), and saving takes at most a twentieth of the time.
+
+    Args:
+        name: as for `save`.
     """
     now = time.time()
     due, pause = _due.get(name, (0.0, 0.0))
@@ -146,10 +152,13 @@ def _path():
 
 
 def _named_path(path, name):
-    """Return the path of a named checkpoint, which may not exist yet. path: that of the unnamed one.
+    """Return the path of a named checkpoint, which may not exist yet.
 
     The extension has three characters, since Windows gives files with longer ones a second name, which a
     server could guess.
+
+    Args:
+        path: that of the unnamed one.
     """
     for number in range(MOST_NAMES):
         candidate = "%s.s%02d" % (os.path.splitext(path)[0], number)

@@ -132,7 +132,8 @@ def write(path, kind, facts, members, compress=False):
 def write_pieces(path, kind, facts, members):
     """Write a container durably, without a copy of its members. Raises FormatError, OSError or IOError.
 
-    members: a list of pieces by name: bytes, or other buffers of bytes.
+    Args:
+        members: a list of pieces by name: bytes, or other buffers of bytes.
     """
     named = sorted([(text.to_bytes(name), pieces) for name, pieces in members.items()])
     declared = [manifest.Member("0" * 64, 0, 0, "none", text.to_text(name)) for name, _ in named]

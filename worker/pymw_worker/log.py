@@ -46,7 +46,10 @@ def write(path, facts, stdout, stderr, traceback, reports=None):
 def read(source, limit=None):
     """Read a log file (path or bytes) and check all of it; returns a Log.
 
-    limit: bytes that its members may have together; None for no limit. Raises FormatError.
+    Raises FormatError.
+
+    Args:
+        limit: bytes that its members may have together; None for no limit.
     """
     box = container.read(source, KIND, limit)
     has_reports = REPORTS in box.members

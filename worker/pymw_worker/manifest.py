@@ -61,7 +61,9 @@ def max_head(kind):
 def pack(kind, facts, members):
     """Return the bytes of a head. Raises FormatError.
 
-    facts: dictionary of text by name. members: list of Member in the order of their names' UTF-8.
+    Args:
+        facts: dictionary of text by name.
+        members: list of Member in the order of their names' UTF-8.
     """
     lines = ["PYMW %d %s\n" % (VERSION, kind)]
     for name in sorted(facts):
@@ -84,7 +86,9 @@ def pack(kind, facts, members):
 def sealed(data, seal):
     """Return the bytes of a container with one more seal. Raises FormatError.
 
-    seal: a line without its end. It becomes the last one; a signature covers the manifest, not other seals.
+    Args:
+        seal: a line without its end. It becomes the last one; a signature covers the manifest, not other
+            seals.
     """
     most = max_head(data[:64].split("\n".encode("ascii"))[0].decode("ascii").split(" ")[-1])
     end = _after_empty_line(data, _after_empty_line(data, 0, most, "the data"), most, "the data")

@@ -16,7 +16,9 @@ _DEVICE = re.compile("(con|prn|aux|nul|com[0-9]|lpt[0-9])(\\.|$)")
 def check(names, label):
     """Raise FormatError unless all names can be unpacked together into one folder on any computer.
 
-    names: list of text. label: the name of their file in messages.
+    Args:
+        names: list of text.
+        label: the name of their file in messages.
     """
     files, folders = {}, {}
     for name in names:

@@ -92,7 +92,10 @@ def write_died(path, message):
 def read(source, limit=None):
     """Read a result file (path or bytes) and check all of it; returns an Outcome.
 
-    limit: bytes that the value may have; None for no limit. Raises FormatError.
+    Raises FormatError.
+
+    Args:
+        limit: bytes that the value may have; None for no limit.
     """
     box = container.read(source, KIND, limit)
     status = str(box.facts.get("status", ""))

@@ -100,7 +100,10 @@ def check(files, limit=None):
 def write(path, files, limit=None):
     """Write a container with these files; return their digest.
 
-    files, limit: as for `check`. Raises FormatError, IOError, OSError.
+    Raises FormatError, IOError, OSError.
+
+    Args:
+        files, limit: as for `check`.
     """
     check(files, limit)
     bodies = path + ".bodies" + durable.TEMPORARY
@@ -135,7 +138,11 @@ def move(path, target):
 def unpack(path, folder, digest, limit=None):
     """Write the files of a container into an empty folder. A stranger may have made the container.
 
-    digest: what the result says. limit: bytes that the files may have. Raises FormatError, IOError, OSError.
+    Raises FormatError, IOError, OSError.
+
+    Args:
+        digest: what the result says.
+        limit: bytes that the files may have.
     """
     box = container.read(path, KIND, limit)
     if _digest(box.members.values()) != digest:

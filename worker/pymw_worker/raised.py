@@ -28,7 +28,8 @@ def has_form(cls):
 def by_name(error, can_pickle=None):
     """Reduce an exception for programs that may lack its class, which is written as a name.
 
-    can_pickle: tells whether an argument or attribute can be pickled; None: all of them can.
+    Args:
+        can_pickle: tells whether an argument or attribute can be pickled; None: all of them can.
     """
     cls = type(error)
     name = getattr(cls, "__qualname__", cls.__name__)

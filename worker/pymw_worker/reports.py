@@ -28,10 +28,12 @@ host_finders = []  # a process pool adds the function that returns the `host` of
 def report(value):
     """Send a value to the program that has submitted the task, while the task runs (future.reports).
 
-    value: anything that the task could return, of 100 kB at most. Long loops may report each step: after
-    200 kB of reports only every tenth is sent, after 400 kB every hundredth, and so on. A value that cannot
-    be sent does not end the task; stderr says why. Outside a worker, and in processes that the task has
-    started, it does nothing.
+    Long loops may report each step: after 200 kB of reports only every tenth is sent, after 400 kB every
+    hundredth, and so on. A value that cannot be sent does not end the task; stderr says why. Outside a
+    worker, and in processes that the task has started, it does nothing.
+
+    Args:
+        value: anything that the task could return, of 100 kB at most.
     """
     reporter = current()
     if reporter is not None:
@@ -151,7 +153,7 @@ def pack(number, data):
 def unpack(data, after=0):
     """Return pairs (number, pickled value) from the bytes of records, up to the first incomplete one.
 
-    after: return only those with a higher number. The bytes may come from a stranger.
+    Only those with a higher number than `after` count. The bytes may come from a stranger.
     """
     records = []
     start, last = 0, 0

@@ -17,7 +17,10 @@ def say_unloadable(reason, kind):
     """Write why the job cannot run on this computer, and then the line that tells the master the kind.
 
     Write no other message afterwards, and end with exit status 206: a task may have printed such a line
-    before, so the master reads the last one (docs/worker.md). kind: as in Unloadable.
+    before, so the master reads the last one (docs/worker.md).
+
+    Args:
+        kind: as in Unloadable.
     """
     say(" ".join(reason.split()))
     write("pymw unloadable: %s\n" % (kind or "other"))

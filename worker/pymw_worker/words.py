@@ -13,7 +13,8 @@ _ESCAPED = re.compile("%([0-9A-Fa-f]{2})")
 def escape(word):
     """Return a word as ASCII text without spaces or control characters. One space separates words.
 
-    word: str, or the bytes of a path.
+    Args:
+        word: str, or the bytes of a path.
     """
     if not isinstance(word, text.BYTES):
         word = _encoded(word)

@@ -20,7 +20,10 @@ _MAX_LOG = 8 << 20
 class Outputs:
     """A task's output files.
 
-    container: the file from the worker. place: see Owner.place. limit: their maximum total bytes.
+    Attributes:
+        container: the file from the worker.
+        place: see Owner.place.
+        limit: their maximum total bytes.
     """
 
     container: Path | None
@@ -33,8 +36,9 @@ def read_ending(
 ) -> Ending:
     """Return how a task ended, from its result and its log (docs/formats.md), which may be missing.
 
-    limit: maximum bytes of the value; None for no limit. files: if the task has output files; they are
-    unpacked.
+    Args:
+        limit: maximum bytes of the value; None for no limit.
+        files: if the task has output files; they are unpacked.
     """
     try:
         found = outcome.read(str(result), limit)
@@ -71,7 +75,7 @@ def digest_of_files(result: Path) -> str:
 
 
 def _unpack(files: Outputs, digest: str) -> None:
-    """Unpack output files for the master. digest: the one in the result. Raises FormatError, OSError."""
+    """Unpack output files, which must have the result's digest. Raises FormatError, OSError."""
     if files.container is None or not digest:
         raise FormatError("they are missing")
     folder = files.place / "files"

@@ -13,7 +13,11 @@ _CHANNEL = re.compile(r"(^|/)(conda-forge|defaults|pkgs/main)(/|$)")
 
 
 class Record(NamedTuple):
-    """A package of conda. paths: its files below site-packages, each after a line feed."""
+    """A package of conda.
+
+    Attributes:
+        paths: its files below site-packages, each after a line feed.
+    """
 
     name: str
     version: str

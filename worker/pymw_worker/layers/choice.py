@@ -81,7 +81,11 @@ class Layers(object):
 def choose(fact, slot, options, is_sealed):
     """Return the Layers of a job; None if its platform needs none.
 
-    fact: of the code bundle. options: of the command line. Raises Unloadable, EnvironmentError.
+    Raises Unloadable, EnvironmentError.
+
+    Args:
+        fact: of the code bundle.
+        options: of the command line.
     """
     entries, archives = listing.parse(fact), {}
     for entry in entries:

@@ -20,7 +20,7 @@ from pymw_worker.errors import Unloadable, Untrusted
 from pymw_worker.layers import folders, relocation
 from pymw_worker.supervisor import workspace
 
-_PATIENCE = 600.0  # seconds for another process to unpack a layer; the client may have suspended it
+_LOCK_TIMEOUT = 600.0  # seconds for another process to unpack a layer; the client may have suspended it
 # A package may carry files for other versions of Python, which do not compile.
 _COMPILE = """
 import os, py_compile, sys
@@ -61,7 +61,7 @@ def _prepare(folder, python):
     """Unpack a layer unless it is ready. Check again under the lock: another task may have done it."""
     if folder.is_ready():
         return
-    lock, deadline = host.Lock(folder.path + folders.LOCK), Deadline(_PATIENCE)
+    lock, deadline = host.Lock(folder.path + folders.LOCK), Deadline(_LOCK_TIMEOUT)
     while not lock.acquire():
         if deadline.has_passed():
             raise EnvironmentError("another process has been unpacking it for too long")

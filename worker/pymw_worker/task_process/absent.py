@@ -41,7 +41,9 @@ def end():
 def stand_in(name, cause):
     """Return a stand-in for a module, or for something of one.
 
-    name: its full name, such as "numpy.random". cause: the exception that importing it raised.
+    Args:
+        name: its full name, such as "numpy.random".
+        cause: the exception that importing it raised.
     """
     is_here = name.split(".")[0] in sys.modules  # importing a part of it has loaded it, if it exists
     return _make(name, (Exception,), {_NAME: name, _CAUSE: cause, _OTHER_VERSION: is_here})

@@ -31,7 +31,11 @@ _offline = []
 
 
 def enter(paths):
-    """Confine this process, and let it import the task's packages. paths: from BUNDLE on, as in task.py."""
+    """Confine this process, and let it import the task's packages.
+
+    Args:
+        paths: from BUNDLE on, as in task.py.
+    """
     if apply(paths[2], paths[1], paths[:2] + paths[3:]):
         note_offline()
     use_own_packages()
@@ -54,11 +58,13 @@ def use_own_packages():
 def apply(slot, arguments_path, readable):
     """Confine this process and its future children; return whether that has disabled their network.
 
-    slot: absolute path of the slot folder. readable: paths of files elsewhere that the task needs.
-
     It writes no core files, which would contain the task's whole memory. Under a client, other users cannot
     read what it writes, no file can become larger than the disk space of the job (the client would abort it),
     and the task is in a sandbox, if the system has one. The file names.SANDBOX describes it.
+
+    Args:
+        slot: absolute path of the slot folder.
+        readable: paths of files elsewhere that the task needs.
     """
     if in_wasi.HERE:
         _tell(slot, "wasi, Python %s" % sys.version.split()[0])

@@ -52,8 +52,11 @@ _LIBRARIES = (
 def of_computer(error, frames, slot, folder):
     """Return an Unloadable if the computer caused an exception of the task, otherwise None.
 
-    Without a client, no other computer can run the task: the exception is the result. frames: its traceback.
-    folder: the absolute path of the task's folder, which has the program's modules.
+    Without a client, no other computer can run the task: the exception is the result.
+
+    Args:
+        frames: its traceback.
+        folder: the absolute path of the task's folder, which has the program's modules.
     """
     if not os.path.exists(os.path.join(slot, init_data.NAME)):
         return None
@@ -134,7 +137,11 @@ def _refusal(kind, error, slot):
 
 
 def _is_foreign_program(name, number):
-    """Return whether a path, or a name in PATH, is a program for another Linux. number: the errno."""
+    """Return whether a path, or a name in PATH, is a program for another Linux.
+
+    Args:
+        number: the errno.
+    """
     folders = os.sep in name and [""] or os.environ.get("PATH", "").split(os.pathsep)
     for folder in folders:
         path = os.path.join(folder, name)

@@ -16,9 +16,12 @@ _loaders = []  # that of the task's program
 def load(bundle_path, arguments_path, folder, preloaded=()):
     """Unpack a bundle into `folder` and load its function and one task's arguments.
 
-    preloaded: names of modules that this process has loaded for other reasons; modules in the folder replace
-    them. Returns (function, args, kwargs). __main__ then has the names of the function's program. Raises
+    Returns (function, args, kwargs). __main__ then has the names of the function's program. Raises
     Unloadable, FormatError, MemoryError, OSError or IOError.
+
+    Args:
+        preloaded: names of modules that this process has loaded for other reasons; modules in the folder
+            replace them.
     """
     code = bundle.read(bundle_path)
     task_arguments = arguments.read(arguments_path)
@@ -99,9 +102,12 @@ def check(code):
 
 
 def load_function(code, loader, main):
-    """Return the function of a Bundle. loader: the Loader of main, the dictionary of the program's __main__.
+    """Return the function of a Bundle.
 
     Raises Unloadable, FormatError, MemoryError.
+
+    Args:
+        loader: the Loader of main, the dictionary of the program's __main__.
     """
     if code.form == bundle.PICKLE:
         return guarded("the function " + code.entry, _load_pickle, code, loader, main)
@@ -135,7 +141,8 @@ def _show_lines_in_tracebacks(path, source):
 def write_main(folder, loader, *paths):
     """Write the file that multiprocessing runs as __main__; return its path.
 
-    loader: the module whose load_names(*paths, globals()) it calls.
+    Args:
+        loader: the module whose load_names(*paths, globals()) it calls.
     """
     path = os.path.join(folder, names.MAIN)
     path_literals = ", ".join([repr(one) for one in paths])

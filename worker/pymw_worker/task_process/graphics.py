@@ -11,8 +11,12 @@ from pymw_worker.gpu import cards, probe
 def find(kind, memory, paths):
     """Return the task's Card if it works, otherwise a NoCard.
 
-    Call it outside the sandbox: the probe enters its own, as Landlock's rule for /proc/self does not hold
-    for children. kind, memory: as in arguments.gpu. paths: the arguments of the task's process.
+    Call it outside the sandbox: the probe enters its own, as Landlock's rule for /proc/self does not hold for
+    children.
+
+    Args:
+        kind, memory: as in arguments.gpu.
+        paths: the arguments of the task's process.
     """
     if os.environ.get(names.STARTER_VARIABLE):  # for the probe, and for the task's own children
         sys.executable = os.environ[names.STARTER_VARIABLE]

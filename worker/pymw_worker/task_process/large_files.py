@@ -15,8 +15,11 @@ _hooks = []
 def check(code, folder):
     """Check the data files that were sent separately from a Bundle, and prevent the task from changing them.
 
-    folder: the task's. Raises Unloadable. On a volunteer's computer a server has sent the files: they must be
-    what the signed bundle says.
+    Raises Unloadable. On a volunteer's computer a server has sent the files: they must be what the signed
+    bundle says.
+
+    Args:
+        folder: the task's.
     """
     is_volunteer = os.path.exists(os.path.join(os.environ[names.SLOT_VARIABLE], init_data.NAME))
     paths = []

@@ -15,9 +15,12 @@ def end(status):
 
 
 def end_fork(error):
-    """End a process that the function has forked, as Python would. error: what it raised, or None.
+    """End a process that the function has forked, as Python would.
 
     It never returns, whatever the error or the streams do, because the task would then have two outcomes.
+
+    Args:
+        error: what it raised, or None.
     """
     status = 1
     try:

@@ -29,7 +29,8 @@ _owners = weakref.WeakKeyDictionary()  # by class: the token of the loader that 
 class Loader(object):
     """Loads pickles for one program.
 
-    main: the dictionary of the program's __main__, which gets the names that the pickles define.
+    Attributes:
+        main: the dictionary of the program's __main__, which gets the names that the pickles define.
     """
 
     def __init__(self, main):
@@ -116,7 +117,11 @@ class Loader(object):
                 self._absent = None
 
     def _find(self, find, module, name):
-        """Return the object that a pickle refers to by name. find: pickle's own way to find it."""
+        """Return the object that a pickle refers to by name.
+
+        Args:
+            find: pickle's own way to find it.
+        """
         if module in (_CLOUDPICKLE, _OTHER_PYTHON) and name in _REPLACED:
             return _REPLACED[name](self, find(module, name))
         if name == "setattr" and module == "builtins" and self._is_function:

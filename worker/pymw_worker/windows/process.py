@@ -231,7 +231,8 @@ def _cpu_time(process):
 class Capture(object):
     """The last bytes from a pipe.
 
-    closed: whether all processes that could write to the pipe have closed it.
+    Attributes:
+        closed: whether all processes that could write to the pipe have closed it.
     """
 
     def __init__(self, pipe, kept=KEPT):

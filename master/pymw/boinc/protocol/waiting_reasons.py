@@ -75,7 +75,7 @@ class Situation:
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """A computer that has a task. deadline, last_request, suspended (since): unix times."""
+    """A computer that has a task, with unix times; `suspended` is since when, if at all."""
 
     computer: int
     deadline: float

@@ -38,7 +38,7 @@ _answers: dict[str, tuple[ModuleSpec | None, bool]] = {}  # cached results of is
 
 
 def imports_of(name: str, spec: ModuleSpec | None = None) -> tuple[Import, ...]:
-    """Return the imports of a module; empty if it has no Python source. spec: None to find it by its name."""
+    """Return the imports of a module, found by its name unless a spec is given; empty without source."""
     spec = spec or module_origin.spec_of(name)
     source = spec and module_files.source_of(name, spec)
     if spec is None or not source or b"import" not in source:
@@ -80,14 +80,16 @@ def needs_compiled(name: str) -> bool:
 class Modules:
     """The modules that a function needs.
 
-    shipped: bytes by path relative to the task's folder. required: names that the volunteer's Python must
-    have. followed: names of the user's modules whose own imports have been followed, and whether they are
-    always imported. A package is sent as a whole, but not all of it is imported. compiled: parts of the
-    standard library that may be imported, but that some Pythons lack.
+    Attributes:
+        shipped: bytes by path relative to the task's folder.
+        required: names that the volunteer's Python must have.
+        followed: names of the user's modules whose own imports have been followed, and whether they are
+            always imported. A package is sent as a whole, but not all of it is imported.
+        compiled: parts of the standard library that may be imported, but that some Pythons lack.
     """
 
     def __init__(self, sends_installed: bool = False) -> None:
-        """sends_installed: whether to send installed packages, too, if they work without compiled parts."""
+        """With `sends_installed`, send installed packages too, if they work without compiled parts."""
         self._sends_installed = sends_installed
         self.shipped: dict[str, bytes] = {}
         self.required: set[str] = set()

@@ -22,7 +22,7 @@ class Comparer:
     """Compares results in a separate process, which starts on first use. One thread may use it."""
 
     def __init__(self, seconds: float = SECONDS) -> None:
-        """seconds: the time limit, after which two results count as different."""
+        """Set the time limit, after which two results count as different."""
         self._seconds = seconds
         self._process: subprocess.Popen[str] | None = None
         self._lock = threading.Lock()

@@ -58,9 +58,12 @@ def _same(a: Any, b: Any) -> Any:
 
 
 def are_close(first: Any, second: Any, close: Close, steps: int) -> bool:
-    """Return whether two values agree. steps: pairs of parts to compare; False if there are more.
+    """Return whether two values agree.
 
     An honest value never has more parts than its pickle has bytes.
+
+    Args:
+        steps: pairs of parts to compare; False if there are more.
     """
     waiting = [(first, second)]
     met = set[tuple[int, int]]()  # containers, which may contain themselves

@@ -33,8 +33,10 @@ _CHUNK = 64  # keys that are added between two looks at the clock
 class Hashing:
     """Fills the dicts and sets of one pickle.
 
-    children: what a value that can be hashed contains. check_key: raises UntrustedResult for a class whose
-    instances must not be hashed, and returns whether their contents are hashed as well.
+    Attributes:
+        children: what a value that can be hashed contains.
+        check_key: raises UntrustedResult for a class whose instances must not be hashed, and returns whether
+            their contents are hashed as well.
     """
 
     def __init__(

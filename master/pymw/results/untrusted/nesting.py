@@ -43,7 +43,8 @@ _BUILT_IN: tuple[Any, ...] = (list, tuple, set, frozenset, dict)
 def contents_with(has_attributes: Callable[[type], bool]) -> Contents:
     """Make a function that returns what a value contains, without calling a method of the user's classes.
 
-    has_attributes: whether instances of a class have attributes to look at. Exceptions always have.
+    Args:
+        has_attributes: whether instances of a class have attributes to look at. Exceptions always have.
     """
 
     by_type = dict(_BY_TYPE)

@@ -31,7 +31,7 @@ _KNOWN = {(module, name) for module, names in _KNOWN_CLASSES for name in names.s
 
 
 class NamedThing(Name):
-    """A class or function that a pickle names. shown: the name that is shown for it."""
+    """A class or function that a pickle names, and the name that is `shown` for it."""
 
     __slots__ = ("shown",)
 
@@ -50,10 +50,13 @@ class NamedThing(Name):
 
 
 class StandIn:
-    """An object that was not built. class_name: of its class.
+    """An object that was not built.
 
-    given: the arguments that it was made with. state: its attributes. parts: the items of a list or set, or
-    the pairs of a dictionary, that its class is based on.
+    Attributes:
+        class_name: of its class.
+        given: the arguments that it was made with.
+        state: its attributes.
+        parts: the items of a list or set, or the pairs of a dictionary, that its class is based on.
     """
 
     __slots__ = ("class_name", "given", "parts", "state")
@@ -97,7 +100,7 @@ class StandInReader(Interpreter):
 
 
 class _Describer(StandInReader):
-    """Reads one pickle. builders: what builds something other than usual, by module and name."""
+    """Reads one pickle, with the `builders` of `describe`."""
 
     def __init__(self, data: bytes, builders: Mapping[str, Build]) -> None:
         super().__init__(data, Classes(()), LIMITS)
@@ -169,8 +172,10 @@ class _Describer(StandInReader):
 def describe(data: bytes, builders: Mapping[str, Build]) -> Any:
     """Return the value of a pickle, with a StandIn for each object that only its own program can build.
 
-    builders: functions that take the arguments of a call and return its value, by module and name as in
-    "collections.Counter"; they come before those of this package. Raises all kinds of exceptions for damaged
-    pickles, and UntrustedResult for those beyond the limits.
+    Raises all kinds of exceptions for damaged pickles, and UntrustedResult for those beyond the limits.
+
+    Args:
+        builders: functions that take the arguments of a call and return its value, by module and name as in
+            "collections.Counter"; they come before those of this package.
     """
     return _Describer(bytes(data), builders).read()

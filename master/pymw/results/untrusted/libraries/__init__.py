@@ -125,7 +125,7 @@ def state(cls: type) -> Function | None:
 
 
 def cost(name: str, *args: Any) -> int:
-    """Return the bytes that a call takes, or the state of an instance. name: of the function or class."""
+    """Return the bytes that a call of this function takes, or the state of an instance of this class."""
     found = _of(name.partition(".")[0], "COSTS").get(name, 0)
     return max(operator.index(found(*args) if callable(found) else found), 0)
 

@@ -30,7 +30,7 @@ def _address(kind: Callable[[str], Any]) -> Callable[[Any], Any]:
 
 
 def _record(kind: Callable[..., Any], *allowed: type) -> Callable[..., Any]:
-    """Make the builder of a named tuple that is written in C. allowed: the types of its items."""
+    """Make the builder of a named tuple that is written in C, and has items of these types."""
 
     def build(items: Any, more: Any = None) -> Any:
         if type(items) is not tuple or type(more) not in (dict, type(None)):
@@ -67,7 +67,11 @@ def _file(made: io.BytesIO | io.StringIO, state: Any) -> None:
 
 @rebuilds(1, 2, 3)
 def _array(kind: Any, code: Any, form: Any, data: Any) -> Any:
-    """Build an array of numbers. form: their size and byte order on the sender's computer."""
+    """Build an array of numbers.
+
+    Args:
+        form: their size and byte order on the sender's computer.
+    """
     if kind is not array.array or code not in tuple("bBhHiIlLqQfd") or form not in range(18):
         raise TypeError("not an array of numbers")
     return vars(array)["_array_reconstructor"](kind, code, form, data)

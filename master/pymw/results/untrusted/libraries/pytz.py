@@ -6,7 +6,11 @@ import pytz
 
 
 def _zone(name: Any, *period: Any) -> Any:
-    """Find a zone by its name. period: its offset, that of summer time, and an abbreviation."""
+    """Find a zone by its name.
+
+    Args:
+        period: its offset, that of summer time, and an abbreviation.
+    """
     if type(name) is not str or name not in pytz.all_timezones_set:
         raise ValueError("an unknown time zone")
     zone: Any = pytz.timezone(name)

@@ -37,6 +37,8 @@ COMMAND = (sys.executable, "-c", "from pymw_packager import usual; usual.main()"
 # Compressing as usual would keep the first volunteers waiting for longer than all other steps together.
 QUICK_LEVEL = 12
 _SECONDS_TO_END = 10.0
+# Seconds until failed builds are tried again; each round doubles them. The network or the disk may be back.
+FIRST_DELAY, LONGEST_DELAY = 30.0, 600.0
 
 log = logging.getLogger(__name__)
 
@@ -58,15 +60,15 @@ def build_for_browsers(output: Path, key: Path | None) -> bool:
     """Build an app version for browsers that trusts the key, if there is none; return whether one exists."""
     pattern = f"{APP}/[!.]*/{_FOR_BROWSERS}"
     if not any(output.glob(pattern)):
-        _Builder(output, key).build([_FOR_BROWSERS])
+        _Builder(output, key).build(_FOR_BROWSERS)
     return any(output.glob(pattern))
 
 
 @contextmanager
 def building(names: Sequence[str], output: Path, key: Path | None) -> Iterator[None]:
-    """Build app versions that trust the key while the block runs, and log the progress."""
+    """Build app versions that trust the key while the block runs; log the progress, repeat failures."""
     builder = _Builder(output, key)
-    thread = threading.Thread(target=builder.build, args=(names,), name="builder")
+    thread = threading.Thread(target=builder.build_all, args=(names,), name="builder")
     thread.start()
     try:
         yield
@@ -86,15 +88,31 @@ class _Builder:
         ]
         self._output = output
         self._lock = threading.Lock()
-        self._is_stopped = False
+        self._stopped = threading.Event()
         self._process: subprocess.Popen[str] | None = None
 
-    def build(self, names: Sequence[str]) -> None:
-        for number, name in enumerate(names, 1):
-            with self._lock:
-                if self._is_stopped:
-                    return
-                log.info("building the app version for %s (%d of %d)", name, number, len(names))
+    def build_all(self, names: Sequence[str]) -> None:
+        """Build until all exist, the owner has built others, or `stop` is called."""
+        delay = FIRST_DELAY
+        while names:
+            for number, name in enumerate(names, 1):
+                self.build(name, f" ({number} of {len(names)})")
+            if self._stopped.is_set() or not (names := self._missing(names)):
+                return
+            log.warning("no app version yet for %s; trying again in %g s", ", ".join(names), delay)
+            self._stopped.wait(delay)
+            names, delay = self._missing(names), min(2 * delay, LONGEST_DELAY)
+
+    def _missing(self, names: Sequence[str]) -> list[str]:
+        return [name for name in missing(self._output, has_versions=False) if name in names]
+
+    def build(self, name: str, position: str = "") -> None:
+        """Build one app version, and log its steps and errors."""
+        with self._lock:
+            if self._stopped.is_set():
+                return
+            log.info("building the app version for %s%s", name, position)
+            try:
                 self._process = process = subprocess.Popen(
                     [*dies_with_us(), *COMMAND, *_OPTIONS[name], *self._options],
                     cwd=self._output.parent,  # the owner's current folder may have a `random.py`
@@ -104,16 +122,18 @@ class _Builder:
                     encoding="utf-8",
                     errors="replace",
                 )
-            with process:
-                for line in process.stderr or ():
-                    log.info("%s", line.rstrip())
-            if process.returncode and not self._is_stopped:
-                log.error("%s has no app version, as its build failed; the next start tries again", name)
+            except OSError as error:  # as when memory is short
+                log.error("the build cannot be started: %s", error)
+                return
+        with process:
+            for line in process.stderr or ():
+                is_error = line.startswith("pymw-package: ") and not self._stopped.is_set()
+                log.log(logging.ERROR if is_error else logging.INFO, "%s", line.rstrip())
 
     def stop(self) -> None:
         """End the running build, which removes what it has begun."""
         with self._lock:
-            self._is_stopped = True
+            self._stopped.set()
         if self._process is not None:
             self._process.terminate()
             try:

@@ -19,6 +19,16 @@ from tests.embedded.server import Server, wait_for
 pytestmark = pytest.mark.slow
 
 LINUX = "x86_64-pc-linux-gnu"
+# In the place of `pymw-package`: the first three attempts fail.
+OFFLINE_AT_FIRST = """
+import os, sys
+with open("attempts", "a+") as attempts:
+    print(sys.argv[2], file=attempts)
+    attempts.seek(0)
+    if len(attempts.readlines()) <= 3:
+        sys.exit("pymw-package: no network")
+os.makedirs(f"apps/pymw/0.01/{sys.argv[2]}")
+"""
 
 
 def test_volunteers_are_taken_as_soon_as_the_first_is_built(tmp_path: Path) -> None:
@@ -73,14 +83,27 @@ def test_only_what_is_missing_is_built_and_nothing_once_the_owner_has_built_any(
     assert usual.missing(tmp_path, has_versions=True) == []
 
 
-def test_a_build_that_fails_does_not_prevent_the_next(
+def test_failed_builds_are_repeated_until_the_network_is_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", "raise SystemExit('no network')"))
-    caplog.set_level("INFO")
-    with usual.building(list(usual.BUILDS)[:2], tmp_path, None):
-        wait_for(lambda: caplog.text.count("its build failed") == 2, 100, "two builds", lambda: caplog.text)
-    assert caplog.text.count("no network") == 2
+    monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", OFFLINE_AT_FIRST))
+    monkeypatch.setattr(usual, "FIRST_DELAY", 0.01)
+    apps, (first, second, *others) = tmp_path / "apps", usual.BUILDS
+    with usual.building([first, second], apps, None):
+        wait_for(lambda: usual.missing(apps, has_versions=False) == others, 100, "both", lambda: caplog.text)
+    assert (tmp_path / "attempts").read_text().split() == [first, second, first, second, first]
+    assert [record.levelname for record in caplog.records if "no network" in record.message] == ["ERROR"] * 3
+    assert f"no app version yet for {first}; trying again in 0.02 s" in caplog.text
+
+
+def test_waiting_for_the_next_attempt_does_not_delay_the_end(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", OFFLINE_AT_FIRST))
+    monkeypatch.setattr(usual, "FIRST_DELAY", 1e6)
+    with usual.building([LINUX], tmp_path / "apps", None):
+        wait_for(lambda: "trying again" in caplog.text, 100, "the first build", lambda: caplog.text)
+    assert (tmp_path / "attempts").read_text().split() == [LINUX]
 
 
 def test_a_faulty_app_version_does_not_keep_the_server_from_starting(

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import cache, subprocesses
+from pymw_packager import cache, downloads, subprocesses
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.files import sha256_of
 
@@ -72,6 +72,15 @@ def private_options(state: Path, architecture: str) -> list[str]:
     return [f"-o{name}={value}" for name, value in settings.items()]
 
 
+def download(arguments: Sequence[str], problem: str, folder: str | None = None, remedy: str = "") -> None:
+    """Run a command of apt-get that needs the network; see `subprocesses.run`. Raises FetchError."""
+    command, english = ["apt-get", *arguments], {**os.environ, "LC_ALL": "C"}
+    try:
+        subprocesses.run(command, FetchError, problem, remedy=remedy, environment=english, folder=folder)
+    except FetchError as error:
+        raise downloads.network_error(str(error), downloads.FOR_APT + remedy) or error from None
+
+
 class Apt:
     """apt for one architecture, with its state in the folder ``state``."""
 
@@ -91,8 +100,7 @@ class Apt:
             if stamp.exists() and 0 <= time.time() - stamp.stat().st_mtime < FRESH:
                 return
             try:
-                command = ["apt-get", *self._options, "update"]
-                subprocesses.run(command, FetchError, "apt could not fetch its indexes")
+                download([*self._options, "update"], "apt could not fetch its indexes")
                 stamp.touch()
             except FetchError:
                 if not stamp.exists():
@@ -195,12 +203,8 @@ class Apt:
                     missing.append((name, kind))
             if missing:
                 packages = [name.split("_")[0] for name, _ in missing]
-                subprocesses.run(
-                    ["apt-get", *self._options, "--quiet", "download", *packages],
-                    FetchError,
-                    f"apt could not fetch {', '.join(packages)} for {self.architecture}",
-                    folder=folder,
-                )
+                problem = f"apt could not fetch {', '.join(packages)} for {self.architecture}"
+                download([*self._options, "--quiet", "download", *packages], problem, folder)
             files = [(Path(folder, name), kind) for name, kind in missing]
             return cached + [cache.keep(file, kind, sha256_of(file)) for file, kind in files]
 

@@ -20,7 +20,8 @@ from pathlib import Path
 
 from packaging.utils import canonicalize_name, canonicalize_version
 
-from pymw_packager import subprocesses
+from pymw_packager import downloads, subprocesses
+from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
 
@@ -67,6 +68,9 @@ ENVIRONMENT = ":env:"
 
 # Only pip's log says that an index returned no list of a project's files. After a 404, another may have it.
 UNANSWERED = re.compile(r"Could not fetch URL (?P<address>\S+): (?P<reason>(?!404 ).+?) - skipping")
+# Attempts that may have been followed by a good one, and lists of files, which are most of the log. The
+# warning before the last attempt counts: the pip that fetches a project's build tools says no more than that.
+HARMLESS = re.compile(r"(Retrying \(Retry\(total=[1-9]|Skipping link|Found link).*")
 NO_WHEEL = re.compile(
     r"ERROR: (No matching distribution found|ResolutionImpossible|Failed to build|.* not a supported wheel)"
     r"|error: (subprocess-exited-with-error|metadata-generation-failed)"
@@ -113,7 +117,7 @@ def run(
         try:
             subprocesses.run(command, FetchError, problem, environment=environment)
         except FetchError as error:
-            raise _explained(error, problem, _text(log)) from error
+            raise _explained(error, _text(log)) from error
         text = _text(log)
     if public is not None:
         public.update(_public(text, environment))
@@ -134,11 +138,6 @@ def _text(log: Path) -> str:
     return log.read_text(encoding="utf-8", errors="replace") if log.exists() else ""
 
 
-def without_passwords(text: str) -> str:
-    """Replace passwords in a text's URLs, and user names that may be keys, by `***`."""
-    return re.sub(r"(?<=://)([^/@\s:]+:)?[^/\s]+(?=@)", r"\1***", text)
-
-
 def _pip() -> list[str]:
     """Return the command line that starts pip."""
     if importlib.util.find_spec("pip"):
@@ -151,7 +150,7 @@ def _pip() -> list[str]:
     raise MissingToolError(f"fetching wheels needs pip: install it for {sys.executable} first.")
 
 
-def _explained(error: FetchError, problem: str, text: str) -> FetchError:
+def _explained(error: FetchError, text: str) -> FetchError:
     """Explain an error of pip by its log: pip itself treats an index that does not answer as an empty one.
 
     Raises:
@@ -162,8 +161,10 @@ def _explained(error: FetchError, problem: str, text: str) -> FetchError:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
     reason = str(error)
     if unanswered := UNANSWERED.search(text):
-        reason = f"{problem}: {unanswered['address']} did not answer correctly: {unanswered['reason']}."
-    elif NO_WHEEL.search(text):
+        return downloads.failed(unanswered["address"], unanswered["reason"], downloads.FOR_PIP)
+    if fault := downloads.network_error(HARMLESS.sub("", text), downloads.FOR_PIP):
+        return fault
+    if NO_WHEEL.search(text):
         no_wheel = NoWheelError(without_passwords(reason))
         if not_found := NOT_FOUND.search(text):
             no_wheel.package = not_found["name"]

@@ -18,6 +18,7 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
 from pymw_platforms import Platform
 
+from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, FormatError, NoWheelError
 from pymw_packager.interpreters import installation, library, markers, pip
 from pymw_packager.interpreters.runtime import Prefix, minor_of
@@ -87,7 +88,7 @@ def fetch(
 ) -> list[Path]:
     """Return the wheels of packages and of what they need, below `work`. See `install`, and `pip.run`."""
     minor = minor_of(version)
-    package_list = pip.without_passwords(" ".join(without_constraints(pip_arguments)))
+    package_list = without_passwords(" ".join(without_constraints(pip_arguments)))
     progress(f"fetching {package_list} for {platform.name}")
     problem = f"pip has no {package_list} for Python {minor} on {platform.name}"
     target = _Target(platform, version, _abi(minor, free_threaded), _tags(platform, glibc))
@@ -239,7 +240,7 @@ class _Order:
         Raises:
             NoWheelError: it cannot be built, or has compiled parts and the platform is another one.
         """
-        shown = pip.without_passwords(project)
+        shown = without_passwords(project)
         progress(f"building {shown}")
         folder, wanted = self._folder(), self._file([*selection.settings, *lines])
         command = ["wheel", "--no-deps", "--wheel-dir", str(folder), "-r", str(wanted)]

@@ -16,9 +16,9 @@ from typing import Any
 from pymw_platforms import Platform
 from pymw_worker.layers import relocation
 
-from pymw_packager import tools
+from pymw_packager import downloads, tools
 from pymw_packager.errors import FetchError, NoWheelError, UsageError
-from pymw_packager.interpreters import package_imports, pip
+from pymw_packager.interpreters import package_imports
 from pymw_packager.interpreters.conda import channel, update
 from pymw_packager.interpreters.runtime import layout
 from pymw_packager.layers.wanted import Wanted
@@ -49,11 +49,13 @@ def install(
         with ThreadPoolExecutor(1) as thread:  # a notebook's own event loop is running in this one
             records = thread.submit(asyncio.run, work).result()
     except Exception as error:  # its errors have no common base
-        reason = pip.without_passwords(" ".join(str(error).split()))[:400].rstrip(".")
+        reason = downloads.without_passwords(" ".join(str(error).split()))[:400].rstrip(".")
         if isinstance(error, errors.InvalidMatchSpecError):
             raise UsageError(f"{' '.join(specs)}: {reason}.") from error
         if isinstance(error, errors.SolverError):
             raise NoWheelError(f"{problem}: {reason}.") from error
+        if fault := downloads.network_error(" ".join(str(error).split()), downloads.FOR_CONDA):
+            raise fault from error
         raise FetchError(f"the packages of conda-forge could not be installed: {reason}.") from error
     _finish(tree, platform, minor)
     return {one.name.normalized: str(one.version) for one in records}

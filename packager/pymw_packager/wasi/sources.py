@@ -116,14 +116,9 @@ def _download(source: Mapping[str, str], folder: Path) -> None:
         "-oDir::Etc::sourceparts=-",
     ]
     fetch = ["--quiet", "--download-only", "--tar-only", "source", source["package"]]
+    problem = f"apt could not fetch the sources of {source['package']}"
     for command in (["update"], fetch):
-        subprocesses.run(
-            ["apt-get", *options, *command],
-            FetchError,
-            f"apt could not fetch the sources of {source['package']}",
-            remedy=_by_hand(source),
-            folder=folder,
-        )
+        apt.download([*options, *command], problem, str(folder), _by_hand(source))
 
 
 def unpack(archive: Path, folder: Path, is_wanted: Callable[[str], bool] = lambda name: True) -> None:

@@ -138,9 +138,19 @@ def test_a_file_with_another_hash_is_refused_without_showing_a_password(
     home: Path, pin: channel.Pin, mirror: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", mirror.replace("//", "//me:secret@"))
-    with pytest.raises(FetchError, match=r"^tiny.* from http://me:\*\*\*@.* has SHA-256 .* name a mirror"):
+    with pytest.raises(FetchError, match=r"from http://me:\*\*\*@.*/tiny.* has SHA-256 .* name a mirror"):
         channel.fetch([pin._replace(sha256="0" * 64)], quiet)
     assert not [path for path in (home / "cache").rglob("*") if path.is_file()]
+
+
+@pytest.mark.parametrize(("proxy", "cause"), [("", "the connection was refused"), ("odd", "Unknown scheme")])
+def test_a_mirror_that_cannot_be_reached_gets_the_cause(
+    proxy: str, cause: str, pin: channel.Pin, closed_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", closed_url)
+    monkeypatch.setenv("all_proxy", proxy and closed_url.replace("http", proxy))
+    with pytest.raises(FetchError, match=rf"from {closed_url}/.* failed: {cause}.* CONDA_CHANNEL_ALIAS\.$"):
+        channel.fetch([pin], quiet)
 
 
 def test_settings_that_cannot_be_read_are_named(home: Path, pin: channel.Pin) -> None:

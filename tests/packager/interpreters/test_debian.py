@@ -113,21 +113,23 @@ def test_without_debians_tools_it_says_what_is_missing(
         interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
 
 
-def test_without_a_network_and_a_cache_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_a_network_and_a_cache_it_says_so(
+    closed_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     for name in ("http_proxy", "https_proxy"):
-        monkeypatch.setenv(name, "http://127.0.0.1:9")
-    with pytest.raises(FetchError, match=r"apt could not fetch its indexes: .*\.$"):
+        monkeypatch.setenv(name, closed_url)
+    with pytest.raises(FetchError, match=r"failed: the connection.*; check the network.* apt's sources\.$"):
         platform = pymw_platforms.load("i686-pc-linux-gnu")
         interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
     assert not (tmp_path / "runtime").exists()
 
 
 def test_what_was_fetched_once_is_not_fetched_again_and_64_bits_need_no_apt(
-    x86_64_runtime: Runtime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    x86_64_runtime: Runtime, closed_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("http_proxy", "https_proxy"):
-        monkeypatch.setenv(name, "http://127.0.0.1:9")
+        monkeypatch.setenv(name, closed_url)
     monkeypatch.setenv("PATH", str(tmp_path))
     platform = pymw_platforms.load("x86_64-pc-linux-gnu")
     again = interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)

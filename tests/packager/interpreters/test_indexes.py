@@ -1,6 +1,5 @@
 """An index that does not answer is not taken for one that has no such package."""
 
-import socket
 from base64 import b64encode
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -9,7 +8,6 @@ from threading import Thread
 
 import pytest
 from pymw_packager.errors import FetchError, NoWheelError
-from pymw_packager.interpreters import pip
 
 from tests.packager.interpreters.small_wheels import installed
 
@@ -56,20 +54,25 @@ def test_the_cause_is_named_without_the_password(
     assert "secret" not in str(caught.value)
 
 
-def test_the_url_of_a_wheel_that_cannot_be_reached_gets_the_cause(wheels: Path, tmp_path: Path) -> None:
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        url = f"http://me:secret@127.0.0.1:{closed.getsockname()[1]}/x-1-py3-none-any.whl"
-        with pytest.raises(FetchError, match=r"(?i)connect") as caught:
-            installed(tmp_path, PLATFORM, f"x @ {url}")
+@pytest.mark.parametrize("wanted", ["x @ {}/x-1-py3-none-any.whl", "git+{}/x.git"])
+def test_a_url_that_cannot_be_reached_gets_the_cause(
+    wanted: str, wheels: Path, closed_url: str, tmp_path: Path
+) -> None:
+    with pytest.raises(FetchError, match=r"127\.0\.0\.1.* failed: the connection") as caught:
+        installed(tmp_path, PLATFORM, wanted.format(closed_url.replace("//", "//me:secret@")))
     assert "secret" not in str(caught.value)
+    assert not isinstance(caught.value, NoWheelError)
 
 
-def test_a_password_may_have_an_at_sign() -> None:
-    assert (
-        pip.without_passwords("a @ git+https://me:se@cret@host/a@main")
-        == "a @ git+https://me:***@host/a@main"
-    )
+def test_a_project_whose_build_tools_cannot_be_fetched_gets_the_cause(
+    index: str, closed_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "project").mkdir()
+    (tmp_path / "project/pyproject.toml").write_text('[build-system]\nrequires = ["absent"]\n')
+    monkeypatch.setenv("PIP_INDEX_URL", closed_url)
+    monkeypatch.setenv("PIP_RETRIES", "1")
+    with pytest.raises(FetchError, match="failed: the connection was refused"):
+        installed(tmp_path, PLATFORM, str(tmp_path / "project"))
 
 
 def test_the_keyring_knows_the_password(index: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -85,14 +85,14 @@ def test_what_no_wheel_brings_is_one_sentence_and_leaves_nothing(tmp_path: Path)
 
 
 def test_without_a_network_it_says_so_in_one_sentence(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    closed_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(cache, "folder", lambda kind: tmp_path)
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
     monkeypatch.setenv("PIP_FIND_LINKS", "")
-    monkeypatch.setenv("PIP_INDEX_URL", "http://127.0.0.1:9/simple")
+    monkeypatch.setenv("PIP_INDEX_URL", closed_url)
     monkeypatch.setenv("PIP_NO_CACHE_DIR", "1")
-    with pytest.raises(FetchError, match=r"pip could not fetch .*win32: .*\.$"):
+    with pytest.raises(FetchError, match=r"/panda3d/ failed: the connection was refused; .* PIP_INDEX_URL"):
         wheels.fetch_pinned("cpython", "win32", MINOR, lambda step: None)
     assert list(tmp_path.rglob("*.whl")) == []
 

@@ -12,10 +12,9 @@ from urllib.parse import urlsplit
 
 import httpx
 
-from pymw_packager import cache, tools
+from pymw_packager import cache, downloads, tools
 from pymw_packager.errors import FetchError, FormatError
 from pymw_packager.files import error_context, read_text
-from pymw_packager.interpreters.pip import without_passwords
 
 NAME = "conda-forge"
 PINS = Path(__file__).with_name("pins.txt")
@@ -69,7 +68,11 @@ def fetch(pins: list[Pin], say: Say) -> list[Path]:
         settings = conda_settings()
         sources = addresses(settings, say)
         say(f"fetching {len(missing)} packages from {NAME}")
-        with httpx.Client(verify=_trust(settings), follow_redirects=True, timeout=SILENCE) as http:
+        try:
+            http = httpx.Client(verify=_trust(settings), follow_redirects=True, timeout=SILENCE)
+        except (ImportError, ValueError, httpx.InvalidURL) as error:  # a proxy that httpx cannot use
+            raise downloads.failed(sources[0], str(error).rstrip("."), downloads.FOR_CONDA) from error
+        with http:
             for pin in missing:
                 _fetch(http, sources, pin)
     return [cache.folder(KIND) / pin.sha256 / pin.file for pin in pins]
@@ -87,12 +90,11 @@ def _fetch(http: httpx.Client, sources: list[str], pin: Pin) -> None:
                             raise FetchError("it is far too large")
                 cache.keep(file, KIND, pin.sha256)
                 return
-            except (httpx.HTTPError, httpx.InvalidURL, FetchError) as error:
-                reason = f"{source}: {str(error).removesuffix('; try again.') or type(error).__name__}"
-    raise FetchError(
-        f"{pin.file} could not be fetched from {without_passwords(reason)}; check the network, or name a "
-        f"mirror of {NAME} in the variable CONDA_CHANNEL_ALIAS."
-    )
+            except (httpx.HTTPError, httpx.InvalidURL) as error:
+                reason = f"{type(error).__name__}: {error}"
+            except FetchError as error:
+                reason = str(error).removesuffix("; try again.")
+    raise downloads.failed(f"{source}/{pin.path}", reason, downloads.FOR_CONDA)
 
 
 def _pieces(http: httpx.Client, url: str) -> Iterator[bytes]:

@@ -8,7 +8,6 @@ import filecmp
 import hashlib
 import os
 import shutil
-import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -173,11 +172,10 @@ def _work_folder(destination: Path) -> Iterator[Path]:
     It is in the application's folder, where update_versions ignores names that are not version numbers.
     """
     home = destination.parents[1]
-    prefix = f".{destination.parent.name}-{destination.name}."
     with error_context(home, "written"), no_empty_folders(home):
         home.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(".tmp", prefix, home, ignore_cleanup_errors=True) as folder:
-            yield Path(folder)
+        with cache.work_folder(home) as folder:
+            yield folder
 
 
 @contextmanager
@@ -337,8 +335,9 @@ def _install(new_folder: Path, destination: Path, launcher: str) -> bool:
     """
     if not destination.exists():
         destination.parent.mkdir(exist_ok=True)
-        new_folder.rename(destination)
-        return False
+        cache.settle(new_folder, destination)
+        if not new_folder.exists():  # else another build of the same version was faster
+            return False
     files = {path.name for folder in (new_folder, destination) for path in folder.glob("[!.]*")}
     files = {name for name in files if not name.endswith(".sig")}  # BOINC's signatures come in later
     _, differing, missing = filecmp.cmpfiles(new_folder, destination, files, shallow=False)

@@ -7,6 +7,7 @@ builds, a killed build and a damaged disk do no harm.
 import glob
 import hashlib
 import os
+import platform
 import shutil
 import sys
 import tempfile
@@ -95,10 +96,10 @@ def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
     kind = f"{BUILT}/{key}"
     if kept := find(kind, name):
         return kept
-    with locked(folder(kind)), tempfile.TemporaryDirectory(prefix="pymw-build-") as work:
+    with locked(folder(kind)), work_folder(Path(tempfile.gettempdir()), "pymw-build-") as work:
         if kept := find(kind, name):
             return kept
-        file = Path(work, name)
+        file = work / name
         make(file)
         return keep(file, kind, sha256_of(file))
 
@@ -114,8 +115,8 @@ def settle(new: Path, place: Path) -> None:
 
 def forget_older(name: str, newest: Path) -> None:
     """Mark a built file as just used, and keep only the `MOST_KEPT` most recently used ones of its name."""
-    newest.touch()
-    with suppress(OSError):  # another build is removing them
+    with suppress(OSError):  # another build is removing them, or the cache is read-only
+        newest.touch()
         files = sorted(folder(BUILT).glob(f"*/*/{glob.escape(name)}"), key=lambda file: -file.stat().st_mtime)
         for file in files[MOST_KEPT:]:
             shutil.rmtree(file.parents[1])
@@ -125,14 +126,41 @@ def forget_older(name: str, newest: Path) -> None:
 def locked(place: Path) -> Iterator[None]:
     """Wait until no other process writes into a folder, so that two builds at once share the work.
 
-    On Windows both do all of it.
+    On Windows, and on file systems without locks, both do all of it.
     """
     if sys.platform == "win32":
         yield
         return
     handle = os.open(place, os.O_RDONLY)
     try:
-        fcntl.flock(handle, fcntl.LOCK_EX)
+        with suppress(OSError):
+            fcntl.flock(handle, fcntl.LOCK_EX)
         yield
+    finally:
+        os.close(handle)
+
+
+@contextmanager
+def work_folder(parent: Path, prefix: str = ".") -> Iterator[Path]:
+    """Yield a temporary folder in `parent`, after removing those that killed builds have left there."""
+    # Locks need not work across computers that share a folder, so each computer removes only its own.
+    prefix += f"{digest([platform.node()])[:8]}-"
+    for other in parent.glob(f"{prefix}*.tmp"):
+        with suppress(OSError):  # it is in use, gone, or another user's
+            _remove_if_left(other)
+    temporary = tempfile.TemporaryDirectory(".tmp", prefix, parent, ignore_cleanup_errors=True)
+    with temporary as work, locked(Path(work)):
+        yield Path(work)
+
+
+def _remove_if_left(work: Path) -> None:
+    if sys.platform == "win32":  # without locks, it may be in use
+        return
+    handle = os.open(work, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        # An empty one may be new, and about to be locked.
+        if os.fstat(handle).st_uid == os.getuid() and any(work.iterdir()):
+            shutil.rmtree(work)
     finally:
         os.close(handle)

@@ -299,3 +299,16 @@ def test_programs_get_their_execute_bit_where_files_have_none(
     for name, content in files.items():
         (tmp_path / name).write_bytes(content)
     assert [member.name for member in payload._members(tmp_path) if member.executable] == list(files)[:3]
+
+
+def test_a_build_that_another_overtakes_at_the_last_moment_is_unchanged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    settle = cache.settle
+
+    def overtaken(new: Path, place: Path) -> None:
+        shutil.copytree(new, place)
+        settle(new, place)
+
+    monkeypatch.setattr(cache, "settle", overtaken)
+    assert build(tmp_path).unchanged

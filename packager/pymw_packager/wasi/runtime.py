@@ -56,7 +56,7 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
     place = cache.folder(f"{cache.BUILT}/runtimes") / cache.digest(digests)
     if place.is_dir() and [sha256_of(place / file.name) for file in files] == digests:
         return place
-    with tempfile.TemporaryDirectory(prefix=".runtime-", dir=place.parent) as work:
+    with cache.work_folder(place.parent) as work:
         new = Path(work, "runtime")
         new.mkdir()
         for file in files:

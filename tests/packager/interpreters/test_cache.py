@@ -1,6 +1,9 @@
 """The cache never returns a damaged or different file."""
 
+import errno
 import hashlib
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
@@ -50,3 +53,38 @@ def test_builds_at_once_keep_one_whole_file(fetched: Path) -> None:
         thread.join()
     files = [path for path in cache.folder("wheels").rglob("*") if path.is_file()]
     assert files == [cache.find("wheels", "some.whl", SHA256)]
+
+
+KILLED = """
+import os, pathlib, sys
+from pymw_packager import cache
+with cache.work_folder(pathlib.Path(sys.argv[1])) as work:
+    (work / "half").touch()
+    os._exit(0)
+"""
+
+
+def test_the_work_folder_of_a_killed_build_is_removed_but_not_that_of_a_running_one(tmp_path: Path) -> None:
+    parent = tmp_path / "apps"
+    (parent / ".other.tmp" / "files").mkdir(parents=True)
+    with cache.work_folder(parent) as running:
+        (running / "half").touch()
+        subprocess.run([sys.executable, "-c", KILLED, parent], check=True, timeout=600)
+        assert len(list(parent.glob("*/half"))) == 2
+        with cache.work_folder(parent):
+            assert list(parent.glob("*/half")) == [running / "half"]
+    assert list(parent.iterdir()) == [parent / ".other.tmp"]
+
+
+def test_neither_locks_nor_a_new_time_are_needed_to_use_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object, **__: object) -> None:
+        raise OSError(errno.ENOSYS, "refused")
+
+    def make(file: Path) -> None:
+        file.write_text("made")
+
+    monkeypatch.setattr("fcntl.flock", refuse)
+    monkeypatch.setattr(Path, "touch", refuse)
+    kept = cache.made("file", "key", make)
+    cache.forget_older("file", kept)
+    assert kept.read_text() == "made"

@@ -6,7 +6,6 @@ kept in the cache, as a zip with a folder for each kind in `PLACES`.
 
 import re
 import tarfile
-import tempfile
 import zipfile
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
@@ -131,8 +130,8 @@ def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtim
     folder = cache.folder("pythons") / f"{platform.name}-{version}-{_key(pins)[:12]}"
     if not folder.is_dir():
         parts = Parts(platform, minor, say)
-        with error_context(folder, "written"), tempfile.TemporaryDirectory(dir=folder.parent) as work:
-            tree = Path(work, "new")
+        with error_context(folder, "written"), cache.work_folder(folder.parent) as work:
+            tree = work / "new"
             tree.mkdir()
             parts.install(tree)
             parts.install_libraries(tree)

@@ -12,13 +12,12 @@ import os
 import re
 import sys
 import sysconfig
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 
-from pymw_packager import cache
-from pymw_packager.errors import MissingToolError
+from pymw_packager import cache, downloads
+from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
 from pymw_packager.interpreters import pip
 from pymw_packager.progress import PlainProgress
@@ -72,8 +71,12 @@ def load(tool: str, module: str, say: Say | None = None) -> ModuleType:
         sys.modules[module] = importlib.util.module_from_spec(spec)
         try:
             spec.loader.exec_module(sys.modules[module])
-        except BaseException:
+        except BaseException as error:
             del sys.modules[module]
+            if isinstance(error, ImportError):  # a disk cleaner has taken some of its files
+                raise MissingToolError(
+                    f"{tool} in {place} cannot be imported ({error}); remove it and try again."
+                ) from error
             raise
     return importlib.import_module(module)
 
@@ -102,12 +105,16 @@ def _install(tool: str, place: Path, say: Say) -> None:
     if place.is_dir():  # another build has had the lock
         return
     say(f"installing {tool} {version(tool)} into {place.parent}, once")
-    with tempfile.TemporaryDirectory(prefix=f".{tool}.", dir=place.parent) as work:
-        target = Path(work, "new")
+    with cache.work_folder(place.parent) as work:
+        target = work / "new"
         exactly = ["--require-hashes", "--no-deps", "--only-binary=:all:", "--ignore-requires-python"]
-        pip.run(
-            ["install", *exactly, "--no-compile", f"--target={target}", f"--requirement={_pins(tool)}"],
-            f"{tool}, which this build needs, could not be installed",
-            {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
-        )
+        try:
+            pip.run(
+                ["install", *exactly, "--no-compile", f"--target={target}", f"--requirement={_pins(tool)}"],
+                f"{tool}, which this build needs, could not be installed",
+                {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
+            )
+        except NoWheelError as error:  # which callers would take for a package that the platform lacks
+            remedy = f"name another mirror {downloads.FOR_PIP}"
+            raise FetchError(f"{str(error).rstrip('.')}; {remedy}.") from error
         cache.settle(target, place)

@@ -107,7 +107,10 @@ def raise_error(error: OSError) -> NoReturn:
 
 def _fullest(path: Path) -> Path:
     """Return the folder on the fullest disk: the error of a failed write does not say which one is full."""
-    existing = [place for place in (path, *_places()) if place.exists()]
+    nearest = [place for place in (path, *path.parents) if place.exists()][
+        :1
+    ]  # a failed step removes its own
+    existing = [*nearest, *filter(Path.exists, _places())]
     return min(existing, key=lambda place: shutil.disk_usage(place).free, default=path)
 
 
@@ -125,7 +128,8 @@ def _remedy(path: Path, number: int) -> str:
     )
     if is_temporary or (path.is_relative_to(cache) and os.name != "nt"):
         variable = ("TEMP" if os.name == "nt" else "TMPDIR") if is_temporary else "XDG_CACHE_HOME"
-        return f"; free some space or name another folder in the variable {variable}"
+        first = "free some space or " if number in (errno.ENOSPC, errno.EDQUOT) else ""
+        return f"; {first}name another folder in the variable {variable}"
     return {
         errno.ENOSPC: "; free some space or choose another --output",
         errno.EDQUOT: "; free some space or choose another --output",

@@ -25,5 +25,6 @@ def test_a_full_temporary_folder_is_not_taken_for_the_output(
     ):
         raise OSError(errno.ENOSPC, "No space left on device")
     free = {tmp_path: 0}
-    with pytest.raises(StorageError, match=r"choose another --output\.$"), error_context(tmp_path, "written"):
+    removed = tmp_path / "work" / "runtime"  # by the step that has failed
+    with pytest.raises(StorageError, match=r"choose another --output\.$"), error_context(removed, "written"):
         raise OSError(errno.ENOSPC, "No space left on device")

@@ -106,6 +106,20 @@ def test_waiting_for_the_next_attempt_does_not_delay_the_end(
     assert (tmp_path / "attempts").read_text().split() == [LINUX]
 
 
+def test_an_app_version_that_is_damaged_after_it_was_added_is_reported_at_the_start(
+    project: Project, packages: Packages, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("pymw.boinc.embedded.http.serve.serve", lambda *_: None)
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    built = packages.get(LINUX, "none")
+    folder = shutil.copytree(built, Layout(project.folder).apps / "pymw" / built.parent.name / built.name)
+    assert project.add_version(folder)
+    (worker,) = folder.glob("*.zip")
+    worker.write_bytes(b"")
+    assert main(["project", "serve", str(project.folder), "--no-build"]) == 0
+    assert f"{worker.name} is damaged" in caplog.text
+
+
 def test_a_faulty_app_version_does_not_keep_the_server_from_starting(
     project: Project, packages: Packages
 ) -> None:

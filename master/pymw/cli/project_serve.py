@@ -80,9 +80,11 @@ def serve(options: argparse.Namespace) -> int:
         if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
             raise ProjectError("the app version for browsers could not be built: the log says why")
         for folder in app_versions_in(layout):
-            with suppress(ProjectError):  # the server tries again, and reports it
+            try:
                 if project.add_version(folder):
                     print(f"added {folder}", flush=True)
+            except ProjectError as error:  # the server tries new ones again, but not those that it has
+                logging.getLogger(__name__).warning("%s", error)
         has_versions = project.counts().app_versions > 0
     missing = usual.missing(layout.apps, has_versions=has_versions) if options.build else []
     listening = _listening(settings.url, options)

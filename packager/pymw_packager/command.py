@@ -98,6 +98,8 @@ def console() -> Console:
     """Return the console for tables: as wide as the terminal, or wide enough for hashes without one."""
     from rich.console import Console  # noqa: PLC0415  slow to import, and few commands print tables
 
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
+        sys.stdout.reconfigure(errors="backslashreplace")  # a path may have letters that its encoding lacks
     return Console() if sys.stdout.isatty() else Console(width=_PIPE_WIDTH)
 
 

@@ -5,6 +5,7 @@ process lets only one of them compress at a time.
 """
 
 import multiprocessing
+import os
 import signal
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -36,7 +37,7 @@ def build(recipes: Sequence[Recipe], output: Path, progress: Progress) -> Iterab
     with app_version.no_empty_folders(home), ExitStack() as running, progress.running():
         with error_context(home, "written"):
             home.mkdir(parents=True, exist_ok=True)  # so that none of them removes it
-        with _signals_ignored():
+        with _signals_ignored(), _current_folder_ignored():
             for one in builds:
                 one.start()
                 running.callback(one.end)
@@ -136,6 +137,18 @@ def _signals_ignored() -> Iterator[None]:
     finally:
         for number, handler in before:
             signal.signal(number, handler)
+
+
+@contextmanager
+def _current_folder_ignored() -> Iterator[None]:
+    """Keep processes that start now from importing the user's `signal.py`; it needs Python 3.11."""
+    before = os.environ.get("PYTHONSAFEPATH", "")
+    os.environ["PYTHONSAFEPATH"] = "1"
+    try:
+        yield
+    finally:
+        if not before:
+            del os.environ["PYTHONSAFEPATH"]
 
 
 def _run(recipe: Recipe, output: Path, connection: Connection) -> None:

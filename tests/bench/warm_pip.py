@@ -10,7 +10,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-PIP = [sys.executable, "-m", "pip"]
+from pymw_packager.interpreters.pip import PYTHON
+
+PIP = [*PYTHON, "-m", "pip"]
 # Reads a request from each line, and answers with the exit status. It ends when its input does.
 SERVER = """
 import json, os, sys
@@ -45,12 +47,13 @@ def warm_pip() -> Iterator[Run]:
     with subprocess.Popen([sys.executable, "-c", SERVER], stdin=pipe, stdout=pipe, text=True) as server:
 
         def run(command: Sequence[Any], env: Mapping[str, str] | None = None, **options: Any) -> Any:
-            if list(command[:3]) != PIP:
+            if list(command[: len(PIP)]) != PIP:
                 return plain(command, env=env, **options)
             assert server.stdin and server.stdout
             with tempfile.TemporaryDirectory() as work:
                 outputs = [Path(work, "stdout"), Path(work, "stderr")]
-                request = [command[3:], dict(env or os.environ), options.get("cwd") or Path.cwd(), outputs]
+                folder = options.get("cwd") or Path.cwd()
+                request = [command[len(PIP) :], dict(env or os.environ), folder, outputs]
                 print(json.dumps(request, default=str), file=server.stdin, flush=True)
                 status = int(server.stdout.readline())
                 return subprocess.CompletedProcess(command, status, *(file.read_text() for file in outputs))

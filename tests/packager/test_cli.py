@@ -195,3 +195,19 @@ def test_an_interruption_that_python_drops_ends_a_command_as_well(name: str) -> 
     done = subprocess.run(program, capture_output=True, text=True, timeout=60, check=False)
     assert (done.returncode, done.stdout) == (130, "")
     assert done.stderr == "pymw-test: interrupted; nothing half-written is left.\n"
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="only later ones can ignore the current folder")
+def test_modules_in_the_current_folder_are_not_imported(tmp_path: Path) -> None:
+    for name in ("pip", "signal", "random"):
+        (tmp_path / f"{name}.py").write_text("raise SystemExit('a module of the user')")
+    code = "from pymw_packager import cli, tools; tools.pip.settings(); raise SystemExit(cli.main())"
+    command = [sys.executable, "-P", "-c", code, *LINUX, "--platform", "windows_x86_64"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_path_with_letters_that_the_output_lacks_is_escaped(tmp_path: Path) -> None:
+    done = run(*LINUX, "--output", "数据", cwd=tmp_path, env={**os.environ, "PYTHONIOENCODING": "cp1252"})
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.startswith(r"\u6570\u636e/pymw/1.00")

@@ -86,6 +86,7 @@ def _freeze(work: Path, platform: Platform, pyinstaller: Path) -> Path:
         InterpreterError,
         "PyInstaller could not freeze the running Python",
         environment={**os.environ, "PYTHONPATH": str(pyinstaller)},
+        folder=work,  # the user's may have a `random.py`
     )
     return work / "dist" / "python"
 

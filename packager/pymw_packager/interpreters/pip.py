@@ -63,6 +63,9 @@ OURS = frozenset(
     ]
 )
 
+# pip runs in the user's current folder, for relative paths. Without -P it would import modules from there.
+PYTHON = [sys.executable, "-P"] if sys.version_info >= (3, 11) else [sys.executable]
+
 SETTING = re.compile(r"^(?P<section>[\w:-]+)\.(?P<name>[\w.-]+)=(?P<value>['\"].*['\"])$", re.MULTILINE)
 ENVIRONMENT = ":env:"
 
@@ -141,7 +144,7 @@ def _text(log: Path) -> str:
 def _pip() -> list[str]:
     """Return the command line that starts pip."""
     if importlib.util.find_spec("pip"):
-        return [sys.executable, "-m", "pip"]
+        return [*PYTHON, "-m", "pip"]
     # The environments of uv and pixi have none. Python has it as a wheel, which runs as it is.
     bundled = Path(sysconfig.get_path("stdlib"), "ensurepip", "_bundled")
     for folder in (sysconfig.get_config_var("WHEEL_PKG_DIR"), bundled):

@@ -106,7 +106,7 @@ def test_waiting_for_the_next_attempt_does_not_delay_the_end(
     assert (tmp_path / "attempts").read_text().split() == [LINUX]
 
 
-def test_an_app_version_that_is_damaged_after_it_was_added_is_reported_at_the_start(
+def test_an_app_version_that_is_damaged_later_is_repaired_or_reported_at_the_start(
     project: Project, packages: Packages, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("pymw.boinc.embedded.http.serve.serve", lambda *_: None)
@@ -115,8 +115,12 @@ def test_an_app_version_that_is_damaged_after_it_was_added_is_reported_at_the_st
     folder = shutil.copytree(built, Layout(project.folder).apps / "pymw" / built.parent.name / built.name)
     assert project.add_version(folder)
     (worker,) = folder.glob("*.zip")
+    served, serve = Layout(project.folder).download(worker.name), ["project", "serve", str(project.folder)]
+    served.write_bytes(b"")
+    assert main([*serve, "--no-build"]) == 0
+    assert served.read_bytes() == worker.read_bytes()
     worker.write_bytes(b"")
-    assert main(["project", "serve", str(project.folder), "--no-build"]) == 0
+    assert main([*serve, "--no-build"]) == 0
     assert f"{worker.name} is damaged" in caplog.text
 
 

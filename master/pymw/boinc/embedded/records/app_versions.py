@@ -253,9 +253,11 @@ def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
     target = layout.download(source.name)
     try:
         size, md5, sha256 = files.hashes(source)
-        if not target.exists():
+        is_other = target.exists() and files.hashes(target).sha256 != sha256
+        # Under a name with this hash, other bytes can only be a damaged copy.
+        if not target.exists() or (is_other and sha256[:16] in source.name):
             files.write(target, files.pieces(source), source.stat().st_mode & 0o700)  # keeps it executable
-        elif files.hashes(target).sha256 != sha256:
+        elif is_other:
             raise ProjectConflict(
                 f"the project has another file {source.name} already, and BOINC never accepts two files "
                 "of one name: build with a higher --app-version"

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from pymw_platforms import Platform  # every program that imports pymw loads this file
 
 APP = "pymw"
+PYMW = "pymw-boinc"  # the distribution; it stays on the program's computer, whatever depends on it
 VERSION_XML = "version.xml"
 WASI = "wasi"  # the runtime, and the plan class of its app versions
 HASH_DIGITS = 16

@@ -5,13 +5,13 @@ import json
 import sys
 import types
 import zipfile
-from importlib import metadata
+from importlib import import_module, metadata
 from pathlib import Path
 
 import pytest
 from pymw.interfaces import environments
 from pymw.programs import code_bundle
-from pymw.programs.own_modules import module_origin
+from pymw.programs.own_modules import import_hook, module_origin
 from pymw_packager.errors import UsageError
 from pymw_packager.layers import installed
 from pymw_packager.layers.plan import Plan
@@ -60,6 +60,78 @@ def test_plug_ins_come_along_if_the_program_has_loaded_them(
     for name in ("reader", "checker", "engine", "unrelated"):
         monkeypatch.setitem(sys.modules, name, types.ModuleType(name))
     assert installed.find(["cubes"], []).roots == {"cubes", "reader", "engine"}
+
+
+def test_small_packages_that_a_library_has_loaded_come_along_where_they_exist(
+    index: Index, site: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = "from early import read\ndef load(name):\n    __import__('importlib').import_module(name)\n"
+    install(site, index.add("hosting", files={"hosting/io.py": source}))
+    install(site, index.add("early", files={"early/__init__.py": "def read(): pass\n"}))
+    install(site, *map(index.add, ["late", "screen", "aside"]))
+    with (site / "screen-1.0.dist-info/RECORD").open("a") as record:
+        record.write("screen/qt.so,,99000000\n")
+    monkeypatch.setattr(import_hook.Finder, "sees_own", True)
+    try:
+        import_module("early"), import_module("aside")
+        for name in ("late", "screen"):
+            import_module("hosting.io").load(name)
+        wanted = installed.find(["hosting"], [])
+    finally:
+        for name in ("hosting", "hosting.io", "early", "late", "screen", "aside"):
+            sys.modules.pop(name, None)
+    assert wanted.roots == {"hosting", "early", "late"}
+    assert wanted.instead and wanted.instead().roots == {"hosting"}
+
+
+def test_entry_points_travel_if_the_task_names_their_group_or_they_are_loaded_projects_for_its_packages(
+    index: Index, site: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    groups = {"listed": ("lab.models", "iniconfig"), "own": ("idna.tables", "own_tables")}
+    for name, (group, module) in groups.items():
+        points = {f"{name}-1.0.dist-info/entry_points.txt": f"[{group}]\none = {module}:one\n"}
+        install(site, index.add(name, files=points))
+    came_from(site, "own", url=site.as_uri(), dir_info={"editable": True})
+    (site / "own_tables.py").write_text("def one():\n    import h11\n")
+    names: dict[str, types.FunctionType] = {"__name__": "__main__"}  # type: ignore[dict-item]
+    task = "def task():\n    import idna, importlib.metadata as m\n    m.entry_points(group='lab.models')\n"
+    exec(task, names)
+    code = code_bundle.pickled(names["task"])
+    assert environments.installed_imports(code) == {"idna", "iniconfig"}
+    monkeypatch.setitem(sys.modules, "own_tables", types.ModuleType("own_tables"))
+    assert environments.installed_imports(code) == {"idna", "iniconfig", "h11"}
+    sent = bundle.read(environments.completed(code, Plan()).data).modules()
+    assert {"own_tables.py", "own-1.0.dist-info/entry_points.txt"} <= set(sent)
+
+
+def test_a_module_in_a_folder_that_a_pth_file_adds_belongs_to_its_package(
+    index: Index, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = tmp_path / "site-packages"
+    install(folder, index.add("wrapper", files={"vendor/lib/inner.py": ""}))
+    monkeypatch.setattr("site.getsitepackages", lambda: [str(tmp_path), str(folder)])
+    for path in (folder, folder / "vendor/lib"):
+        monkeypatch.syspath_prepend(path)
+    assert module_origin.is_owned_by("inner", module_origin.Owner.INSTALLED)
+    assert not module_origin.is_installed("mine", str(tmp_path / "project/mine.py"))
+    assert installed.find(["inner"], []).roots == {"wrapper"}
+
+
+def test_a_local_project_keeps_its_data_below_the_prefix(
+    index: Index, site: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install(site, index.add("mine"))
+    came_from(site, "mine", url=site.as_uri(), dir_info={})
+    for name in ("share/table.txt", "bin/command"):
+        (tmp_path / name).parent.mkdir()
+        (tmp_path / name).touch()
+        with (site / "mine-1.0.dist-info/RECORD").open("a") as record:
+            record.write(f"../{name},,\n")
+    monkeypatch.setattr("sysconfig.get_path", {"data": tmp_path, "scripts": tmp_path / "bin"}.get)
+    with zipfile.ZipFile(*installed.find(["mine"], []).arguments) as archive:
+        assert [name for name in archive.namelist() if ".data" in name] == [
+            "mine-1.0.data/data/share/table.txt"
+        ]
 
 
 def test_named_packages_have_the_installed_version_unless_they_state_one(index: Index, site: Path) -> None:
@@ -134,6 +206,8 @@ def test_what_conda_has_installed_comes_from_conda_and_the_rest_from_pip(
     [
         ("License-Expression: BSD-3-Clause AND 0BSD", True),
         ("Classifier: License :: OSI Approved :: MIT License", True),
+        ("License-Expression: ZPL-2.1", True),
+        ("License-Expression: BUSL-1.1", False),
         ("License: GPLv3+", True),
         ("License: MIT\nClassifier: Private :: Do Not Upload", False),
         ("License-Expression: LicenseRef-Proprietary", False),

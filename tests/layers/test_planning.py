@@ -14,7 +14,7 @@ from pymw.boinc.protocol import project_facts
 from pymw.boinc.stock.setup import cli
 from pymw.tasks.options import HERE
 from pymw_packager.interpreters import pip
-from pymw_packager.layers import making, store
+from pymw_packager.layers import making, stated, store
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.targets import Target
@@ -95,6 +95,30 @@ def test_what_is_private_or_has_no_open_licence_travels_only_if_it_is_named(
 def test_a_named_package_that_no_index_has_travels_as_it_is_installed(index: Index, plan: Planning) -> None:
     index.add("other")
     assert packages_in(plan(WINDOWS, packages=["fitter"]), WINDOWS) == {"fitter-2.0"}
+
+
+def test_where_a_file_leaves_a_choice_tasks_get_the_program_s_versions_and_projects_but_never_pymw(
+    index: Index, plan: Planning, tmp_path: Path
+) -> None:
+    for version in ("2.0", "3.0"):
+        index.add("fitter", version)
+    index.add("study", "9.0")  # a stranger's
+    own = Index(tmp_path / "own").add("study", needs=["fitter ; extra == 'fit'", "pymw-boinc[mpi]"])
+    install(tmp_path / "site", own)
+    (tmp_path / "site/study-1.0.dist-info/direct_url.json").write_text('{"dir_info": {"editable": true}}')
+    (tmp_path / "in.txt").write_text("study[fit]\n")
+    made = Planner(HERE, "", set()).plan([], [], str(tmp_path / "in.txt"), HERE, [LINUX])
+    assert packages_in(made, LINUX) == {"fitter-2.0", "study-1.0"}
+    (tmp_path / "in.txt").write_text("study[fit]\nfitter>2\n")
+    assert not stated.read(tmp_path / "in.txt", []).preferred
+
+
+def test_a_volunteer_s_own_python_counts_as_the_program_s_release(
+    plan: Planning, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(making, "packages", lambda *given: making.Made(versions={"python": given[2]}))
+    made = plan(Target(LINUX.platform, takes_layers=True), packages=["fitter"])
+    assert made.platforms[LINUX.platform].versions == {"python": "{}.{}.{}".format(*sys.version_info)}
 
 
 def test_a_platform_without_conda_gets_wheels_of_the_same_versions(

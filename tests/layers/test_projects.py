@@ -21,6 +21,8 @@ from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.http import Unreachable
 from pymw.cli.main import main
 from pymw.interfaces import boinc, environments
+from pymw_packager.errors import FetchError
+from pymw_packager.interpreters import pip
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
@@ -28,7 +30,7 @@ from tests.embedded.conftest import Lab, http, opened, play, project  # noqa: F4
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.layers import two_programs
-from tests.layers.index import Index
+from tests.layers.index import BALLAST, Index
 from tests.layers.two_programs import SOON, add_python
 
 pytestmark = pytest.mark.slow
@@ -93,6 +95,22 @@ def test_generic_runs_a_task_in_its_layers_without_the_program_s_other_packages(
             master.options(environment="absent.txt").submit(versions).result(SOON)
 
 
+def tables():  # type: ignore[no-untyped-def]
+    import sys
+    import sysconfig
+
+    prefixes = sys.prefix, sysconfig.get_path("data")
+    return [sorted(path.name for path in Path(prefix, "share").iterdir()) for prefix in prefixes]
+
+
+def test_packages_find_their_data_below_the_prefix(index: Index) -> None:
+    for name in ("one", "two"):  # each is large enough for a separate layer
+        data = {f"{name}-1.0.data/data/share/{folder}/table": "" for folder in (name, "man")}
+        index.add(name, files={**data, f"{name}/ballast.txt": BALLAST["ballast.txt"]})
+    with pymw.Master("generic", packages=["one", "two"]) as master:
+        assert master.submit(tables).result(SOON) == [["one", "two"]] * 2
+
+
 def test_pymw_map_gives_a_command_its_packages_and_the_run_records_them(
     index: Index, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -129,20 +147,18 @@ def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_l
     assert f"and {len(LINUX)} bytes of packages" in linux.http.get("/pymw/").text.replace("\xa0", " ")
 
 
-def fail_once(monkeypatch: pytest.MonkeyPatch, method: str, error: Exception) -> None:
-    """Let the next call of a method of RemoteBackend raise an error."""
-    original = getattr(RemoteBackend, method)
+def fail_once(monkeypatch: pytest.MonkeyPatch, owner: object, name: str, error: Exception) -> None:
+    """Let the next call of a function raise an error."""
+    original = getattr(owner, name)
 
     def fail(*_: object) -> None:
-        monkeypatch.setattr(RemoteBackend, method, original)
+        monkeypatch.setattr(owner, name, original)
         raise error
 
-    monkeypatch.setattr(RemoteBackend, method, fail)
+    monkeypatch.setattr(owner, name, fail)
 
 
-@pytest.mark.parametrize("outage", [False, True])
-def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later(
-    outage: bool,
+def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also_after_outages(
     project: Project,  # noqa: F811
     packages: Packages,
     http: httpx.Client,  # noqa: F811
@@ -162,12 +178,11 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later(
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
         future = master.submit(abs, -1)
         wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
-        if outage:
-            fail_once(monkeypatch, "stage", OSError(errno.ENOSPC, "No space left on device"))
-            fail_once(monkeypatch, "submit", Unreachable("the network is down"))
-            fail_once(monkeypatch, "cancel", Unreachable("the network is down"))
-        wait_for(lambda: windows.ask().tasks() or future.done(), SOON, "the job for Windows", str)
-        assert not future.done(), future.exception()
+        fail_once(monkeypatch, pip, "run", FetchError("the index does not answer"))
+        fail_once(monkeypatch, RemoteBackend, "stage", OSError(errno.ENOSPC, "No space left on device"))
+        for method in ("submit", "cancel"):
+            fail_once(monkeypatch, RemoteBackend, method, Unreachable("the network is down"))
+        wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
         wait_for(lambda: not project.counts().results_unsent, SOON, "the end of the first job", str)
         assert linux.ask().tasks() == [] and not future.done()
         future.cancel()

@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pymw_platforms
 import pytest
-from packaging.requirements import Requirement
 from pymw_packager import recipes
 from pymw_packager.errors import FetchError, NoWheelError, PackagerError
 from pymw_packager.files import sha256_of
@@ -74,7 +73,7 @@ source = { registry = "i" }
 dependencies = [{ name = "checker" }]
 """
 FILES = {
-    "requirements.txt": "fitter==2.0\ntint==1.0 ; os_name == 'nt'\n",
+    "requirements.txt": "fitter==2.0\nPyMW_boinc==1.0\ntint==1.0 ; os_name == 'nt'\n",
     "study.py": SCRIPT,
     "pylock.toml": PYLOCK,
     "uv.lock": UV,
@@ -85,8 +84,7 @@ FILES = {
 def on(platform: str, file: Path) -> set[str]:
     """Return what a requirements file asks for on a platform."""
     values = markers.environment(pymw_platforms.load(platform), "3.11.9")
-    lines = map(Requirement, file.read_text().splitlines())
-    return {f"{one.name}{one.specifier}" for one in lines if not one.marker or one.marker.evaluate(values)}
+    return set(markers.Selection(["-r", str(file)], values, file.parent).lines)
 
 
 @pytest.mark.parametrize("name", FILES)
@@ -165,6 +163,18 @@ def test_pymw_package_reads_the_same_files(index: Index, tmp_path: Path) -> None
     platforms = [pymw_platforms.load("windows_x86_64")]
     (recipe,) = recipes.read(options, platforms, version="1.00", runtime="", trust=(), revoked=())
     assert recipe.requirements == stated.read(tmp_path / "uv.lock", []).arguments
+
+
+def test_a_project_may_be_beside_its_requirements_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("study/pyproject.toml", "study/core/setup.py", "core/setup.py"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+    (tmp_path / "study/in.txt").write_text("-e .[fast]\n./core\n")
+    monkeypatch.chdir(tmp_path)
+    selection = markers.Selection(["-r", "study/in.txt"], {}, tmp_path)
+    assert selection.projects == [f"{(tmp_path / 'study').as_uri()}[fast]", "./core"]  # as pip would
 
 
 def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +28,7 @@ from pymw.tasks.options import HERE, Options
 
 _TEXT = re.compile(rb"\x8c(.)([A-Za-z_][\w.]*)", re.DOTALL)  # a pickle's SHORT_BINUNICODE: length, name
 _LOOK_SECONDS = 10.0  # between two looks for new app versions and new kinds of computers
+_LOOKS_AFTER_FAILURE = 12  # that are left out: each attempt may wait for the network, and results with it
 
 
 class Environments:
@@ -44,6 +46,7 @@ class Environments:
         self._next_look = 0.0
         self._imports: dict[str, frozenset[str]] = {}  # by the digest of a bundle
         self._plans: dict[tuple[Any, ...], Plan] = {}
+        self._is_hindered = False  # whether the network or the disk has made a plan worse
 
     def plan(self, code: CodeBundle, options: Options) -> Plan:
         """Return what each platform gets for a task; the first time, make it. Raises InterfaceError."""
@@ -58,8 +61,10 @@ class Environments:
         if key not in self._plans:
             from pymw_packager.layers.planner import Planner
 
+            planner = Planner(HERE, self._remedy, self._said)
             try:
-                self._plans[key] = Planner(HERE, self._remedy, self._said).plan(*key, self._known)
+                self._plans[key] = planner.plan(*key, self._known)
+                self._is_hindered |= planner.was_hindered
             except PackagerError as error:
                 raise InterfaceError(f"the task's environment cannot be used: {error}".rstrip(".")) from error
         return self._plans[key]
@@ -68,24 +73,27 @@ class Environments:
     def updated(self, tasks: Sequence[Task]) -> Iterator[list[Task]]:
         """Look for changes of the project, and yield which of these tasks can now go to more platforms.
 
-        After an exception the changes count as unseen, so the next look yields the tasks again.
+        After an exception the changes count as unseen, so a later look yields the tasks again.
         """
-        old_targets, old_plans = self._known, self._plans
+        old_targets, old_plans, was_hindered = self._known, self._plans, self._is_hindered
         if old_targets is None or time.monotonic() < self._next_look:
             yield []
             return
+        self._next_look = time.monotonic() + _LOOK_SECONDS
+        if (targets := self._targets()) == old_targets:
+            yield []
+            return
         try:
-            if (targets := self._targets()) == old_targets:
-                yield []
-                return
             before = {task: self._platforms(task) for task in tasks}
             self._known, self._plans = targets, {}
-            yield [task for task in tasks if self._platforms(task) - before[task]]
+            outdated = [task for task in tasks if self._platforms(task) - before[task]]
+            if self._is_hindered and not was_hindered:  # they would fail there without their packages
+                raise InterfaceError("its layers cannot be made now")
+            yield outdated
         except BaseException:
-            self._known, self._plans = old_targets, old_plans
+            self._known, self._plans, self._is_hindered = old_targets, old_plans, was_hindered
+            self._next_look = time.monotonic() + _LOOKS_AFTER_FAILURE * _LOOK_SECONDS
             raise
-        finally:
-            self._next_look = time.monotonic() + _LOOK_SECONDS
 
     def _platforms(self, task: Task) -> set[str]:
         with suppress(InterfaceError):  # its file of packages has been removed: the job stays as it is
@@ -103,8 +111,28 @@ def _for_card(code: CodeBundle, options: Options) -> list[str]:
     return [name for name in needed if name not in named]
 
 
+def _plug_ins(code: CodeBundle) -> set[str]:
+    """Return the modules that a task may load as entry points."""
+    names = filter(
+        partial(module_origin.is_owned_by, owner=Owner.INSTALLED), {*code.required, *code.speaks_of}
+    )
+    hosts = set(map(module_origin.top_of, names))
+    if not hosts and b"entry_points" not in code.data:
+        return set()
+    from pymw_packager.layers import installed
+
+    return installed.entry_modules(code.data, hosts)
+
+
+def _with_own(code: CodeBundle, modules: set[str]) -> CodeBundle:
+    """Return the bundle with those of these modules that are the user's own."""
+    own = list(filter(shipped_modules.can_travel, modules - code.modules))
+    return code.with_modules(own) if own else code
+
+
 def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
     """Return the bundle with the list of its layers, and the metadata of the user's editable projects."""
+    code = _with_own(code, _plug_ins(code))
     specs = [module_origin.spec_of(name) for name in code.modules if shipped_modules.can_travel(name)]
     notes = {}
     if files := [Path(spec.origin) for spec in specs if spec and spec.origin]:
@@ -119,7 +147,8 @@ def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
 
 def installed_imports(code: CodeBundle) -> frozenset[str]:
     """Return the installed modules that a task may import: also in functions, and in the user's modules."""
-    box, names = bundle.read(code.data), {*code.required, *code.speaks_of}
+    code = _with_own(code, plug_ins := _plug_ins(code))
+    box, names = bundle.read(code.data), {*code.required, *code.speaks_of, *plug_ins}
     sources = [box.function()] if code.form == bundle.SOURCE else []
     if not code.modules and not code.speaks_of:  # `pymw retry` has only the bytes: any name may be a module's
         sources += [box.module(path) for path in box.modules() if path.endswith(".py")]

@@ -15,6 +15,7 @@ from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
 
 from pymw_packager.files import read_text, sha256_of, straight_quotes
+from pymw_packager.names import PYMW
 
 SYSTEMS = {
     "windows": {"os_name": "nt", "sys_platform": "win32", "platform_system": "Windows"},
@@ -32,6 +33,8 @@ PIPS_OPTIONS = re.compile(r"\s+(?=--?[a-z])")
 EDITABLE = re.compile(r"(-e|--editable)(\s*=\s*|\s+|(?<=-e))")
 ARCHIVE = re.compile(r"\.(whl|zip|tgz|tar\.\w+)$")
 EXTRAS = re.compile(r"\[[^]]*\]$")
+RELATIVE = re.compile(r"\.[^[;]*(?<!\s)")
+OF_PYMW = re.compile(r"(.*#egg=)?pymw[-_.]boinc(?![\w.-])", re.IGNORECASE)
 MARKER = re.compile(r"\s+;\s*|;\s+")
 
 
@@ -177,7 +180,21 @@ class Selection:
         if line.startswith("-"):
             return line
         requirement, *options = PIPS_OPTIONS.split(line, maxsplit=1)
-        return self._applicable(requirement, " ".join(options), is_requested)
+        if OF_PYMW.match(requirement):
+            return ""
+        return self._applicable(_located(requirement, folder), " ".join(options), is_requested)
+
+
+def _located(requirement: str, folder: Path) -> str:
+    """Look for a relative path, as in `-e .`, beside its file if the current folder has no project there."""
+    match = RELATIVE.match(requirement)
+    if match and not _is_project(Path(match[0])) and _is_project(folder / match[0]):
+        return (folder / match[0]).resolve().as_uri() + requirement[match.end() :]
+    return requirement
+
+
+def _is_project(path: Path) -> bool:
+    return any(file.is_file() for file in (path, path / "pyproject.toml", path / "setup.py"))
 
 
 def _is_wheel(place: str) -> bool:
@@ -254,5 +271,7 @@ def _needs(
         except InvalidRequirement:
             continue  # in old packages; pip has already handled it
         marker, requirement.marker = requirement.marker, None
+        if canonicalize_name(requirement.name) == PYMW:
+            continue
         if marker is None or any(marker.evaluate({**environment, "extra": extra}) for extra in extras):
             yield requirement

@@ -6,6 +6,8 @@ is a little smaller than zstd's level 9, but takes three times as long.
 """
 
 import lzma
+import re
+import shutil
 import tarfile
 import tempfile
 import zipfile
@@ -22,9 +24,12 @@ from pymw_packager.interpreters.runtime import Prefix, write
 from pymw_packager.layers import store
 from pymw_packager.layers.store import Layer
 
-FORMAT = "1"  # changes when layers would get other contents
+FORMAT = "2"  # changes when layers would get other contents
 SMALL = 500_000  # bytes; smaller wheels share a layer, as a client downloads only two files in a second
 _DICTIONARY = 1 << 22
+# Folders below sys.prefix that are for people, compilers and notebooks.
+_UNUSED = ("include", "man", "share/man", "share/doc", "share/jupyter", "etc/jupyter")
+_DATA = re.compile(rf"[^/]+\.data/data/(?!({'|'.join(_UNUSED)})/).*[^/]$")
 # Commands start the `python` at the root of their layer, or on Windows the first one in PATH.
 _PYTHON = f'#!/bin/sh\nexec "${PYTHON_VARIABLE}" "$@"\n'.encode()
 _IN_LAYER, _IN_PATH = b"#!<launcher_dir>\\..\\python.exe", b"#!python.exe"
@@ -51,7 +56,10 @@ def _groups(wheels: Sequence[Path]) -> list[list[Path]]:
     groups: list[tuple[set[str], list[Path]]] = []
     for wheel in sorted(wheels, key=lambda wheel: wheel.name):
         with zipfile.ZipFile(wheel) as archive:
-            tops = {name.partition("/")[0].lower() for name in archive.namelist()} - {"tests", "docs"}
+            names = archive.namelist()
+        tops = {name.partition("/")[0].lower() for name in names} - {"tests", "docs"}
+        if any(map(_DATA.match, names)):  # only one layer can be the task's sys.prefix
+            tops.add("/")
         members = [wheel]
         for group in [group for group in groups if not tops.isdisjoint(group[0])]:
             groups.remove(group)
@@ -65,6 +73,8 @@ def _groups(wheels: Sequence[Path]) -> list[list[Path]]:
 def _install(wheels: Sequence[Path], platform: Platform, tree: Path) -> None:
     prefix = Prefix(tree, tree / PACKAGES, tree / platform.python)
     requirements.unpack(wheels, platform, prefix)
+    for folder in _UNUSED:
+        shutil.rmtree(tree / folder, ignore_errors=True)
     installation.trim(prefix.packages)
     if platform.system == "windows":
         for command in prefix.scripts.glob("*.exe"):

@@ -3,8 +3,10 @@
 import base64
 import hashlib
 import json
+import os
 import re
 import sys
+import sysconfig
 import zipfile
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from contextlib import suppress
@@ -20,10 +22,12 @@ from packaging.utils import canonicalize_name
 
 from pymw_packager.errors import UsageError
 from pymw_packager.files import sha256_of
-from pymw_packager.layers import conda_meta, store
+from pymw_packager.layers import conda_meta, importers, store
 from pymw_packager.layers.wanted import NO_LICENCE, NOT_PUBLIC, Wanted, is_open
+from pymw_packager.names import PYMW
 
-_PYMW = "pymw-boinc"
+# Bytes of an undeclared plug-in and its dependencies. Larger ones mostly serve the screen, as Qt does.
+_MOST_GUESSED = 10_000_000
 # Extras for a package's developers: that pytest is loaded does not make it a plug-in of scipy.
 _FOR_DEVELOPERS = re.compile(r"test|dev|doc|lint|typ|build|bench|example|check|cover|all|complete|full")
 _EXTRA = re.compile(r"""extra\s*==\s*["']([^"']+)""")
@@ -54,10 +58,21 @@ class Package:
 
     def provides(self, module: str) -> bool:
         """Return whether it has this module, or a part of this namespace package."""
-        start = "\n" + module.replace(".", "/")
-        if start not in self._paths:
-            return False
-        return f"{start}/" in self._paths or bool(re.search(rf"{start}\.(py|[\w.-]*(so|pyd)),", self._paths))
+        starts = [f"\n{folder}{module.replace('.', '/')}" for folder in self._folders]
+        ending = r"(/|\.(py|[\w.-]*(so|pyd)),)"
+        return any(re.search(re.escape(one) + ending, self._paths) for one in starts if one in self._paths)
+
+    @cached_property
+    def _folders(self) -> list[str]:
+        """The beginnings of its modules' paths: a .pth file may add folders, as pywin32's does."""
+        site = os.path.join(self.folder.parent, "")  # noqa: PTH118  it ends with a separator
+        below = [entry.removeprefix(site) for entry in map(str, sys.path) if entry.startswith(site)]
+        return ["", *(f"{Path(folder).as_posix()}/" for folder in below)]
+
+    @property
+    def size(self) -> int:
+        """The bytes of its files."""
+        return sum(map(int, re.findall(r",(\d+)\r?$", self._paths, re.MULTILINE)))
 
     @cached_property
     def requirements(self) -> list[tuple[str, Requirement]]:
@@ -136,29 +151,46 @@ def find(modules: Collection[str], requests: Sequence[str]) -> Wanted:
         UsageError: one of these is not a requirement.
         StorageError: the cache cannot be written.
     """
-    needs = _Needs(modules, requests)
-    return needs.from_conda() or needs.from_pip()
+    needs = _Needs(modules, requests, guesses=True)
+    if not needs.has_guessed:
+        return needs.wanted()
+    # A guess must not cost a platform its tasks.
+    return needs.wanted().or_else(lambda: _Needs(modules, requests, guesses=False).wanted())
 
 
 class _Needs:
-    """The installed packages that a task needs, and the ways to get them for another computer."""
+    """The installed packages that a task needs, and the ways to get them for another computer.
 
-    def __init__(self, modules: Collection[str], requests: Sequence[str]) -> None:
+    With `guesses`, they include the small ones that these have loaded without declaring it.
+    """
+
+    def __init__(self, modules: Collection[str], requests: Sequence[str], guesses: bool) -> None:
         everything = _installed()
         self._packages = packages = {name: each for name, each in everything.items() if not each.is_editable}
         self._named = {str(canonicalize_name(one.name)): one for one in map(_requirement, requests)}
         providers = {one: [name for name in packages if packages[name].provides(one)] for one in modules}
         self._unlisted = [module for module, names in providers.items() if not names]
-        roots = {name: Requirement(name) for names in providers.values() for name in names if name != _PYMW}
+        roots = {name: Requirement(name) for names in providers.values() for name in names if name != PYMW}
         roots |= self._named
-        own = _closure(everything, [Requirement(_PYMW)])
-        while plugins := _plugins(packages, _closure(packages, roots.values()), own):
+        own = _closure(everything, [Requirement(PYMW)])
+        self.has_guessed = False
+        while True:
+            closure = _closure(packages, roots.values())
+            plugins = _plugins(packages, closure, own)
+            if not plugins and guesses and (plugins := _undeclared(packages, closure, own)):
+                self.has_guessed = True
+            if not plugins:
+                break
             roots |= {name: Requirement(name) for name in plugins}
         self._roots = roots
         # Other versions than the program's are the user's explicit wish.
         self._free = {name for name, request in self._named.items() if request.specifier or request.url}
         closure = _closure(packages, [request for name, request in roots.items() if name not in self._free])
         self._versions = {name: packages[name].distribution.version for name in sorted(closure - self._free)}
+
+    def wanted(self) -> Wanted:
+        """Return them from where this Python has them."""
+        return self.from_conda() or self.from_pip()
 
     def from_conda(self) -> Wanted | None:
         """Take from conda-forge what conda has installed, and the rest from pip; None if that is all."""
@@ -260,7 +292,8 @@ def _closure(packages: dict[str, Package], requirements: Iterable[Requirement]) 
         for extra in ["", *map(canonicalize_name, requirement.extras)] if name in packages else ():
             if (name, extra) not in seen:
                 seen.add((name, extra))
-                pending += [needed for of, needed in packages[name].requirements if of == extra]
+                needs = [needed for of, needed in packages[name].requirements if of == extra]
+                pending += [needed for needed in needs if canonicalize_name(needed.name) != PYMW]
     return {name for name, _ in seen}
 
 
@@ -286,37 +319,112 @@ def _plugins(packages: dict[str, Package], closure: set[str], own: set[str]) -> 
     }
 
 
+def _undeclared(packages: dict[str, Package], closure: set[str], own: set[str]) -> set[str]:
+    """Return further small packages that those of a closure have loaded."""
+    hosts = {top for name in closure for top in packages[name].tops}
+    loaded = importers.loaded_by(hosts) - hosts - sys.stdlib_module_names - {"__main__"}
+    names = [name for name in packages.keys() - closure - own if any(map(packages[name].provides, loaded))]
+    return {
+        name
+        for name in names
+        if sum(packages[one].size for one in _closure(packages, [Requirement(name)]) - closure)
+        <= _MOST_GUESSED
+    }
+
+
 def _extended_by(package: Package) -> Iterator[str]:
-    """Yield the first words of its groups of entry points: `xarray` for `xarray.backends`."""
-    for group in re.findall(
-        r"^\[(\w+)", package.distribution.read_text("entry_points.txt") or "", re.MULTILINE
-    ):
-        yield from (group, group.partition("_")[0])
+    """Yield the packages that its entry points may be for."""
+    text = package.distribution.read_text("entry_points.txt") or ""
+    for group in re.findall(r"^\[(\w+)", text, re.MULTILINE):
+        yield from _hosts(group)
+
+
+def _hosts(group: str) -> tuple[str, str]:
+    """Return the packages that a group of entry points may belong to: `xarray` for `xarray.backends`."""
+    first = group.partition(".")[0]
+    return first, first.partition("_")[0]
+
+
+def preferred(stated: Sequence[Requirement]) -> tuple[dict[str, str], list[str]]:
+    """Return what this Python has of stated packages and their dependencies.
+
+    That is nothing if it has other versions than the stated ones: the program runs in another environment.
+
+    Returns:
+        The versions of those from an index, by name; and the wheels of the user's projects among them.
+    """
+    packages = _installed()
+    for one in stated:
+        package = packages.get(canonicalize_name(one.name))
+        if package and not one.specifier.contains(package.distribution.version, prereleases=True):
+            return {}, []
+    names = _closure(packages, stated) - {canonicalize_name(one.name) for one in stated if one.url}
+    found = [packages[name] for name in sorted(names)]
+    projects = [package for package in found if "dir_info" in package.origin]
+    # The modules of an editable project travel only if the user's code imports them.
+    of_projects = [one for project in projects for _, one in project.requirements]
+    direct = {canonicalize_name(one.name) for one in (*stated, *of_projects)}
+    return (
+        {package.name: package.distribution.version for package in found if not package.origin},
+        [str(_as_wheel(project)) for project in projects if project.name in direct],
+    )
 
 
 def _as_wheel(package: Package) -> Path:
     """Pack the installed files of a distribution that no index has; its sources may have changed since."""
-    distribution = package.distribution
+    stem = f"{package.name.replace('-', '_')}-{package.distribution.version}"
     with store.new_file() as file:
         with zipfile.ZipFile(file, "w") as archive:
-            for member in sorted(distribution.files or ()):
-                path = Path(str(member.locate()))
-                is_own = member.parent.suffix != ".dist-info" or member.name not in _WRITTEN_BY_INSTALLERS
-                if is_own and member.parts[0] != ".." and member.suffix != ".pyc" and path.is_file():
-                    info = zipfile.ZipInfo(member.as_posix())
-                    info.external_attr = (0o100755 if path.stat().st_mode & 0o100 else 0o100644) << 16
-                    archive.writestr(info, path.read_bytes())
-        name = f"{package.name.replace('-', '_')}-{distribution.version}-{package.tag}.whl"
-        wheel = store.folder() / sha256_of(file) / name
+            for member, path in sorted(_members(package, stem)):
+                info = zipfile.ZipInfo(member)
+                info.external_attr = (0o100755 if path.stat().st_mode & 0o100 else 0o100644) << 16
+                archive.writestr(info, path.read_bytes())
+        wheel = store.folder() / sha256_of(file) / f"{stem}-{package.tag}.whl"
         wheel.parent.mkdir(exist_ok=True)
         return file.replace(wheel)
+
+
+def _members(package: Package, stem: str) -> Iterator[tuple[str, Path]]:
+    """Yield the files for a package's wheel, with their names there. An editable one has only metadata."""
+    prefix, scripts = (Path(sysconfig.get_path(name)).resolve() for name in ("data", "scripts"))
+    for member in package.distribution.files or ():
+        path, is_note = Path(str(member.locate())), member.parts[0].endswith(".dist-info")
+        is_left_out = member.name in _WRITTEN_BY_INSTALLERS if is_note else package.is_editable
+        if is_left_out or member.suffix == ".pyc" or not path.is_file():
+            continue
+        real = path.parent.resolve() / path.name
+        if member.parts[0] != "..":
+            yield member.as_posix(), path
+        elif real.is_relative_to(prefix) and not real.is_relative_to(scripts):
+            yield f"{stem}.data/data/{real.relative_to(prefix).as_posix()}", path
+
+
+def entry_modules(code: bytes, hosts: Set[str]) -> set[str]:
+    """Return the modules of the entry points that a task may load, and that `find` would miss.
+
+    These are all in the groups that its code names, and editable projects' loaded ones for its packages.
+
+    Args:
+        code: the task's code bundle.
+        hosts: the top-level names of the installed modules that it imports.
+    """
+    reads_them = b"entry_points" in code
+    return {
+        one.module
+        for package in _installed().values()
+        if reads_them or package.is_editable
+        for one in package.distribution.entry_points
+        if not one.group.endswith("_scripts")
+        if (reads_them and one.group.encode() in code)
+        or (package.is_editable and one.module in sys.modules and not hosts.isdisjoint(_hosts(one.group)))
+    }
 
 
 def metadata_of_projects(files: Collection[Path]) -> dict[str, bytes]:
     """Return the metadata of the editable projects that have some of these modules, by path beside them."""
     found: dict[str, bytes] = {}
     for package in _installed().values():
-        if package.is_editable and package.name != _PYMW:
+        if package.is_editable and package.name != PYMW:
             folder = Path(url2pathname(urlparse(str(package.origin.get("url"))).path))
             if any(file.is_relative_to(folder) for file in files):
                 notes = f"{package.name.replace('-', '_')}-{package.distribution.version}.dist-info"

@@ -23,6 +23,7 @@ from pymw_packager.errors import NoWheelError
 from pymw_packager.layers import store
 from pymw_packager.layers.store import Layer
 from pymw_packager.layers.wanted import NO_LICENCE, NOT_PUBLIC, Wanted, is_open
+from pymw_packager.names import PYMW
 from pymw_packager.version import __version__
 
 _NO_WHEEL_SECONDS = 3600.0  # for which it is believed that the index lacks a wheel
@@ -113,17 +114,23 @@ def _packages(
     from pymw_packager.layers import archives
 
     # A stated file has its own versions.
-    pins = {} if wanted.named is None else {name: f"=={number}" for name, number in _for_pip(wanted.versions)}
+    fixed = wanted.preferred if wanted.named is None else wanted.versions
+    pins = {name: f"=={number}" for name, number in _for_pip(fixed)}
+    pins[PYMW] = _empty_wheel(PYMW, __version__, work)
     for name, number in _for_pip(built_in) if wanted.conda else ():
         if wanted.versions.get(name, number) == number:
             pins[name] = _empty_wheel(name, number, work)
-    (work / "versions.txt").write_text("".join(f"{name}{pin}\n" for name, pin in pins.items()), "utf-8")
+    # With extras, pip ignores an address in a constraint, but finds the empty wheel in its folder.
+    lines = [f"--find-links {work.as_uri()}", *(name + pin for name, pin in pins.items())]
+    (work / "versions.txt").write_text("\n".join(lines), "utf-8")
     arguments = [*wanted.arguments, "-c", str(work / "versions.txt")]
     public = set[tuple[str, str]]()
     sent, versions, withheld = [], {}, {}
     for wheel in requirements.fetch(platform, version, arguments, work, say, public=public):
         (package,) = metadata.distributions(path=[str(wheel)])
         name, number = str(canonicalize_name(package.name)), package.version
+        if name == PYMW:
+            continue
         if built_in.get(name) == number:
             versions[name] = number
         elif why := _why_withheld(name, package, wanted, (name, canonicalize_version(number)) in public):
@@ -143,7 +150,7 @@ def _for_pip(versions: Mapping[str, str]) -> Iterator[tuple[str, str]]:
 
 
 def _empty_wheel(name: str, number: str, folder: Path) -> str:
-    """Return a constraint that gives pip an empty wheel for a package of conda, which PyPI may lack."""
+    """Return a constraint that gives pip an empty wheel for a package that it must not fetch."""
     stem = f"{name.replace('-', '_')}-{Version(number)}"
     wheel = folder / f"{stem}-py3-none-any.whl"
     with zipfile.ZipFile(wheel, "w") as archive:

@@ -5,6 +5,7 @@
 
 import logging
 import shlex
+import sys
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -13,7 +14,7 @@ import pymw_platforms
 from pymw_platforms import PlatformError
 from pymw_worker import bundle
 
-from pymw_packager.errors import NoWheelError, PackagerError
+from pymw_packager.errors import FetchError, NoWheelError, PackagerError, StorageError
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Wanted
@@ -38,6 +39,7 @@ class Planner:
         self._remedy = remedy
         self._said = said
         self._build_line = ""
+        self.was_hindered = False  # by the network or the disk: a later plan may be better
 
     def plan(
         self,
@@ -120,8 +122,10 @@ class Planner:
             try:
                 return self._made(wanted, pythons, target, fits)
             except (PackagerError, PlatformError) as error:
+                if not isinstance(error, NoWheelError):
+                    self.was_hindered |= isinstance(error, FetchError | StorageError)
                 if wanted.instead:
-                    self._once(self._say, f"{str(error).rstrip('.')}; trying another way to these versions")
+                    self._once(self._say, f"{str(error).rstrip('.')}; trying another way")
                     return self._environment(wanted.instead(), pythons, target, is_asked)
                 if isinstance(error, NoWheelError) and not wanted.roots <= target.packages.keys():
                     raise
@@ -134,6 +138,8 @@ class Planner:
         platform = pymw_platforms.load(target.platform)
         minor = target.minor if fits else self._minor(pythons)
         python, version, built_in = making.Made(), target.python or minor, target.packages
+        if version == "{}.{}".format(*sys.version_info):  # pip would assume .0, which some packages refuse
+            version += f".{sys.version_info.micro}"
         if wanted.conda or (target.python and (not fits or target.is_lean)):
             python = making.python(wanted, platform, minor, self._say)
             version, built_in = python.versions["python"], python.for_pip

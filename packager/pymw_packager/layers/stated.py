@@ -5,16 +5,20 @@ import shlex
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from packaging.markers import default_environment
 from packaging.utils import canonicalize_name
 
 from pymw_packager import cache
 from pymw_packager.errors import FormatError, StorageError
 from pymw_packager.files import read_text
-from pymw_packager.layers import store
+from pymw_packager.interpreters import markers
+from pymw_packager.layers import installed, store
 from pymw_packager.layers.wanted import Wanted
+from pymw_packager.names import PYMW
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -26,7 +30,6 @@ _SCRIPT = re.compile(r"(?m)^# /// script$\s(?P<content>(^#(| .*)$\s)+)^# ///$")
 _PINNED = re.compile(
     r"(?P<name>\w[\w.-]*)(\[.*?\])? *== *(?P<version>[\w.+!]+) *(?P<marker>;.*?)?( +--hash\S+)*"
 )
-_PYMW = re.compile(r"pymw[-_.]boinc(?![\w.-])", re.IGNORECASE)
 _CONDA = (".yml", ".yaml")
 _CHANNELS = ("conda-forge", "defaults", "nodefaults")
 _EXPORTED = re.compile(r"^([\w.-]+)=([^=]+)=([^=]+)$")  # by `conda env export`; rattler needs spaces
@@ -60,8 +63,7 @@ def as_requirements(file: Path) -> Path:
             raise unknown
         return file
     try:
-        # The program's own PyMW stays on this computer.
-        lines = [line for line in _lines(text, suffix, file.parent) if not _PYMW.match(line)]
+        lines = list(_lines(text, suffix, file.parent))
     except tomllib.TOMLDecodeError as error:
         raise FormatError(f"{file} has invalid TOML: {error}.") from error
     except (KeyError, TypeError, AttributeError, IndexError) as error:
@@ -86,7 +88,8 @@ def read(file: Path, requests: Sequence[str]) -> Wanted:
     else:
         converted = as_requirements(file.absolute())
     text = re.sub(r"(^|\s)#.*", "", read_text(converted)).replace("\\\n", " ")
-    lines = [*filter(None, map(str.strip, text.splitlines())), *requests]
+    lines = [line for line in map(str.strip, text.splitlines()) if line and not markers.OF_PYMW.match(line)]
+    lines += requests
     pins = [match for line in lines if (match := _PINNED.fullmatch(line))]
     versions = {str(canonicalize_name(pin["name"])): pin["version"] for pin in pins if not pin["marker"]}
     roots = {str(canonicalize_name(name[0])) for line in lines + conda if (name := _NAME.match(line))}
@@ -94,7 +97,7 @@ def read(file: Path, requests: Sequence[str]) -> Wanted:
     key = "\n".join(lines) if len(pins) == len(lines) else None
     arguments = ("-r", str(converted), *requests) if lines else ()
     more = {str(canonicalize_name(name[0])): line for line in requests if (name := _NAME.match(line))}
-    return Wanted(
+    wanted = Wanted(
         arguments,
         versions,
         frozenset(roots),
@@ -104,6 +107,18 @@ def read(file: Path, requests: Sequence[str]) -> Wanted:
         file=str(file),
         to_build=more,
     )
+    return wanted if conda or key is not None else _as_installed(wanted)
+
+
+def _as_installed(wanted: Wanted) -> Wanted:
+    """Where a file leaves a choice, take what the program has, on the platforms that can have it."""
+    here = {name: str(value) for name, value in default_environment().items()}
+    with store.new_file() as file:
+        selection = markers.Selection(wanted.arguments, {**here, "extra": ""}, file.parent)
+    versions, projects = installed.preferred(selection.requirements)
+    if not selection.projects:  # pip refuses a second address for a project that the file names by its folder
+        wanted = replace(wanted, arguments=(*wanted.arguments, *projects))
+    return replace(wanted, preferred=versions, instead=lambda: wanted) if versions else wanted
 
 
 def _of_conda(file: Path) -> tuple[list[str], list[str]]:
@@ -127,7 +142,7 @@ def _of_conda(file: Path) -> tuple[list[str], list[str]]:
     own = [
         _EXPORTED.sub(r"\1 ==\2 \3", spec) for spec in specs if not re.match(r"(python|pip)(?![\w.-])", spec)
     ]
-    return own, [_beside(file, line) for line in for_pip if not _PYMW.match(line)]
+    return own, [_beside(file, line) for line in for_pip]
 
 
 def _beside(file: Path, line: str) -> str:
@@ -190,7 +205,7 @@ def _of_uv(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:
     while pending:
         edge, before = pending.pop(0)
         markers = before | {edge["marker"]} if "marker" in edge else before
-        for number in () if _PYMW.match(edge["name"]) else by_name[edge["name"]]:
+        for number in () if edge["name"] == PYMW else by_name[edge["name"]]:
             package = packages[number]
             if any(edge.get(key, package.get(key)) != package.get(key) for key in ("version", "source")):
                 continue

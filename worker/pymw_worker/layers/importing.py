@@ -14,10 +14,15 @@ def begin():
     """Put the layers before the Python's own packages, but after the worker."""
     layers = [path for path in os.environ[names.LAYERS_VARIABLE].split(os.pathsep) if path]
     packages = [os.path.join(path, PACKAGES) for path in layers]
+    home = os.path.dirname(sys.executable)  # of a conda environment, if that is the layer with the Python
+    with_data = [path for path in layers if set(os.listdir(path)) - set([PACKAGES, COMMANDS, "python"])]
+    # Packages look for data files below sys.prefix; those that came with the Python must still find theirs.
+    if with_data and not [name for name in ("share", "Library") if os.path.isdir(os.path.join(home, name))]:
+        sys.prefix = with_data[0]
+        sys.modules.pop("sysconfig", None)  # it has a copy
     sys.path[1:1] = packages
     for path in packages:
         site.addsitedir(path)  # for its .pth files
-    home = os.path.dirname(sys.executable)  # of a conda environment, if that is the layer with the Python
     commands = [os.path.join(path, COMMANDS) for path in layers + [home]] + [home]
     if os.name == "nt":
         commands.append(os.path.join(home, "Library", "bin"))

@@ -12,6 +12,8 @@ from importlib.machinery import ModuleSpec, SourceFileLoader
 from types import ModuleType
 from typing import TYPE_CHECKING
 
+from pymw_packager.layers import importers
+
 from pymw.programs.own_modules.own_files import may_be_own
 
 if TYPE_CHECKING:
@@ -61,6 +63,8 @@ class Finder:
         """Find a module, as a finder on sys.meta_path."""
         if not (Finder.sees_own or name in _awaited):
             return None
+        if path is None and name not in sys.modules:
+            importers.note(name, sys._getframe(1))
         for finder in sys.meta_path[sys.meta_path.index(Finder) + 1 :]:
             find = getattr(finder, "find_spec", None)
             spec: ModuleSpec | None = find(name, path, target) if find else None

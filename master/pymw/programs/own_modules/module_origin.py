@@ -42,11 +42,14 @@ def is_installed(name: str, file: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def _is_site(folder: str) -> bool:
-    """Return whether this is one of this Python's own folders for packages."""
+    """Return whether this is a folder of this Python for packages, or in one, as a .pth file may add."""
     site_folders = [*site.getsitepackages(), sysconfig.get_path("purelib"), sysconfig.get_path("platlib")]
     if site.ENABLE_USER_SITE:
         site_folders.append(site.getusersitepackages())
-    return os.path.realpath(folder) in [os.path.realpath(site_folder) for site_folder in site_folders]
+    real = Path(os.path.realpath(folder))
+    # On Windows the list also has sys.prefix, which holds much else.
+    around = [real, *(parent for parent in real.parents if parent.name.endswith("-packages"))]
+    return any(Path(os.path.realpath(site_folder)) in around for site_folder in site_folders)
 
 
 @lru_cache(maxsize=256)

@@ -95,6 +95,15 @@ def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path,
     assert on("windows_x86_64", file) == {"fitter==2.0", "tint==1.0"}
 
 
+def test_a_project_may_have_its_dependencies_in_another_file_or_none(index: Index, tmp_path: Path) -> None:
+    file, dynamic = tmp_path / "pyproject.toml", 'tool.setuptools.dynamic.dependencies.file = ["my needs.in"]'
+    (tmp_path / "my needs.in").write_text("fitter==2.0\n")
+    file.write_text(f'project.dynamic = ["dependencies"]\n{dynamic}\n')
+    assert on("windows_x86_64", stated.as_requirements(file)) == {"fitter==2.0"}
+    file.write_text('project.name = "study"\n')
+    assert stated.read(file, []).arguments == ()
+
+
 def test_a_conda_file_has_requests_for_conda_and_for_pip(index: Index, tmp_path: Path) -> None:
     (tmp_path / "e.yaml").write_text(
         "dependencies: [python=3.9, conda-forge::vina=1.2, a=1=h_0, pip, pip: [tint==1.0, -e .]]"

@@ -163,7 +163,11 @@ def _lines(text: str, suffix: str, folder: Path) -> Iterable[str]:
         return _of_uv(content, folder)
     if "lock-version" in content:
         return _of_pylock(content, folder)
-    return list(content["project"]["dependencies"])
+    if "dependencies" in content["project"].get("dynamic", ()):
+        files = content["tool"]["setuptools"]["dynamic"]["dependencies"]["file"]
+        names = [files] if isinstance(files, str) else files
+        return [f"-r {shlex.quote(str(folder / name))}" for name in names]
+    return list(content["project"].get("dependencies", ()))
 
 
 def _of_pylock(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:

@@ -12,6 +12,7 @@ import pytest
 from pymw.interfaces import environments
 from pymw.programs import code_bundle
 from pymw.programs.own_modules import import_hook, module_origin
+from pymw.programs.settings import statements
 from pymw_packager.errors import UsageError
 from pymw_packager.layers import installed
 from pymw_packager.layers.plan import Plan
@@ -238,6 +239,12 @@ def test_imports_count_in_functions_and_in_own_modules_and_editable_projects_kee
     assert environments.installed_imports(from_a_run) >= {"idna", "iniconfig"}
     sent = bundle.read(environments.completed(code, Plan()).data)
     assert b"Version: 1.0" in sent.module("model-1.0.dist-info/METADATA")
+
+
+def test_a_package_travels_if_tasks_repeat_a_statement_that_needs_it() -> None:
+    text = "def again():\n    import iniconfig\n    iniconfig.register()"
+    settings = ((("builtins", "__main__", text, statements.KIND), statements.function_of("__main__", text)),)
+    assert environments.installed_imports(code_bundle.pickled(abs, settings=settings)) == {"iniconfig"}
 
 
 def test_a_function_may_import_a_part_of_a_namespace_package(

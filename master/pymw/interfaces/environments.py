@@ -10,7 +10,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -111,12 +110,15 @@ def _for_card(code: CodeBundle, options: Options) -> list[str]:
     return [name for name in needed if name not in named]
 
 
+def _hosts(code: CodeBundle) -> set[str]:
+    """Return the top-level names of the installed packages that a bundle names."""
+    names = {*code.required, *code.speaks_of}
+    return {module_origin.top_of(name) for name in names if module_origin.is_owned_by(name, Owner.INSTALLED)}
+
+
 def _plug_ins(code: CodeBundle) -> set[str]:
     """Return the modules that a task may load as entry points."""
-    names = filter(
-        partial(module_origin.is_owned_by, owner=Owner.INSTALLED), {*code.required, *code.speaks_of}
-    )
-    hosts = set(map(module_origin.top_of, names))
+    hosts = _hosts(code)
     if not hosts and b"entry_points" not in code.data:
         return set()
     from pymw_packager.layers import installed
@@ -158,6 +160,8 @@ def installed_imports(code: CodeBundle) -> frozenset[str]:
         imports += [one for one in code.program.imports if module_origin.top_of(one.module) in code.speaks_of]
     for name in filter(shipped_modules.can_travel, code.modules):
         imports += shipped_modules.imports_of(name)
+    for package in ("builtins", *_hosts(code)):  # statements that tasks repeat, as `register_heif_opener()`
+        imports += code.for_settings.get(package, ())
     names.update(name for one in imports for name in (one.module, *one.taken()))
     origins = filter(None, map(module_origin.origin_of, filter(None, names)))
     return frozenset(origin.base for origin in origins if origin.owner is Owner.INSTALLED)

@@ -20,6 +20,7 @@ let limits; // what the volunteer lends: processors, share of the time
 let scheduler; // its URL
 let wake = () => {};
 let lastRequest = Date.now();
+let replies = 0; // of the scheduler
 let failures = 0;
 let inability; // why this browser can run no tasks
 const processors = new Map(); // by the names of their tasks
@@ -34,14 +35,18 @@ async function keep() {
   await put(STATE, state).catch(() => tell({ unsaved: true }));
 }
 
-// Calls `work` until the network lets it succeed, or until `isNeeded` says no.
-async function patiently(work, isNeeded = () => true) {
+// Calls `work` until the network lets it succeed, or until `isNeeded` says no. name: of the task that it is for.
+async function patiently(work, name, isNeeded = () => true) {
+  let repliesAtRefusal = Infinity;
   for (let pause = FIRST_RETRY; isNeeded(); pause = Math.min(2 * pause, LONGEST_RETRY)) {
     try {
       return await work();
     } catch (failure) {
       if (!(failure instanceof NetworkError)) throw failure;
-      tell({ problem: failure.message });
+      // If the scheduler answers between two refusals, the network works: a filter or a proxy blocks this file for good.
+      if (failure.isRefusal && replies > repliesAtRefusal) throw new Error(failure.message);
+      repliesAtRefusal = failure.isRefusal ? replies : Infinity;
+      tell({ name, problem: failure.message });
       await seconds(pause);
     }
   }
@@ -65,10 +70,11 @@ async function run(name) {
   });
   const isNeeded = () => state?.tasks[name] === task;
   processors.set(name, processor);
-  tell({ name, isStarting: true });
   try {
-    const ended = await patiently(() => compute(processor), isNeeded);
-    const ending = ended && (await patiently(() => deliver(task, ended), isNeeded));
+    const ended = await patiently(() => compute(processor), name, isNeeded);
+    if (ended) tell({ name, transfer: "uploading" });
+    const ending = ended && (await patiently(() => deliver(task, ended), name, isNeeded));
+    if (ending) failures = 0;
     if (ending && isNeeded()) await finish(name, ending);
   } catch (failure) {
     await fail(failure);
@@ -92,7 +98,6 @@ async function compute(processor) {
 async function deliver(task, { status, stderr, files, digests, cpu }) {
   if ("boinc_temporary_exit" in files) throw new Error(stderr.trim().split("\n").at(-1));
   if (status === DOWNLOAD_FAILED) return { status, stderr, reached: boinc.DOWNLOADING };
-  failures = 0;
   if (!("boinc_finish_called" in files)) return { status, stderr, cpu, reached: boinc.COMPUTE_ERROR };
   const outputs = [];
   for (const [logical, file] of boinc.references(task.result)) {
@@ -130,16 +135,21 @@ async function drop(name) {
 
 // --- The scheduler ---
 
+const freeProcessors = () => (inability ? 0 : Math.max(0, limits.processors - Object.keys(state.tasks).length));
+
 async function ask() {
   scheduler ??= await boinc.findScheduler();
   state ??= await boinc.join(limits.name);
   state.opened += Date.now() - lastRequest; // of the time since it joined
   lastRequest = Date.now();
-  const wanted = inability ? 0 : Math.max(0, limits.processors - Object.keys(state.tasks).length),
+  // It replaces finished tasks, but adds only one at a time: otherwise the first phones of a class take all of them. And
+  // a map makes more jobs only when more computers have taken one.
+  const wanted = Math.min(freeProcessors(), Object.keys(state.reports).length + 1),
     sent = messages.length;
   const body = boinc.schedulerRequest(state, limits, messages, wanted);
   const reply = boinc.readReply(await requestText(scheduler, { body }));
   messages.splice(0, sent);
+  replies++;
   return reply;
 }
 
@@ -179,7 +189,7 @@ async function main() {
   for (;;) {
     const woken = new Promise((resolve) => (wake = resolve)),
       isLast = inability; // this request gives the tasks back
-    const { says, delay, next } = await patiently(contact);
+    const { says, delay, next, tasks } = await patiently(contact);
     if (isLast && Object.keys(state.tasks).length === 0) throw new Error(inability);
     if (inability) await fail({ message: inability });
     // Projects send refused clients away for a day, but a page would look healthy long after the cause is gone.
@@ -187,7 +197,8 @@ async function main() {
     tell({ says, problem: "", pausedUntil: pause > LONGEST_RETRY ? Date.now() + 1000 * pause : 0 });
     schedule();
     await seconds(pause);
-    await Promise.race([woken, seconds((next || IDLE) - pause)]);
+    const wantsMore = Object.keys(tasks).length > 0 && freeProcessors() > 0;
+    await Promise.race([woken, seconds((wantsMore ? FIRST_RETRY : next || IDLE) - pause)]);
   }
 }
 

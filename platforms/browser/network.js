@@ -7,6 +7,7 @@ export class NetworkError extends Error {
   constructor(message, status = 0) {
     super(message);
     this.status = status;
+    this.isRefusal = status > 0 && status < 500 && ![408, 429].includes(status); // others ask for another try
   }
 }
 

@@ -5,11 +5,14 @@ import { PROJECT } from "./storage.js";
 const ANSWER = 300; // milliseconds in which another tab says that it helps already
 const REFRESH = 5000; // milliseconds between two requests for everybody's figures
 const NEEDED = ["WebAssembly", "Worker", "BroadcastChannel", "CompressionStream", "DecompressionStream"];
+const NOT_LOADED = "The project's server does not answer, or this browser is too old. Check the network, and press again.";
 
 const $ = (id) => document.getElementById(id);
 const tasks = new Map(); // their list items, by name
+const transfers = new Map(); // "downloading" or "uploading", by the name of a task that does not compute now
+const problems = new Map(); // by the name of their task, if they have one; one success does not end the others
 let client, tabs, wakeLock;
-let news = {}; // the client's last `problem`, what the project `says`, and `pausedUntil` if it demands a long pause
+let news = {}; // what the project `says`, and `pausedUntil` if it demands a long pause
 
 // --- What is shown ---
 
@@ -28,9 +31,13 @@ function show(text) {
 
 function showStatus() {
   const idle = news.pausedUntil ? `No tasks until ${clock(news.pausedUntil)}.` : "Waiting for tasks.",
-    doing = tasks.size ? `Computing ${tasks.size === 1 ? "a task" : `${tasks.size} tasks`}.` : idle;
-  if (news.problem) show(`${doing} There is a problem, and it is tried again: ${news.problem}`);
-  else show(tasks.size === 0 && news.says ? `${doing} The project says: ${news.says}` : doing);
+    count = tasks.size - transfers.size,
+    [transfer] = transfers.values(),
+    waiting = transfer ? `This page is ${transfer} files.` : idle,
+    doing = count ? `Computing ${count === 1 ? "a task" : `${count} tasks`}.` : waiting,
+    problem = [...problems.values()].find(Boolean);
+  if (problem) show(`${doing} There is a problem, and it is tried again: ${problem}`);
+  else show(news.says && (tasks.size === 0 || news.pausedUntil) ? `${doing} The project says: ${news.says}` : doing);
 }
 
 // A task's name has that of the scientist's program or run (job_names.py).
@@ -39,13 +46,16 @@ function title(name) {
   return task ? `Task ${task}${program ? ` of “${program}”` : ""}` : name;
 }
 
-function showTask({ name, fraction, cpu, saved }) {
+function showTask({ name, transfer, fraction, cpu, saved }) {
   if (!tasks.has(name)) {
     tasks.set(name, $("task").content.firstElementChild.cloneNode(true));
     tasks.get(name).querySelector(".title").textContent = title(name);
     $("tasks").append(tasks.get(name));
   }
   const part = (selector) => tasks.get(name).querySelector(selector);
+  if (transfer) transfers.set(name, transfer);
+  else if (transfer === "") transfers.delete(name);
+  if (transfer !== undefined) part(".done").textContent = transfer || "starting";
   if (fraction > 0) part("progress").value = fraction; // otherwise the bar only moves: the task does not tell
   if (cpu) part(".done").textContent = `${fraction > 0 ? `${Math.floor(100 * fraction)} % after ` : ""}${span(cpu)}`;
   if (saved) part(".saved").textContent = `, saved at ${clock(saved)}`;
@@ -64,7 +74,7 @@ async function showEverybody() {
     for (const [id, value] of Object.entries({ connected, results, "all-credit": credit })) $(id).textContent = number(value);
     $("work").hidden = !work;
     if (!work) return;
-    $("work").querySelector(".title").textContent = `The program “${work.name}”`;
+    $("work").querySelector(".title").textContent = work.name.startsWith("pymw_") ? "The newest program" : `The program “${work.name}”`;
     $("work").querySelector(".done").textContent = `${number(work.ended)} of ${number(work.calls)} done`;
     $("work").querySelector("progress").value = work.ended / work.calls;
   } catch {
@@ -93,20 +103,21 @@ function recall(name) {
 // --- The client ---
 
 function hear(message) {
-  const { name, hasLeft, totals, saved, unsaved, end, isRefused } = message;
+  const { name, hasLeft, problem, cpu, totals, saved, unsaved, end, isRefused } = message;
   if (end !== undefined) {
     return stop(isRefused ? `The project does not take this browser: ${end}.` : `This browser cannot help: ${end}`);
   }
   if (hasLeft) {
     tasks.get(name)?.remove();
-    tasks.delete(name);
+    for (const map of [tasks, transfers, problems]) map.delete(name);
   } else if (name) showTask(message);
+  if (problem !== undefined || cpu !== undefined) problems.set(name, problem);
   if (totals) {
     showTotals(totals);
     remember("totals", totals);
   }
   if (saved || unsaved) $("full").hidden = !unsaved;
-  for (const part of ["problem", "says", "pausedUntil"]) news[part] = message[part] ?? news[part];
+  for (const part of ["says", "pausedUntil"]) news[part] = message[part] ?? news[part];
   showStatus();
 }
 
@@ -153,11 +164,8 @@ async function start() {
   if (tabs !== ours) return;
   client = new Worker("client.js", { type: "module" });
   client.onmessage = ({ data }) => client && hear(data);
-  client.onerror = async ({ message }) => {
-    const isReached = message || (await requestText("client.js").then(Boolean, () => false));
-    if (isReached) stop(`This browser cannot help: ${message ?? "it is too old"}`);
-    else stop("The project's server does not answer. Press the button later.");
-  };
+  // Without a message, one of its scripts did not load, and the browser does not tell why.
+  client.onerror = ({ message }) => stop(message ? `This browser cannot help: ${message}` : NOT_LOADED);
   applyChoices();
   keepScreenOn();
 }
@@ -168,7 +176,7 @@ function stop(why) {
   wakeLock?.release();
   client = tabs = wakeLock = undefined;
   news = {};
-  tasks.clear();
+  for (const map of [tasks, transfers, problems]) map.clear();
   $("tasks").replaceChildren();
   $("switch").textContent = "Start helping";
   show(why);

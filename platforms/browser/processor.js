@@ -27,7 +27,7 @@ async function download(info, headers) {
   const url = value(info, "url"),
     nbytes = Number(value(info, "nbytes"));
   const bytes = await request(local(url), { headers });
-  if (bytes.length !== nbytes) throw new NetworkError(`${url} has ${bytes.length} bytes instead of ${nbytes}`);
+  if (bytes.length !== nbytes) throw new NetworkError(`${url} has ${bytes.length} bytes instead of ${nbytes}`, 200);
   return bytes;
 }
 
@@ -56,7 +56,9 @@ export class Processor {
   // Returns how the worker has ended (see Slot.run); undefined after `stop`. isOverdue: the task has been, and must end.
   async run(hostid, isOverdue) {
     try {
+      this.tell({ transfer: "downloading" });
       const start = await Promise.race([this.prepare(hostid), this.stopped]);
+      this.tell({ transfer: "" });
       return start && (await Promise.race([this.compute({ ...start, isOverdue }), this.stopped]));
     } finally {
       clearInterval(this.watchdog);

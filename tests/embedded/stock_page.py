@@ -16,10 +16,13 @@ PATH = "/pymw/"
 
 
 @contextmanager
-def served(project: str, faults: Mapping[str, str] = {}, unanswered: int = 0) -> Iterator[str]:
+def served(
+    project: str, faults: Mapping[str, str] = {}, unanswered: int = 0, blocked: Mapping[str, int] = {}
+) -> Iterator[str]:
     """The URL of the page. All other requests go to the server of an embedded project at this URL.
 
     faults: code that runs after a script, by its name. unanswered: the first POSTs, which get no answer.
+    blocked: the status that requests get instead, by the first part of their path in the project.
     """
     site = browser.site(StockProject("Stock", PATH), 4_700_000)
     site |= {name: site[name] + code.encode() for name, code in faults.items()}
@@ -37,6 +40,9 @@ def served(project: str, faults: Mapping[str, str] = {}, unanswered: int = 0) ->
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             if self.command == "POST" and next(posts) < unanswered:
                 ending.wait()
+                return
+            if status := blocked.get(self.path.removeprefix(PATH).partition("/")[0]):
+                self._answer(status, None, b"blocked")
                 return
             answer = httpx.request(
                 self.command, httpx.URL(project).join(self.path), content=body, trust_env=False

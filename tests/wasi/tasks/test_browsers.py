@@ -18,6 +18,7 @@ import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
+from pymw.boinc.protocol.statuses import State
 from pymw.cli.main import main
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import launcher_config, task_keys
@@ -64,6 +65,11 @@ return import("./storage.js").then(async ({ get, put, remove }) => {
   await put("client", state);
   await remove("client /pymw/");
 });
+"""
+RECORD = """
+const status = document.getElementById("status");
+window.statuses = [status.innerText];
+new MutationObserver(() => statuses.push(status.innerText)).observe(status, { childList: true });
 """
 TEXT = "return document.getElementById('status').innerText + document.getElementById('tasks').innerText"
 
@@ -285,6 +291,37 @@ def test_a_browser_that_cannot_run_tasks_gives_them_back_and_says_why(lab: Lab, 
         wait_for(lambda: wanted in browser.script(TEXT), SECONDS, "the refusal", telling(lab, browser))
         wait_for(lambda: "failed: Out of memory" in future.state, 60, "the reason", lambda: future.state)
         future.cancel()
+
+
+def test_a_page_takes_tasks_one_by_one_and_gives_them_back_if_downloads_stay_blocked(
+    lab: Lab, browser: Browser
+) -> None:
+    tell, blocked = telling(lab, browser), {"download": 503}
+    query = f"SELECT sent FROM result WHERE name LIKE 'blocked%' AND state = {State.IN_PROGRESS:d}"
+    lab.project.submit(
+        [
+            work.workunit(lab.project, f"blocked{number}", jobs.total, [1], runtime="wasi")
+            for number in range(2)
+        ]
+    )
+    with (
+        stock_page.served(lab.project.settings.url, {"client.js": HURRY}, blocked=blocked) as page,
+        closing(database.connect(Layout(lab.project.folder).database)) as db,
+    ):
+        browser.open(page)
+        browser.script("document.getElementById('processors').append(new Option('two', 2))")
+        browser.script(JOIN.replace('"processors").value = 1', '"processors").value = 2'))
+        wait_for(lambda: "answers 503" in browser.script(TEXT), SECONDS, "the problem", tell)
+        browser.script(RECORD)
+        wait_for(lambda: "blocked1" in browser.script(TEXT), SECONDS, "the second task", tell)
+        assert len({sent for (sent,) in db.execute(query)}) == 2
+        (status,) = set(browser.script("return statuses"))
+        assert status.startswith("This page is downloading files. There is a problem")
+        blocked["download"] = 403
+        wanted = "This browser cannot help: the project's server answers 403"
+        wait_for(lambda: wanted in browser.script(TEXT), SECONDS, "the refusal", tell)
+        assert db.execute(query).fetchall() == []
+    lab.project.cancel(["blocked0", "blocked1"])
 
 
 def test_a_page_joins_a_project_that_was_made_anew(browser: Browser, tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ import segno
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
+from pymw.boinc.embedded.web import display
 from pymw.boinc.remote import account_key
 from pymw_platforms import BROWSER
 
@@ -49,6 +50,25 @@ def test_the_page_says_what_it_costs_and_cannot_be_framed(invited: Project) -> N
         assert "frame-ancestors 'none'" in answer.headers["content-security-policy"]
     assert site.get("/pymw/browser/none.js").status_code == 404
     site.close()
+
+
+def test_a_project_only_for_browsers_does_not_ask_to_install_boinc(invited: Project, site: Site) -> None:
+    assert "Install BOINC" in site.get("/pymw/").text
+    with invited._writing() as db:
+        db.execute("DELETE FROM app_file WHERE app_version = 2")
+        db.execute("DELETE FROM app_version WHERE id = 2")
+    page = site.get("/pymw/").text
+    assert "Help from this browser" in page and "Install BOINC" not in page and "#join" not in page
+
+
+def test_the_time_left_is_not_estimated_from_the_wait_for_the_first_results() -> None:
+    assert display.time_left(3000, 30, 0, 22) == ""
+    assert display.time_left(3000, 300, 0, 60) == ", about 9\N{NO-BREAK SPACE}min left"
+    assert display.time_left(3000, 30, 0, 3600) == ", about 4\N{NO-BREAK SPACE}d left"
+
+
+def test_small_credits_have_decimals() -> None:
+    assert [display.number(value) for value in (0, 0.371, 3, 12.3)] == ["0", "0.37", "3", "12"]
 
 
 def test_an_address_works_without_its_folder_and_its_final_slash(site: Site) -> None:

@@ -54,7 +54,8 @@ _UNITS = ((86_400.0, "d"), (3600.0, "h"), (60.0, "min"), (0.0, "s"))
 
 def line(text: str, longest: int = 60) -> str:
     """Return untrusted text on one line, shortened, without invisible characters."""
-    return _shortened(" ".join(_visible(_decoded(text[: 20 * longest])).split()), longest)
+    text = " ".join(_visible(_decoded(text[: 20 * longest])).split())
+    return text if len(text) <= longest else text[: longest - 1].rstrip() + SHORTENED
 
 
 def cards(text: str) -> str:
@@ -107,7 +108,8 @@ def time_left(tasks: int, ended: int, began: float, last: float) -> str:
         tasks, ended: How many tasks it has, and how many of them have ended.
         began, last: When it was submitted, and when its latest task ended.
     """
-    if not ended or ended >= tasks or last <= began:
+    # At first, the time is mostly the wait for computers and their downloads.
+    if not 0 < ended < tasks or last <= began or (ended < tasks / 10 and last - began < 600):
         return ""
     return f", about {span((tasks - ended) * (last - began) / ended)} left"
 
@@ -130,7 +132,7 @@ def result(state: int, outcome: int, validity: int) -> str:
 
 def number(value: float) -> str:
     """Return a number with narrow spaces between thousands, which cannot be mistaken for decimal points."""
-    return f"{value:,.0f}".replace(",", "\N{NARROW NO-BREAK SPACE}")
+    return f"{value:,.{2 if value < 10 and value % 1 else 0}f}".replace(",", "\N{NARROW NO-BREAK SPACE}")
 
 
 def sizes(least_and_most: tuple[int, int]) -> str:
@@ -173,7 +175,3 @@ def _visible(text: str) -> str:
 
 def _is_seen(character: str) -> bool:
     return unicodedata.category(character) not in ("Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp")
-
-
-def _shortened(text: str, longest: int) -> str:
-    return text if len(text) <= longest else text[: longest - 1].rstrip() + SHORTENED

@@ -97,6 +97,7 @@ class Pages:
             costs=await asyncio.to_thread(figures.costs_of, self._layout, versions),
             layers=await self.read(input_files.layers_download),
             browser_page=BROWSER_PAGE if takes_browsers else "",
+            takes_clients=not takes_browsers or len({version.platform for version in versions}) > 1,
             # Only on request: not every reader wants a page that changes by itself.
             refresh=REFRESH_SECONDS if "live" in http.query_params else 0,
             contact_is_email=is_email(self._settings.contact),

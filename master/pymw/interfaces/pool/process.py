@@ -76,7 +76,8 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         tracking: Any = importlib.import_module("multiprocessing.resource_tracker")
         tracking._resource_tracker._fd = _descriptor(setup["tracker"])  # as multiprocessing.spawn does
     os.environ.pop(names.SLOT_VARIABLE, None)
-    crash = os.fdopen(_descriptor(setup["crash"]), "r+b", buffering=0)
+    # It stays open to the end, of which Python would warn if the program's filters show that.
+    crash = os.fdopen(_descriptor(setup["crash"]), "r+b", buffering=0, closefd=False)
     crash.truncate(0)
     _kept.append(crash)
     faulthandler.enable(crash)

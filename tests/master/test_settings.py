@@ -25,6 +25,7 @@ import pandas as pd
 import pymw_worker
 import pytest
 from pymw.programs import code_bundle
+from pymw.programs.graph.reach import Reach
 from pymw.programs.notices import Audience
 from pymw.programs.settings import in_text, values
 from pymw_worker import bundle
@@ -230,7 +231,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
     colours = ("painter", "colours", "contents"), {"keyboard": "red", "apiKey": "mine", "key": 3}
     made = colours, (("painter", "api_key", "attribute"), "mine")
     with pytest.warns(UserWarning, match="looks like a secret") as said:
-        ((_, data),) = values.Packed(made, Audience(), as_text=False).pickles
+        ((_, data),) = values.Packed(made, Audience(), Reach(len)).pickles
     assert [str(one.message).split()[0] for one in said] == ["painter.colours['apiKey']", "painter.api_key"]
     ((_, sent, _),) = pickle.loads(data)
     assert (sent["keyboard"], sent["key"]) == ("red", 3) and b"mine" not in data
@@ -238,7 +239,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
 
 def with_settings(function: Any, *made: tuple[tuple[str, ...], Any]) -> Any:
     """Return a function that is called as a worker does it."""
-    settings = in_tasks.Settings(values.Packed(made, Audience(), as_text=False).pickles)
+    settings = in_tasks.Settings(values.Packed(made, Audience(), Reach(len)).pickles)
     return lambda *args: settings.put_all() or function(*args)
 
 

@@ -191,7 +191,15 @@ def test_a_change_of_whatever_a_function_refers_to_is_noticed(names: Any, functi
     assert Reach(eval(function, names)).watch.is_unchanged()
 
 
+@pytest.mark.parametrize("names", ["module"], indirect=True)
+def test_the_first_value_in_a_cache_is_a_change(names: Any) -> None:
+    watch = Reach(names["uses_cached"]).watch
+    names["cached"](1)
+    assert not watch.is_unchanged()
+
+
 def test_what_is_used_without_a_change_stays_the_same(names: Any) -> None:
+    names["cached"](1)
     for name, function in list(names.items()):
         if name.startswith("uses_") and name not in ("uses_later", "uses_array", "uses_big"):
             snapshot = Reach(function).watch
@@ -296,13 +304,46 @@ def warnings_of(names: dict[str, Any], source: str, arguments: str = "()") -> li
         ("import pymw_test_program as me; return getattr(me, 'NUMBER', 0)", False),
         ("return globals()['NUMBER'], globals().get('LIST', 0), 'PAIR' in globals()", False),
         ("globals()[name] = 1; globals().update(a=1)", False),
-        ("return getattr(THING, name), eval(name)", False),
-        ("\n try: return eval(name)\n except NameError: pass", True),
+        ("return (name or 'LIST') in globals()", True),
+        ("return globals()[name if name else 'LIST']", True),
+        ("return globals().get(name or 'LIST', 0)", True),
+        ("return globals()[TEXT]", True),
+        ("import inspect, pymw_test_program as me; return inspect.getmembers(me)", True),
+        ("return eval(PARAMS[name])", True),
+        ("return eval(name or 'LIST')", True),
+        ("return eval(name.replace('^', '**'))", True),
+        ("return eval(name, globals())", True),
+        ("run = exec; helper(name, name); run(name)", True),
+        ("return getattr(THING, name), THING.eval(name), eval('LIST')", False),
+        ("return eval(name.replace('^', '**'), {'x': abs(1), **PARAMS}), exec(name, {}, {})", False),
     ],
 )
-def test_computed_names_of_variables_give_a_warning(names: Any, line: str, is_said: bool) -> None:
+def test_computed_names_reach_all_variables_or_give_a_warning(names: Any, line: str, is_said: bool) -> None:
     said = warnings_of(names, f"def task(name): {line}")
     assert ["that it computes" in one for one in said] == [True] * is_said
+    assert (("pymw_test_program", (), "ROWS") in Reach(names["task"], may_guess=True).used) == is_said
+    assert ("pymw_test_program", (), "ROWS") not in Reach(names["task"]).readings, "volunteers don't get it"
+
+
+@pytest.mark.parametrize("names", ["module"], indirect=True)
+@pytest.mark.parametrize(
+    ("source", "arguments", "words"),
+    [
+        ("cached(1)\ndef task(): return cached(1)", "()", "cached of cached"),
+        ("cached(1)\ndef task(function): pass", "(cached,)", "cached of cached"),
+        ("fast = functools.cache(helper); fast(1)\ndef task(): return fast", "()", "cached of helper"),
+        ("cached(1); cached.cache_clear()\ndef task(): return cached(1)", "()", None),
+        ("cached(1)\ndef task(): return helper(1)", "()", None),
+        ("OPTIONS.sizes = {id(THING): 1}\ndef task(): return OPTIONS.sizes[id(THING)]", "()", "calls id()"),
+        ("def task(seen): return id(THING) in seen", "({id(THING)},)", "calls id()"),
+        ("def task(sizes): return sizes['id']", "({id(THING): 1},)", None),
+        ("def task(sizes): return id(sizes)", "({8: 1},)", None),
+    ],
+)
+def test_cached_values_and_ids_as_keys_give_a_warning(
+    names: Any, source: str, arguments: str, words: str | None
+) -> None:
+    assert [str(words) in one for one in warnings_of(names, source, arguments)] == [True] * bool(words)
 
 
 @pytest.mark.parametrize("names", ["module"], indirect=True)

@@ -66,6 +66,7 @@ FILES = {
         def count():
             seen.append(0)
             return len(seen)
+        count.unit = "calls"
         @functools.cache
         def cached(): return count()
         class Plugin: pass
@@ -100,6 +101,13 @@ PROGRAMS = {
             assert [master.submit(f).result() for f in functions] == [1, 2, 2]
             sim.cached.cache_clear()
             assert [master.submit(f).result() for f in (sim.cached, sim.count)] == [1, 2]
+            for _ in range(2):
+                sim.seen = []
+                assert master.submit(sim.count).result() == 1
+        for change in "pass", "del sim.count.unit", "sim.count.step = 2", "del sim.count.step":
+            exec(change)
+            check(lambda: dict(vars(sim.count)))
+        check(lambda: sim.parser.parse_known_args()[0].dt)
     """,
     "variables and files": """
         import collections, contextvars, dataclasses, pathlib
@@ -138,15 +146,27 @@ PROGRAMS = {
             check(lambda given: (xml.dom.minidom.parseString("<a/>").toxml(), mean([1]), given is NONE), NONE)
         os.environ["PYMW_TEST"] = "2"
         check(os.getenv, "PYMW_TEST")
+        if is_local:
+            os.mkdir("second")
+            futures = []
+            for folder in "second", "..", "second":
+                os.chdir(folder)
+                futures += [(master.submit(os.getcwd), os.getcwd())]
+            assert all(future.result() == folder for future, folder in futures)
+            assert master.options(files=["../p.txt"]).submit(os.getcwd).result() != os.getcwd()
+            with pymw.Executor(1, initializer=os.chdir, initargs=[".."]) as pool:
+                assert pool.submit(os.getcwd).result() == os.path.dirname(os.getcwd())
     """,
     "changes that are undone": """
         from unittest import mock
-        import sim
+        import math, sim
+        with mock.patch("math.tau", 6), mock.patch.object(math, "e", 3):
+            check(lambda: (math.tau, math.e))
         class Particle:
             drag = 1
             def mass(self): return 1
         class Heavy(Particle): pass
-        def look(): return Heavy.drag, Heavy().mass(), sim.count.__name__
+        def look(): return Heavy.drag, Heavy().mass(), sim.count.__name__, math.tau
         check(look)
         for change in (sim, "count", len), (Heavy, "drag", 2), (Heavy, "mass", lambda self: 2):
             for _ in range(1 + is_local):  # a worker may still have the bundle
@@ -189,8 +209,17 @@ PROGRAMS = {
         db.execute("PRAGMA case_sensitive_like=ON")
         def ask(): return db.execute("select 'a' like 'A'").fetchone()
         assert "opens db again" in said(lambda: master.submit(ask).result())
-        assert "that it computes" in said(lambda: master.submit(lambda name: globals().get(name), "db"))
+        FORMULAS = {"line": "SLOPE * 2"}
+        def compute(name): return eval(FORMULAS[name])
+        if not is_local:
+            assert "that it computes" in said(lambda: master.submit(compute, "line"))
         warnings.simplefilter("error")
+        for SLOPE in range(2 * is_local):
+            check(compute, "line")
+            check(lambda name: getattr(sys.modules[__name__], name), "SLOPE")
+        if is_local:
+            error = master.submit(lambda text: eval(text), "master.wait()").exception()
+            assert "cannot be sent" in str(error)
         check(lambda: (globals()["is_local"], globals().get("is_local", 0), "is_local" in globals()))
         check(lambda: sys.modules[__name__].is_local)
         if is_local:
@@ -239,4 +268,4 @@ def test_a_run_repeats_a_task_exactly_if_its_value_may_differ(tmp_path: Path) ->
     assert not is_computed(1, "1", more='  # a comment\n    "A docstring."')
     assert is_computed(2, "1") and is_computed(2, "2") and is_computed(2, "2", "*.csv")
     write(tmp_path, {"program.py": "import json\njson.JSONEncoder.item_separator = '='" + IN_A_RUN})
-    assert "setting json.JSONEncoder.item_separator has changed" in run(tmp_path, str(log), "2").stderr
+    assert "json.JSONEncoder.item_separator, sys.argv has changed" in run(tmp_path, str(log), "2").stderr

@@ -63,6 +63,12 @@ SETTINGS = [
     ("calendar.setfirstweekday({n} % 7)", "calendar.firstweekday()"),
     ("csv.register_dialect('state', delimiter=';|,'[{n} % 3])", "csv.get_dialect('state').delimiter"),
     ("getattr(np, 'set_printoptions')(precision={n})", "repr(np.array([1 / 3]))"),
+    ("np.ma.masked_print_option.set_display('-' * {n})", "str(np.ma.masked_all(2))"),
+    (
+        "np.polynomial.set_default_printstyle(['ascii', 'unicode'][{n} % 2])",
+        "str(np.polynomial.Polynomial([1, 2, 3]))",
+    ),
+    ("sys.argv[2:] = ['{n}']", "sys.argv[2:]"),
 ]
 COMMON = """\
 import calendar, csv, decimal, functools, os, pickle, types
@@ -128,7 +134,7 @@ def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> Non
     reaches = REACHES if is_main else REACHES | OF_MODULES
     way, module = chance.choice([*reaches]), "" if is_main else chance.choice([*MODULES])
     prefix, name = module and f"{module}.", name.format(i=i)
-    setting, shown = chance.choice([*SETTINGS, *[("", "0")] * 6])
+    setting, shown = chance.choice([*SETTINGS, *[("", "0")] * 7])
     words = {"i": i, "m": module, "v": prefix + name, "read": read.format(v=prefix + name)}
     parameters, result, arguments = (text.format(**words) for text in reaches[way])
     texts[module] += define.format(i=i, x=make.format(n=1)), f"def read{i}(): return {read.format(v=name)}"

@@ -25,7 +25,7 @@ from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
 from pymw.programs.graph.call_arguments import Call
-from pymw.programs.graph.program import Program
+from pymw.programs.graph.program import Program, name_of
 from pymw.programs.graph.reach import Reach, Roots
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Audience
@@ -263,7 +263,7 @@ def pickled(
     """
     needed, audience = Modules(sends_installed), audience or Audience()
     named = frozenset([needed.add(module) for module in modules])
-    entry, as_text, known = _name(function), python != HERE, {} if known is None else known
+    entry, as_text, known = name_of(function), python != HERE, {} if known is None else known
     try:
         reach, packed = _reach(function, [roots, Roots(modules=named)], settings, audience, as_text, known)
         program = Program(reach, audience, known)
@@ -279,7 +279,7 @@ def pickled(
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_pickle(data)
     data = data if audience.is_private else older_workers.with_state(data)
-    matter = values.that_matter(settings)
+    matter = values.that_matter(packed.settings)
     return CodeBundle(
         **_packed(needed, data_files.read(files), entry, bundle.PICKLE, python, data),
         identity=(audience.is_stored and fingerprint.of_program(program, matter)) or b"",
@@ -298,8 +298,7 @@ def _reach(
 ) -> tuple[Reach, values.Packed]:
     """Return what a function reaches, and the modules that the settings of its libraries import."""
     reach = Reach(function, roots, as_text, audience.is_private, known)
-    classes = [one for one in reach.named.values() if isinstance(one, type)]
-    packed = values.Packed(settings, audience, as_text, classes)
+    packed = values.Packed(settings, audience, reach)
     libraries = {"builtins", *map(top_of, reach.libraries)}
     more = {one.module for name in libraries for one in packed.imports.get(name, ()) if is_own(one.module)}
     if more - reach.modules.keys():
@@ -335,7 +334,7 @@ def from_source(
     data = (_CODING + older_workers.adapted(source, versions)).encode()
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_source(data)
-    made = _packed(needed, data_files.read(files), _name(function), bundle.SOURCE, versions, data)
+    made = _packed(needed, data_files.read(files), name_of(function), bundle.SOURCE, versions, data)
     return CodeBundle(**made, identity=identity, asked=python)
 
 
@@ -359,7 +358,3 @@ def _versions(source: str, needed: Modules) -> str:
     from pymw.programs.bundles import oldest_python  # noqa: PLC0415  only needed for source, and imports much
 
     return oldest_python.versions(source, needed.shipped)
-
-
-def _name(function: Callable[..., Any]) -> str:
-    return str(getattr(function, "__name__", type(function).__name__))

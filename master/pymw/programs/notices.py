@@ -44,6 +44,13 @@ class Audience:
         """Whether bundles never reach strangers."""
         return self.is_local and not self.is_stored
 
+    def folder(self) -> str | None:
+        """Return the folder for their tasks, which is the program's current one; None for their own."""
+        try:
+            return os.getcwd() if self.is_local else None  # noqa: PTH109  called for each task
+        except OSError:  # it was removed
+            return None
+
     def say(self, message: str) -> None:
         """Warn, unless this was said before."""
         if message not in self._said and not self.is_program:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import pickle
-import sys
 import threading
 from collections import OrderedDict
 from collections.abc import Callable
@@ -18,18 +17,19 @@ from pymw_worker.bundle import KIND
 
 from pymw.errors import FunctionError
 from pymw.programs import code_bundle
-from pymw.programs.bundles import several_calls
+from pymw.programs.bundles import data_files, several_calls
 from pymw.programs.bundles.several_calls import SeveralCalls
-from pymw.programs.changes import watch
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file
 from pymw.programs.graph import call_arguments
 from pymw.programs.graph.call_arguments import are_atoms
+from pymw.programs.graph.program import name_of
 from pymw.programs.graph.reach import Reach, Roots
 from pymw.programs.graph.references import Pickler
 from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
+from pymw.programs.pickles import pickling
 from pymw.programs.settings import values
 from pymw.programs.settings.values import Settings
 from pymw.tasks.options import HERE, Options
@@ -49,7 +49,7 @@ class _Built(NamedTuple):
     Attributes:
         reach: The function's dependencies; None for a command.
         settings: The program's settings at that time.
-        files: The stamps of its data files.
+        files: The program's current folder, and the stamps of the data files.
         size: Its bytes before compression.
         wider: The same bundle with more modules, which some calls need.
     """
@@ -94,7 +94,7 @@ class UserFunction:
         shares_jobs: bool = False,
         audience: Audience | None = None,
     ) -> None:
-        self.function = function
+        self.function, self.name = function, name_of(function)
         self._called = function.function if isinstance(function, SeveralCalls) else function
         self.shares_jobs = shares_jobs
         self._options = options
@@ -105,11 +105,6 @@ class UserFunction:
         self._known: dict[Any, Any] | None = {} if once else None
         self._built: dict[Roots, _Built] = {}  # replaced as a whole: several threads may submit
         self._repeated: dict[tuple[int, ...], tuple[Any, PackedCall]] = {}
-
-    @property
-    def name(self) -> str:
-        """The function's name."""
-        return str(getattr(self.function, "__name__", type(self.function).__name__))
 
     @property
     def size(self) -> int:
@@ -210,7 +205,7 @@ class UserFunction:
         return built
 
     def _is_current(self, built: _Built) -> bool:
-        if built.files is not None and built.files != self._stamps():
+        if built.files != self._stamps():
             return False
         if built.reach is not None and not built.reach.watch.is_unchanged():
             return False
@@ -221,7 +216,7 @@ class UserFunction:
         paths = [path for _, path in self._options.files]
         if isinstance(self.function, Command) and (paths or not self._audience.is_local):
             paths += filter(is_file, self.function.named())
-        return watch.stamps(paths) if paths and not self._once else None
+        return self._audience.folder(), paths and not self._once and data_files.stamps(paths)
 
     def _build(self, roots: Roots, settings: Settings) -> tuple[CodeBundle, Reach | None]:
         options, files = self._options, dict(self._options.files)
@@ -254,9 +249,8 @@ class UserFunction:
 
 def _refuse_unusable(function: Callable[..., Any]) -> None:
     """Raise FunctionError for a function whose return value or object another process cannot have."""
-    owner = type(getattr(function, "__self__", None))
+    name, owner = name_of(function), type(getattr(function, "__self__", None))
     if owner.__module__ in _SHARED:
-        name = getattr(function, "__name__", "it")
         raise FunctionError(
             f"{name} belongs to a {owner.__name__}, which tasks cannot share with the program"
         )
@@ -266,7 +260,6 @@ def _refuse_unusable(function: Callable[..., Any]) -> None:
         kind, remedy = "a coroutine", "submit a function that runs it by asyncio.run"
     else:
         return
-    name = getattr(function, "__name__", type(function).__name__)
     raise FunctionError(f"{name} returns {kind}, which cannot be sent back: {remedy}")
 
 
@@ -298,7 +291,8 @@ class UserFunctions:
         if work is None:
             with self._lock:
                 work = UserFunction(function, options, self._once, self._shares_jobs, self.audience)
-                if not (self._once or _is_named(function)):
+                home = getattr(function, "__module__", None) or "builtins"
+                if not (self._once or pickling.has(home, work.name, function)):
                     self._passing[key] = work
                     return work
                 self._functions[key] = work
@@ -311,9 +305,3 @@ class UserFunctions:
         """Forget all functions. Unfinished tasks keep what they need."""
         with self._lock:
             self._functions.clear()
-
-
-def _is_named(function: Callable[..., Any]) -> bool:
-    """Return whether the function's module has it under its own name, and so keeps it alive anyway."""
-    names = vars(sys.modules.get(getattr(function, "__module__", None) or "builtins", sys))
-    return names.get(getattr(function, "__name__", "")) is function

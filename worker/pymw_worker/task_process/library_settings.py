@@ -691,6 +691,7 @@ _PEEKS.update(context=_read_decimal, locale=_peek_locale, logging=_peek_logging,
 _PEEKS.update(variables=_peek_variables, additions=getattr)
 
 ENVIRONMENT = ("os", "environ", "variables")  # only the master knows which of them to send
+ARGV = ("sys", "argv", "contents")  # the same: only for functions that read it
 _WARNINGS = ("warnings", "filters", "warnings")
 _TRAPS = ["DivisionByZero", "InvalidOperation", "Overflow"]
 # The settings that are read whenever their library is loaded, and their defaults.
@@ -703,6 +704,7 @@ TABLE = [
     (("logging", "Logger", "logging"), [0, {}]),
     (("mimetypes", "", "types"), {}),
     (("socket", "setdefaulttimeout", "setter"), None),
+    (ARGV, None),
     (("sys", "set_int_max_str_digits", "setter"), 4300),
     (("sys", "setrecursionlimit", "setter"), 1000),
     (_WARNINGS, None),
@@ -715,6 +717,9 @@ TABLE = [
     (("numpy", "", "print"), {}),
     (("numpy", "seterr", "setter"), dict(divide="warn", over="warn", under="ignore", invalid="warn")),
     (("numpy", "seterrcall", "setter"), None),
+    (("numpy.ma.core", "masked_print_option", "_display", "attribute"), "--"),
+    (("numpy.ma.core", "masked_print_option", "_enabled", "attribute"), True),
+    (("numpy.polynomial._polybase", "ABCPolyBase", "_use_unicode", "attribute"), True),
     (("pandas", "", "pandas"), {}),
     (("scipy.special", "", "special"), {}),
     (("sklearn", "", "sklearn"), {}),

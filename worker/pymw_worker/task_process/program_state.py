@@ -57,9 +57,11 @@ class State(object):
             may read them.
         is_anew: Whether the group with the function is loaded for each call.
         settings: The argument of library_settings.Settings.
+        folder: The program's current folder, for workers on its computer.
     """
 
-    def __init__(self, names, homes, named, modules, imports, groups, is_anew, settings):
+    def __init__(self, names, homes, named, modules, imports, groups, is_anew, settings, folder=None):
+        self.folder = folder
         self.__name__, self.__module__ = names
         self.homes = dict([(home, homes[home].__globals__) for home in homes])
         self.named = named
@@ -132,7 +134,7 @@ class State(object):
                 imported.token = None
         for module in found.values():
             if _modules[module].token != self._token:
-                _modules[module].reset(module, self._token)
+                _modules[module].reset(self._token)
         return dict([(name, _modules[module]) for name, module in found.items()])
 
     def _marks(self, variables, imported):
@@ -203,7 +205,7 @@ class State(object):
 
 
 class _Imported(object):
-    """What one of the program's modules and its classes had after its import.
+    """What one of the program's modules, its classes and functions had after its import.
 
     token: of the state that it has now. held: by variable, the mark of the group that has assigned it.
     """
@@ -211,14 +213,20 @@ class _Imported(object):
     def __init__(self, module):
         self.token = None
         self.held = {}
-        self._names = dict(vars(module))
-        classes = [one for one in self._names.values() if issubclass(type(one), type)]
-        self._classes = [(one, dict(vars(one))) for one in classes if one.__module__ == module.__name__]
+        self._owners = [(vars(module), dict(vars(module)))]
+        seen = set()
+        for _, names in self._owners:  # the list grows meanwhile
+            for one in names.values():
+                is_class = issubclass(type(one), type)
+                is_definition = is_class or type(one) is types.FunctionType
+                if is_definition and one.__module__ == module.__name__ and id(one) not in seen:
+                    seen.add(id(one))
+                    self._owners.append((one if is_class else vars(one), dict(vars(one))))
 
-    def reset(self, module, token):
+    def reset(self, token):
         """Undo what other states and their tasks have assigned."""
         self.token, self.held = token, {}
-        for owner, first in [(vars(module), self._names)] + self._classes:
+        for owner, first in self._owners:
             now = dict(isinstance(owner, type) and vars(owner) or owner)
             for name in set(now) | set(first):
                 value = first.get(name, Deleted)

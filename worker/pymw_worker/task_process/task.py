@@ -58,6 +58,7 @@ def _run(bundle_path, arguments_path, slot, preloaded, card):
             from pymw_worker.task_process import graphics
 
             graphics.take(card, slot)
+        del sys.argv[1:]  # the program's modules may parse it when they are imported
         called, args, kwargs = function.load(bundle_path, arguments_path, folder, preloaded)
         agreement = arguments.agreement(arguments_path)
         patterns, most = arguments.outputs(arguments_path)

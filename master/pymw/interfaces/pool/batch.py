@@ -19,7 +19,7 @@ from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.output_files import Wanted
 from pymw.interfaces.pool.shared import IDLE, SharedState
 from pymw.interfaces.pool.streams import Streams
-from pymw.interfaces.pool.surroundings import Surroundings
+from pymw.interfaces.pool.surroundings import Surroundings, current_folder
 
 # The meanings of the first byte of a message to the master.
 FACTS, REPORTS, DONE, MISSING = b"f", b"r", b"d", b"m"
@@ -53,6 +53,7 @@ class Runner:
         self._scratch: str | None = None  # a folder for files that functions bring with them
         self._is_copy = False
         self._is_known = False
+        code.follows_folder[:] = [True]
 
     def initialize(
         self,
@@ -70,8 +71,11 @@ class Runner:
             with first.place():
                 args, kwargs = (initargs, {}) if call is None else first.arguments(call)
                 first.put_settings()
+                folder = current_folder()
                 with variables.preparing(first.owners):
                     library_settings.keep_changes(partial(first.function, *args, **kwargs))
+                if current_folder() != folder:
+                    code.follows_folder.clear()
         except BaseException as error:
             # Like the standard library's executors.
             logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=True)

@@ -12,7 +12,7 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from types import FunctionType
@@ -44,6 +44,8 @@ _garbage = [0]  # bytes of bundles that were dropped since the last garbage coll
 _entered: list[Loader] = []  # the loader of the function whose program is in place
 _replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
 _scratch: list[TemporaryFolder] = []
+# Has an entry if tasks get the program's current folder: no other library or initializer has chosen one.
+follows_folder: list[bool] = []
 
 __all__ = ["Code", "Missing", "Unloadable", "leave", "load", "load_names"]
 
@@ -101,6 +103,10 @@ class Code:
     def __enter__(self) -> None:
         if sys.modules["__main__"] is not self._main:
             self._enter()
+        folder = follows_folder and getattr(self._loader.state, "folder", None)
+        if folder:  # Surroundings changes it back after the task
+            with suppress(OSError):  # it was removed
+                os.chdir(folder)
 
     def __exit__(self, *error: object) -> None:
         self._call = b""

@@ -35,7 +35,7 @@ class Surroundings:
 
     def note(self) -> None:
         """Save the current state of the process for the next tasks."""
-        self._folder = _folder()
+        self._folder = current_folder()
         self._umask = os.umask(0o22)
         os.umask(self._umask)
         self._path = list(sys.path)
@@ -70,7 +70,7 @@ class Surroundings:
             self._restore()
 
     def _restore(self) -> None:
-        if _folder() != self._folder and self._folder is not None:
+        if current_folder() != self._folder and self._folder is not None:
             with suppress(OSError):  # it was removed
                 os.chdir(self._folder)
         os.umask(self._umask)
@@ -105,7 +105,7 @@ class Surroundings:
         self._touched.clear()
 
 
-def _folder() -> str | None:
+def current_folder() -> str | None:
     """Return the current folder, None if it was removed."""
     try:
         return os.getcwd()  # noqa: PTH109  called for each task

@@ -6,6 +6,7 @@ import functools
 import hashlib
 import os
 import stat
+import time
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from os import PathLike
@@ -23,7 +24,7 @@ LARGE = 100_000_000
 PATHS = "paths"  # a fact of bundles that stay on this computer: the paths of the large files, in order
 
 _CACHE = "__pycache__"
-_QUICK = 1 << 20  # bytes that are hashed in a few milliseconds
+_TICK, _COARSE_TICK = 50_000_000, 2_000_000_000  # nanoseconds between the times that file systems can note
 
 
 @dataclass(frozen=True)
@@ -88,16 +89,34 @@ def all_files(named: Mapping[str, str | PathLike[str]]) -> Iterator[tuple[str, P
                 yield f"{name}/{file.relative_to(path).as_posix()}", file
 
 
+def stamps(paths: Iterable[str | os.PathLike[str]]) -> object:
+    """Return what differs after a change of these files, or of those in these folders.
+
+    A file that was written just now may be written again without getting another time. Its stamp equals none.
+    """
+    found = []
+    now = time.time_ns()
+    for given in paths:
+        inside = (Path(folder, name) for folder, _, names in os.walk(given) for name in names)
+        for path in sorted(inside) if os.path.isdir(given) else [given]:  # noqa: PTH112  for each task
+            try:
+                status = os.stat(path)  # noqa: PTH116
+            except OSError:
+                return object()
+            tick = _TICK if status.st_ctime_ns % 1_000_000_000 else _COARSE_TICK
+            if abs(now - max(status.st_mtime_ns, status.st_ctime_ns)) < tick:
+                return object()
+            found.append((path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
+    return tuple(found)
+
+
 def sha256(path: Path) -> str:
-    """Return the SHA-256 of a file; a large one is read only once, unless it changes. Raises OSError."""
-    status = path.stat()
-    if status.st_size < _QUICK:  # two writes within a tick of the clock leave the same times
-        return hashlib.sha256(path.read_bytes()).hexdigest()
-    return _sha256(path, status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino)
+    """Return the SHA-256 of a file, which is read only once unless it may have changed. Raises OSError."""
+    return _sha256(path, stamps([path]))
 
 
 @functools.lru_cache(maxsize=1000)
-def _sha256(path: Path, *state: int) -> str:
+def _sha256(path: Path, stamp: object) -> str:
     digest = hashlib.sha256()
     with path.open("rb") as file:
         while piece := file.read(1 << 20):

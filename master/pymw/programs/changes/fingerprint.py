@@ -72,9 +72,8 @@ _TUPLE, _SET, _FROZENSET, _CODE = range(4)
 def of_value(value: Any) -> bytes:
     """Return the key of a value that is sent by cloudpickle. Raises whatever the value's own code raises."""
     # The first is how earlier releases made keys; the second takes what they could not.
-    for make in (_AsReleased, _Hashing):
-        with suppress(Exception):
-            return _hashed(value, make)
+    if key := _key_or_none(value, _AsReleased) or _key_or_none(value, _Hashing):
+        return key
     # A set that contains itself: the pickle is a key, though not a lasting one.
     _warn_of_key("an argument")
     return hashlib.sha256(b"pickle" + pickling.dumps(value)[0]).digest()
@@ -87,21 +86,18 @@ def as_released(value: Any) -> bytes:
 
 def of_variables(program: Program) -> dict[str, str]:
     """Return short keys of the variables of imported modules that count for a function's key, by name."""
-    found, reach = {}, program.reach
-    for variable, value in program.sent.items():
-        if variable in reach.used and variable[0] in reach.modules:
-            with suppress(Exception):
-                found[describe(variable)] = _hashed(value, partial(_OfProgram, reach=reach))[:8].hex()
-    return found
+    reach = program.reach
+    used = [one for one in program.sent.items() if one[0] in reach.used and one[0][0] in reach.modules]
+    return _short_keys(used, describe, partial(_OfProgram, reach=reach))
 
 
 def of_settings(settings: Any) -> dict[str, str]:
     """Return short keys of settings, by name."""
-    found = {}
-    for place, value in settings:
-        with suppress(Exception):
-            found[statements.describe(place)] = _hashed(value, _Hashing)[:8].hex()
-    return found
+    return _short_keys(settings, statements.describe, _Hashing)
+
+
+def _short_keys(pairs: Any, name_of: Callable[[Any], str], make: Any) -> dict[str, str]:
+    return {name_of(one): key[:8].hex() for one, value in pairs if (key := _key_or_none(value, make))}
 
 
 def of_program(program: Program, settings: Any, by_source: bool = False) -> bytes | None:
@@ -121,16 +117,18 @@ def of_program(program: Program, settings: Any, by_source: bool = False) -> byte
     except Exception:
         if by_source:
             return None
-        names = ", ".join(describe(variable) for variable, value in variables if not _has_key(value, make))
+        names = ", ".join(
+            describe(variable) for variable, value in variables if not _key_or_none(value, make)
+        )
         _warn_of_key(names or "a setting")
         parts = os.urandom(32), b""
     return of_parts(parts)
 
 
-def _has_key(value: Any, make: Any) -> bool:
+def _key_or_none(value: Any, make: Any) -> bytes | None:
     with suppress(Exception):
-        return bool(_hashed(value, make))
-    return False
+        return _hashed(value, make)
+    return None
 
 
 def _warn_of_key(name: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import re
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
@@ -26,17 +26,7 @@ from typing import Any
 
 ATOMS = frozenset([type(None), bool, int, float, str, bytes])
 _SIMPLE = ATOMS | {
-    *(
-        complex,
-        range,
-        type(...),
-        type(NotImplemented),
-        object,
-        CodeType,
-        Decimal,
-        Fraction,
-        re.Pattern,
-    ),
+    *(complex, range, type(...), type(NotImplemented), object, CodeType, Decimal, Fraction, re.Pattern),
     *(date, datetime, time, timedelta, timezone),
     *(PosixPath, PurePosixPath, PureWindowsPath, WindowsPath),
     *(ClassMethodDescriptorType, GetSetDescriptorType, MemberDescriptorType),
@@ -74,7 +64,7 @@ def parts(value: Any) -> Iterable[Any] | None:
     return () if _is_of_numpy(kind) else None
 
 
-def walk(value: Any) -> Iterator[tuple[Any, bool]]:
+def walk(value: Any, parts: Callable[[Any], Iterable[Any] | None] = parts) -> Iterator[tuple[Any, bool]]:
     """Yield a value and its `parts` at any depth, each with whether it is immutable itself.
 
     Each comes once: tuples that share their parts would otherwise take exponential time.

@@ -15,9 +15,8 @@ from typing import Any
 _MODULES = "modules"  # stands for all variables of imported modules: a cache in one may depend on another
 _PROGRAM = os.urandom(8)  # a run's bundles come from several programs
 _numbers = itertools.count(1)
-_digests: dict[Any, bytes] = {}  # by variable
+_states: dict[Any, Any] = {}  # by variable
 _versions: dict[Any, int] = {}  # by variable, of those that have changed
-_last = [0]
 
 
 class Versions:
@@ -28,33 +27,30 @@ class Versions:
         of_others: Differs for each state of the other variables.
     """
 
-    def __init__(self, pickles: dict[Any, bytes], modules: Container[str], is_counted: bool) -> None:
-        """Note the variables' pickles.
+    def __init__(
+        self, pickles: dict[Any, bytes], ids: dict[Any, int], modules: Container[str], is_counted: bool
+    ) -> None:
+        """Note the variables' pickles, and the ids of their mutable values.
 
         Versions are counted only for workers that run several tasks. For volunteers, equal contents must give
         equal bundles, which they then download once.
         """
-        self._keys: list[Any] = []
-        self.of_modules: Any = None
+        self._keys: dict[Any, None] = {}
+        self.of_modules: Any
         if is_counted:
             for variable, data in pickles.items():
-                key, digest = _MODULES if variable[0] in modules else variable, hashlib.sha256(data).digest()
-                if _digests.setdefault(variable, digest) != digest:
-                    _digests[variable] = digest
-                    _versions[key] = _last[0] = next(_numbers)
-                self._keys.append(key)
-            self._keys = list(dict.fromkeys(self._keys))
+                key = _MODULES if variable[0] in modules else variable
+                state = hashlib.sha256(data).digest(), ids.get(variable)
+                if _states.setdefault(variable, state) != state:
+                    _states[variable] = state
+                    _versions[key] = next(_numbers)
+                self._keys[key] = None
             self.of_modules = _PROGRAM, _versions.get(_MODULES) if _MODULES in self._keys else None
         else:
             of_modules = (repr(one).encode() + data for one, data in pickles.items() if one[0] in modules)
             self.of_modules = hashlib.sha256(b"".join(of_modules)).digest()
         self.of_others = [_versions.get(key) for key in self._keys]
-        self._last = _last[0]
 
     def are_last(self) -> bool:
         """Return whether the program has not sent other values since."""
-        if self._last != (last := _last[0]):
-            if [_versions.get(key) for key in self._keys] != self.of_others:
-                return False
-            self._last = last
-        return True
+        return [*map(_versions.get, self._keys)] == self.of_others

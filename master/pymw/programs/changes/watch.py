@@ -1,13 +1,10 @@
-"""Tells whether variables, functions and files have changed since they were read."""
+"""Tells whether variables and functions have changed since they were read."""
 
 from __future__ import annotations
 
-import os
-import time
 from collections.abc import Callable, Iterable, Mapping
 from itertools import chain, starmap
 from operator import attrgetter, is_
-from pathlib import Path
 from types import FunctionType
 from typing import Any
 
@@ -18,7 +15,6 @@ from pymw.programs.pickles.synchronizers import contents
 
 _SHAPE = attrgetter("__code__", "__defaults__", "__kwdefaults__", "__dict__")
 _UNDEFINED = object()
-_TICK, _COARSE_TICK = 50_000_000, 2_000_000_000  # nanoseconds between the times that file systems can note
 
 
 class Watch:
@@ -55,23 +51,17 @@ class Watch:
 
     def value(self, value: Any) -> bool:
         """Watch the contents of an object; return whether they can change in place."""
-        seen, remaining = set(), [value]
-        while remaining:
-            obj = remaining.pop()
-            if type(obj) in immutable.ATOMS or id(obj) in seen or references.is_reference(obj):
-                continue
-            seen.add(id(obj))
-            parts = immutable.parts(obj)
-            if parts is None:
-                parts = self._parts_of(obj) if type(obj) is FunctionType else None
-                if parts is None:
-                    self._mutable.append(value)
-                    return True
-            remaining += parts
-        return False
+        can_change = not all(is_fixed for _, is_fixed in immutable.walk(value, self._parts_of))
+        self._mutable += [value] * can_change
+        return can_change
 
-    def _parts_of(self, function: FunctionType) -> list[Any] | None:
-        """Return the parts of a function that has no name; None if calls can change it."""
+    def _parts_of(self, obj: Any) -> Iterable[Any] | None:
+        """Return the parts of an object; None if calls can change it."""
+        if type(obj) in immutable.ATOMS or references.is_reference(obj):
+            return ()
+        return self._of_function(obj) if type(obj) is FunctionType else immutable.parts(obj)
+
+    def _of_function(self, function: FunctionType) -> list[Any] | None:
         names = names_of(function.__code__)
         if names.outer or vars(function).keys() - {"__wrapped__"}:
             return None
@@ -116,24 +106,3 @@ class Watch:
         digest = file.of(self._mutable, pickler := references.Pickler(file))
         # Another function of the same name has the same pickle.
         return digest and digest + repr([*pickler.named]).encode()
-
-
-def stamps(paths: Iterable[str | os.PathLike[str]]) -> object:
-    """Return what differs after a change of these files, or of those in these folders.
-
-    A file that was written just now may be written again without getting another time. Its stamp equals none.
-    """
-    found: list[Any] = []
-    now = time.time_ns()
-    for given in paths:
-        inside = (Path(folder, name) for folder, _, names in os.walk(given) for name in names)
-        for path in sorted(inside) if os.path.isdir(given) else [given]:  # noqa: PTH112  for each task
-            try:
-                status = os.stat(path)  # noqa: PTH116
-            except OSError:
-                return object()
-            tick = _TICK if status.st_ctime_ns % 1_000_000_000 else _COARSE_TICK
-            if abs(now - max(status.st_mtime_ns, status.st_ctime_ns)) < tick:
-                return object()
-            found.append((path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
-    return found

@@ -6,30 +6,32 @@ import dis
 import re
 from collections.abc import Iterator
 from functools import lru_cache
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from types import CodeType
 from typing import NamedTuple
 
 _READS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS", "DELETE_GLOBAL")
+_SILENT = ("PUSH_NULL", "PRECALL", "EXTENDED_ARG")
 _ATTRIBUTE = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
 # Functions that find variables by their names in a text: Python's own, and those of numexpr, duckdb, patsy.
 _EVALUATES = frozenset(("eval", "exec", "timeit"))
 _READS_NAMES = frozenset(("evaluate", "sql", "dmatrix", "dmatrices"))
 NAME = re.compile(r"\b[^\W\d]\w*")
 _MARKED_NAME = re.compile(r"@([^\W\d]\w*)")  # as in table.query("a > @limit")
-# Both patterns are searched in the instructions, written as words by _word. This one has the uses of
+# Both patterns are searched in the instructions, written as words by _words. This one has the uses of
 # globals(), getattr and the like that miss nothing: the name is in the code, or they only write.
-# The number of a call's arguments shows that the text is the whole name, and not the start of an expression.
-_CONSTANT = "(TEXT|LOAD_CONST|LOAD_SMALL_INT)"
+# The number of a call's arguments shows that the text (') is the whole name. It matches only instructions
+# that follow each other, without a JOIN of branches: everything else counts as a computed name.
+_CONSTANT = "('|LOAD_CONST|LOAD_SMALL_INT)"
 _HARMLESS = re.compile(
-    rf"globals CALL0 (TEXT \[\]|get TEXT (CALL1|{_CONSTANT} CALL2)|\S+ STORE_SUBSCR|update)"
-    rf"|TEXT globals CALL0 CONTAINS_OP|(get|has)attr \S+ TEXT (CALL2|{_CONSTANT} CALL3)\b"
-    r"|(import_module|__import__) TEXT CALL1\b|modules CALL"
+    rf"globals CALL0 (' \[\]|get ' (CALL1|{_CONSTANT} CALL2)|\S+ STORE_SUBSCR|update)"
+    rf"|' globals CALL0 CONTAINS_OP|(get|has)attr \S+ ' (CALL2|{_CONSTANT} CALL3)\b"
+    r"|(import_module|__import__|EVAL) ' CALL1\b|modules CALL"
 )
 _WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL\d* POP_TOP")  # as in a[0] = 1, a += 1, a.sort()
 # The means by which code finds variables, attributes and modules by their names.
-OF_GLOBALS = frozenset(("globals", "__globals__", "f_globals"))
-OF_OBJECTS = frozenset(("getattr", "hasattr", "vars", "__dict__"))
+OF_GLOBALS = frozenset(("globals", "__globals__", "f_globals", "EVAL"))
+OF_OBJECTS = frozenset(("getattr", "hasattr", "vars", "__dict__", "dir", "getmembers", "attrgetter"))
 OF_MODULES = frozenset(("import_module", "__import__", "modules"))
 
 
@@ -69,7 +71,7 @@ def names_of(code: CodeType) -> Names:
     read = named(*_READS)
     texts = [step.argval for step in steps if step.opcode in dis.hasconst and isinstance(step.argval, str)]
     maybe = read.union(_names_in(texts, read, code.co_names))
-    words = " ".join(filter(None, map(_word, steps)))
+    words = " ".join(_words(code))
     found = [
         read - named("STORE_NAME"),
         maybe,
@@ -82,7 +84,7 @@ def names_of(code: CodeType) -> Names:
         named("STORE_ATTR"),
         named("STORE_DEREF", "DELETE_DEREF"),
         maybe.union(code.co_names, filter(str.isidentifier, texts)),
-        _lookups(words, read),
+        {*_HARMLESS.sub("", words).split()} & (OF_GLOBALS | OF_OBJECTS | OF_MODULES),
         {*_WRITES.findall(words), *("out" for one in code.co_consts if type(one) is tuple and "out" in one)},
     ]
     for constant in code.co_consts:
@@ -93,11 +95,24 @@ def names_of(code: CodeType) -> Names:
     return Names(*map(frozenset, found))
 
 
-def _lookups(words: str, read: set[str]) -> set[str]:
-    found = {*_HARMLESS.sub("", words).split()} & (OF_GLOBALS | OF_OBJECTS | OF_MODULES)
-    # A name that eval misses raises NameError, which is loud enough unless the code catches it.
-    is_hidden = "POP_EXCEPT" in words and read & _EVALUATES and re.search(r"(eval|exec) (?!TEXT CALL)", words)
-    return found | {"globals"} if is_hidden else found
+def _words(code: CodeType) -> Iterator[str]:
+    steps = list(dis.get_instructions(code))
+    for number, step in enumerate(steps):
+        yield from ["JOIN"] * step.is_jump_target
+        if step.opname in _READS and step.argval in ("eval", "exec") and not _has_namespace(steps[number:]):
+            yield "EVAL"
+        elif word := _word(step):
+            yield word
+
+
+def _has_namespace(steps: list[dis.Instruction]) -> bool:
+    """Return whether it is certain that the function which the first step loads gets a second argument."""
+    depth = 0  # of the stack: the function's own call leaves only its value
+    for step in takewhile(lambda one: one.opcode not in dis.hasjrel + dis.hasjabs, steps):
+        depth += dis.stack_effect(step.opcode, step.arg)
+        if depth < 1 or (depth == 1 and step.opname.startswith("CALL")):
+            return depth == 1 and _word(step) in ("CALL2", "CALL3")
+    return False
 
 
 def _word(step: dis.Instruction) -> str:
@@ -108,10 +123,10 @@ def _word(step: dis.Instruction) -> str:
     if name in ("BINARY_SUBSCR", "BINARY_OP"):
         return "[]" if step.argrepr in ("", "[]") else "INPLACE" if step.argrepr.endswith("=") else name
     if step.opcode in dis.hasconst and isinstance(step.argval, str):
-        return "TEXT"
+        return "'"
     if name in ("CALL", "CALL_FUNCTION", "CALL_METHOD"):
         return f"CALL{step.arg}"
-    return "" if name in ("PUSH_NULL", "PRECALL") else "CALL" if name.startswith("CALL") else name
+    return "" if name in _SILENT else "CALL" if name.startswith("CALL") else name
 
 
 def _names_in(texts: list[str], used: set[str], attributes: tuple[str, ...]) -> Iterator[str]:

@@ -26,9 +26,9 @@ from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Audience
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
-from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.source_imports import Import
-from pymw.programs.pickles import cloudpickle_layout, pickling
+from pymw.programs.pickles import cloudpickle_layout, pickling, rebuilding
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import handles
 
@@ -86,12 +86,15 @@ class Program:
         self.imports += [Import(name, (), top_of(name) in certain) for name in reach.imports]
         contents = {one: reading.data for one, reading in reach.readings.items() if one not in reach.fixed}
         del contents[CALLED]
-        self.versions = versions.Versions(contents | reach.listings, reach.modules, audience.is_local)
-        for home in sorted(reach.computed):
+        # `sim.history = []` is another state, even if the program's last list was empty as well.
+        ids = {one: id(value) for one, value in self.sent.items() if references.has_identity(value, False)}
+        self.versions = versions.Versions(contents | reach.listings, ids, reach.modules, audience.is_local)
+        for home in sorted(reach.computed - reach.guessed):
             audience.say(
-                f"the function looks up names of {home} that it computes, but tasks have only the variables "
-                "that its code names: put them into a dictionary, or pass them as arguments"
+                f"the function may look up names of {home} that it computes, by eval, globals() or the like, "
+                "but these tasks have only the variables that its code names: keep the others in a dictionary"
             )
+        self._say_of_objects(reach.objects())
         used = [one for one in readings.items() if one[0] in reach.used and _has_arrays(one[1].pickler)]
         self._arrays = arrays_in((_name(one), reading.value) for one, reading in used if reach.may_write)
         self._say_of_views(self._arrays.values())
@@ -137,6 +140,21 @@ class Program:
                 "copy and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
             )
 
+    def _say_of_objects(self, objects: Iterable[Any]) -> None:
+        """Warn of objects whose copies behave differently."""
+        for obj in objects:
+            if type(obj) is rebuilding.CACHED and is_own(obj.__module__) and obj.cache_info().currsize:
+                name = getattr(obj, "__qualname__", "a function")
+                self._audience.say(
+                    f"tasks compute again what the program has cached of {name}, and get other values if "
+                    "these or their inputs have changed since: call its cache_clear() before you submit"
+                )
+            elif "id" in self.reach.read and issubclass(type(obj), dict | set) and any(map(_is_id, obj)):
+                self._audience.say(
+                    f"the function calls id(), and has a {type(obj).__name__} whose keys look like ids. In a "
+                    "task, objects have other ids: use the objects themselves as keys, or their names"
+                )
+
     def _say_of_views(self, groups: Iterable[list[tuple[str, Any]]]) -> None:
         """Warn if arrays overlap. Sending views as views would mean sending all of the array behind each."""
         for names in filter(None, (overlapping(arrays) for arrays in groups if len(arrays) > 1)):
@@ -161,7 +179,7 @@ class Program:
     def dumps(self, function: Any, settings: list[tuple[str, bytes]]) -> tuple[bytes, tuple[Any, ...]]:
         """Return the pickle of the function with its settings, and the stored data that it refers to."""
         reach, pickler = self.reach, Definitions(None, self.reach, self.reach.as_text)
-        names = getattr(function, "__name__", type(function).__name__), getattr(function, "__module__", None)
+        names = name_of(function), getattr(function, "__module__", None)
         groups = [
             (
                 one.variables,
@@ -172,11 +190,11 @@ class Program:
             for one in self._groups
         ]
         # The worker takes the first globals of that name for its own __main__.
-        homes = {home: _Home(home) for home in sorted(reach.homes, key="__main__".__ne__)}
+        homes = {home: pickler.function_in(home) for home in sorted(reach.homes, key="__main__".__ne__)}
         modules = sorted(reach.modules), self.versions.of_modules, self.versions.of_others
         imports = reach.imports, sorted(reach.views)
         arguments = names, homes, reach.named, modules, imports, groups, reach.is_anew, settings
-        data = pickler.dumps(PickledCall(program_state.State, *arguments))
+        data = pickler.dumps(PickledCall(program_state.State, *arguments, self._audience.folder()))
         self.imports += [*(Import(name, (), False) for name in pickler.met.modules), *pickler.met.imports()]
         self.packages |= pickler.met.packages()
         return data, (*pickler.met.stored, *(one for group in self._groups for one in group.stored))
@@ -193,6 +211,8 @@ class Program:
         if self.reach.may_write and _has_arrays(pickler):
             given_arrays = arrays_in([("the arguments", call)]).items()
             self._say_of_views(arrays + self._arrays.get(owner, []) for owner, arrays in given_arrays)
+        if "id" in self.reach.read:
+            self._say_of_objects(obj for _, obj in pickler.memo.copy().values())
         shared = self._group_of.keys() & pickler.memo.copy().keys() if self._group_of else set()
         groups = {id(group): group for group in map(self._group_of.__getitem__, shared)}.values()
         if not groups:
@@ -216,11 +236,9 @@ class Program:
         return mapped_data.pickled(data, carrier.met.stored)
 
 
-class _Home:
-    """Unpickled as a function that has the globals of a module."""
-
-    def __init__(self, name: str) -> None:
-        self.name = name
+def name_of(function: Any) -> str:
+    """Return the name of any callable."""
+    return str(getattr(function, "__name__", type(function).__name__))
 
 
 class Definitions(Pickler):
@@ -231,11 +249,10 @@ class Definitions(Pickler):
         self._reach = reach
         self._namespaces: dict[str, dict[str, Any]] = {}
 
-    def reducer_override(self, obj: Any) -> Any:
-        if type(obj) is _Home:
-            make, names = self.namespace(obj.name)
-            return make, (PickledCall(compile, "", "", "exec"), names, None, None, None)
-        return super().reducer_override(obj)
+    def function_in(self, home: str) -> PickledCall:
+        """Return what is unpickled as a function that has the globals of a module."""
+        make, names = self.namespace(home)
+        return PickledCall(make, PickledCall(compile, "", "", "exec"), names, None, None, None)
 
     def reference(self, obj: Any) -> Any:
         return None if is_by_value(obj.__module__) else super().reference(obj)
@@ -326,6 +343,10 @@ def _explained(variable: Variable, reading: Reading) -> BaseException:
         name = _name(variable)
         reason += f"; this is the variable {name}: make it in the function, or pass plain values"
     return FunctionError(reason)
+
+
+def _is_id(key: Any) -> bool:
+    return type(key) is int and key > 1 << 22 and key % 8 == 0  # an aligned address
 
 
 def _has_arrays(pickler: Pickler) -> bool:

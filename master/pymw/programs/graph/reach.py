@@ -1,7 +1,7 @@
 """Finds the variables that a call can reach, and pickles each of them.
 
-Of __main__ and other modules that are sent by value, these are the variables that reached code names. Of the
-program's other modules they are all variables, however code may get at them.
+Of __main__ and other modules that are sent by value, these are the variables that reached code names, or all
+if it computes names. Of the program's other modules they are all variables, however code may get at them.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from functools import partial
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
+from pymw_worker.task_process import absent
 from pymw_worker.task_process.program_state import CALLED, Deleted
 
 from pymw.programs.changes.watch import Watch
@@ -28,6 +29,7 @@ from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import imports_of
 from pymw.programs.pickles import for_other_python, own_annotations, rebuilding
+from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.synchronizers import contents
 from pymw.programs.settings import handles
 
@@ -88,12 +90,16 @@ class Roots(NamedTuple):
         return Roots((*named.values(),), (*codes,), modules, objects)
 
 
-def read(value: Any, as_text: bool) -> Reading:
-    """Pickle a variable's value."""
+def read(value: Any, as_text: bool, is_guess: bool = False) -> Reading:
+    """Pickle a variable's value. With `is_guess`, one that cannot be sent raises an error when it is used."""
     pickler = Pickler(as_text=as_text)
+    pickler.refuses_pymw = is_guess
     try:
         data = pickler.dumps([value])
     except (Exception, SystemExit) as error:
+        if is_guess:
+            why = RuntimeError(f"it is in a variable of the program that cannot be sent: {error}")
+            return read(PickledCall(absent.stand_in, f"a {type(value).__name__}", why), as_text)
         if handles.find(one for one in pickler.met.functions if references.home_of(one) is None):
             return read(value, as_text)
         return Reading(value, b"", pickler, {}, error.with_traceback(None))
@@ -115,8 +121,9 @@ class Reach:
         listings: For each module and class, the names that it has, and which of them are variables.
         homes: The modules that are sent by value. views: those that code imports.
         modules: The program's other modules. libraries: all others. imports: those used as attributes.
-        names: All names in the code that it can run. stored: those that this code assigns.
+        names: All names in the code that it can run. read, stored: those that this code reads, and assigns.
         computed: The modules that are sent by value, and in which it may look up names that it computes.
+        guessed: Those of them whose variables are all sent.
         may_write: Whether that code may write to an array.
         is_anew: Whether calls can change the function itself.
     """
@@ -135,7 +142,8 @@ class Reach:
             function: The task's function.
             roots: The needs of its arguments.
             as_text: Whether functions are sent as text, for another version of Python.
-            may_guess: Whether all of the program's modules count if code computes the name of one.
+            may_guess: Whether all variables, or modules, count if code computes the name of one. Strangers
+                must not get what the program has never meant to send.
             known: Readings to use instead of new ones, and to add to.
         """
         self.readings: dict[Variable, Reading] = {}
@@ -151,8 +159,10 @@ class Reach:
         self.views: set[str] = set()
         self.libraries: set[str] = set()
         self.names: set[str] = set()
+        self.read: set[str] = set()
         self.stored: set[str] = set()
         self.computed: set[str] = set()
+        self.guessed: set[str] = set()
         self.may_write = False
         self.watch = Watch()
         self.as_text, self._known = as_text, {} if known is None else known
@@ -170,9 +180,8 @@ class Reach:
             self._whole |= one.module_objects
             self._follow(one)
         self._visit_used(may_guess)
-        self.computed.update(filter(is_by_value, self._whole if self._lookups & OF_OBJECTS else ()))
         self.used = set(self.readings)
-        self._covered = set(self._seen)
+        self._covered = self._seen.copy()
         self.imports = sorted(self._submodules())
         self._visit_rest()
         self.watch.start()
@@ -180,11 +189,16 @@ class Reach:
     def covers(self, roots: Roots) -> bool:
         """Return whether pickles with these roots need nothing else."""
         return (
-            self._covered.issuperset(map(id, roots.named))
-            and self._covered.issuperset(roots.codes)
+            self._covered.keys() >= {*map(id, roots.named), *roots.codes}
             and not any(is_own(name) and (name,) not in self._covered for name in roots.modules)
             and not any(map(is_own, roots.module_objects))
         )
+
+    def objects(self) -> Iterator[Any]:
+        """Yield all objects that the function can get at, some of them several times."""
+        yield from self._covered.values()
+        for variable in self.used:
+            yield from self.readings[variable].objects.values()
 
     def assigned(self) -> Iterator[Any]:
         """Yield the current values of the variables, and of their attributes, that code assigns to."""
@@ -207,9 +221,20 @@ class Reach:
             computes = self._lookups - OF_MODULES or self.names & {"eval", "exec"}
             everything = computes or any(map(imported.of, self._whole))
             self._queue += [visit for name, visit in self._members if everything or name in self.names]
-            if not self._queue:
-                return
             self._members = [one for one in self._members if not (everything or one[0] in self.names)]
+            self.computed.update(filter(is_by_value, self._whole if self._lookups & OF_OBJECTS else ()))
+            if not self._queue and may_guess and self.computed - self.guessed:  # last: these are not needed
+                self._guess(min(self.computed - self.guessed))
+            elif not self._queue:
+                return
+
+    def _guess(self, home: str) -> None:
+        """Visit all variables of a module that is sent by value."""
+        self.guessed.add(home)
+        self.watch.mapping(values := vars(sys.modules[home]))
+        for name in values.copy():
+            if not (name.startswith("__") or type(values.get(name)) is _LAZY):
+                self._global(home, name)
 
     def _visit_rest(self) -> None:
         """Visit the rest of the program's modules: it is sent too, but affects no error, warning or key."""
@@ -221,7 +246,7 @@ class Reach:
             self.listings[home, path, ""] += f" {name!r}".encode()
 
     def _need(self, variables: Iterable[Variable]) -> None:
-        if self._is_using:
+        if self._is_using and not self.guessed:
             self.needed.update(variables)
 
     def _is_new(self, key: Any, obj: Any = None) -> bool:
@@ -240,14 +265,15 @@ class Reach:
         """Read a variable; return whether its value can change in place."""
         if variable in self.readings:
             return False
-        reading = self._known.get(variable) or read(value, self.as_text)
+        is_guess = bool(self.guessed) and is_by_value(variable[0])
+        reading = self._known.get(variable) or read(value, self.as_text, is_guess)
         self.readings[variable] = self._known[variable] = reading
         if reading.error is not None:
             if self._is_using and not (is_fixed or handles.is_opened(value)):  # it may become sendable
                 self.watch.result(lambda: read(value, as_text=False).error is None)
             return False
         self._queue.append(partial(self._follow, Roots.of(reading.pickler)))
-        return not is_fixed and self.watch.value(value)
+        return not (is_fixed or type(reading.value) is PickledCall) and self.watch.value(value)
 
     def _module(self, name: str) -> None:
         if not is_own(name):
@@ -275,7 +301,7 @@ class Reach:
                     self._module(other)
 
     def _values(self, home: str, path: Path, owner: Any) -> list[tuple[str, Any]]:
-        """Return what a module or class has, except a package's modules: these count only if used."""
+        """Return the attributes of an owner, except a package's modules: these count only if used."""
         record = None if is_by_value(home) else imported.of(home)
         values = dict.fromkeys(record.names(owner) if record else (), Deleted) | vars(owner).copy()
         found = {
@@ -297,15 +323,12 @@ class Reach:
         is_first = record is None or record.had(owner, name, value)
         if self.as_text and for_other_python.is_generated(value):
             return
-        if path:
-            is_made_here = True
-        else:  # a function that is not named is sent, as the import may make another
-            is_made_here = (
-                type(value) is not FunctionType and imported.is_code(value) and _home(value) == home
-            )
+        is_code = imported.is_code(value)
+        # A module's function that is not named is sent, as the import may make another.
+        is_wrapper = is_code and type(value) is not FunctionType and getattr(value, "__module__", "") == home
         if references.is_named(value) and (value.__module__, value.__qualname__) == (home, full_name):
             self._named(value)
-        elif is_first and is_made_here and imported.is_code(value):
+        elif is_first and (is_code if path else is_wrapper):
             self._owner(home, (full_name,) if record else (*path, name), value)
             if record is None:
                 self._with_class((home, path, name), value, is_internal)
@@ -377,7 +400,7 @@ class Reach:
         else:
             if type(obj) is rebuilding.CACHED:
                 clearings = _clearings(obj)
-                self.watch.result(partial(len, clearings))
+                self.watch.result(lambda: (len(clearings), obj.cache_info().currsize > 0))
                 self._variable((home, path, "cache_clear()"), len(clearings))
             for name in _INNER:
                 if imported.is_code(inner := getattr(obj, name, None)):
@@ -389,7 +412,7 @@ class Reach:
             return
         self.owners.update(map(id, (function, *(function.__closure__ or ()))))
         self.watch.function(function)
-        found = {(path, name): value for name, value in vars(function).items()}
+        found = {(path, name): value for name, value in self._values(home, path, function)}
         found |= {
             ((*path, "__kwdefaults__"), name): one for name, one in (function.__kwdefaults__ or {}).items()
         }
@@ -423,6 +446,7 @@ class Reach:
                 getattr(sys.modules[home], name)  # ends a lazy import, as the call would
         if self._is_using:
             self.names |= {*names.all, code.co_name}
+            self.read |= names.read
             self.stored |= names.stored | names.set
             self._whole.update(values[one].__name__ for one in names.whole if _is_own_module(values.get(one)))
             self._lookups |= names.lookups
@@ -461,7 +485,8 @@ class Reach:
         if self._is_new((home, name)) and name not in ("__builtins__", "__name__", "__spec__", "__loader__"):
             self.watch.name(values, name)
             if name in values:
-                handles.find_variable(values, name)
+                if not self.guessed:
+                    handles.find_variable(values, name)
                 self._variable((home, (), name), values[name])
 
     def _submodules(self) -> set[str]:
@@ -480,10 +505,6 @@ def _has_module(package: str, name: str) -> bool:
         with suppress(Exception):
             getattr(sys.modules[package], name)
     return bool(sys.modules.get(f"{package}.{name}"))
-
-
-def _home(value: Any) -> Any:
-    return getattr(value, "__module__", None)
 
 
 def _is_own_module(value: Any) -> bool:

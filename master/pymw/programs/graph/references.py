@@ -18,7 +18,7 @@ from pymw_worker.task_process import program_state
 from pymw.programs.changes import immutable
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade
-from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.own_modules.module_origin import is_of_pymw, is_own
 from pymw.programs.pickles import cloudpickle_layout, own_annotations, pickling, rebuilding
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.synchronizers import contents
@@ -94,9 +94,11 @@ class Pickler(pickling.Complete):
     Attributes:
         named: The named functions and classes that it has met, by id.
         codes: The other functions that need globals, as (module, code).
+        refuses_pymw: Whether it stops at an object of PyMW, instead of pickling all that a master has.
     """
 
     memo: Any
+    refuses_pymw = False
 
     def __init__(self, file: Any = None, as_text: bool = False, is_of_call: bool = False) -> None:
         """Write a variable, or with `is_of_call` the arguments of a call. `dumps` needs no file."""
@@ -109,6 +111,8 @@ class Pickler(pickling.Complete):
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
+        if self.refuses_pymw and kind is not PickledCall and is_of_pymw(str(kind.__module__)):
+            raise TypeError(f"a {kind.__name__} stays on this computer")
         if kind is CellType:  # unlike cloudpickle, keep variables shared that several functions use
             return _cell(self.cell_contents(obj))
         if issubclass(kind, ModuleType) and is_reference(obj):

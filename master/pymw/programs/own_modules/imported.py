@@ -25,7 +25,7 @@ _imported: dict[str, Imported] = {}  # by name
 
 
 class Imported:
-    """The state of a module and its classes after its import, or at `import pymw` if that came later.
+    """The state of a module and its definitions after its import, or at `import pymw` if that came later.
 
     Attributes:
         root: The folder that has the module, or its outermost package.
@@ -36,7 +36,7 @@ class Imported:
         self.source = source if path.endswith(".py") else b""
         depth = module.__name__.count(".") + 1 + Path(path).name.startswith("__init__.")
         self.root = path.rsplit(os.sep, depth)[0]
-        self._ids: dict[int, dict[str, int]] = {}  # by id of the module or class: of its values, by name
+        self._ids: dict[int, dict[str, int]] = {}  # by id of each of these: of its values, by name
         self._code: dict[int, tuple[Any, Any]] = {}  # by id: keeps them alive; data may be large
         self._note(module, module.__name__)
 
@@ -48,11 +48,11 @@ class Imported:
             is_class = issubclass(type(value), type) and value.__module__ == home
             if is_class or is_code(value):
                 self._code[id(value)] = value, value.__code__ if type(value) is FunctionType else None
-            if is_class and id(value) not in self._ids:
+            if (is_class or type(value) is FunctionType) and id(value) not in self._ids:
                 self._note(value, home)
 
     def names(self, owner: Any) -> list[str]:
-        """Return the names that the module or one of its classes had."""
+        """Return the names that the module, or one of its classes or functions, had."""
         return list(self._ids.get(id(owner), ()))
 
     def had(self, owner: Any, name: str, value: Any) -> bool:

@@ -243,12 +243,10 @@ class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
 
     def _reduced(self, obj: Any, kind: type) -> Any:
         """Return what pickle would use if this pickler had no reducer_override."""
-        try:
-            reducer = self._reducers[kind]
-        except KeyError:
-            reducer = self._reducers[kind] = _reducer(self.dispatch_table, kind)
-            if _home(kind) == "multiprocessing.connection":
-                reducer = self._reducers[kind] = self._connection
+        if kind not in self._reducers:  # the table is a ChainMap, which is slow
+            is_connection = _home(kind) == "multiprocessing.connection"
+            self._reducers[kind] = self._connection if is_connection else self.dispatch_table.get(kind)
+        reducer = self._reducers[kind]
         if self._mapping is not None:
             return self._mapping.reduced(obj, self._protocol, reducer)
         return reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
@@ -356,13 +354,6 @@ def _plain_objects(count: int, last: str) -> dict[int, tuple[ModuleType, str]]:
         for name, value in vars(module).copy().items()
         if type(value) is object and not (is_own(module.__name__) or is_of_pymw(module.__name__))
     }
-
-
-def _reducer(table: Any, kind: type) -> Callable[[Any], Any] | None:
-    try:
-        return table[kind]  # type: ignore[no-any-return]
-    except KeyError:  # not `get`: a ChainMap's is slow
-        return None
 
 
 def _home(obj: Any) -> str:

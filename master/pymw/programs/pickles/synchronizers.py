@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextvars
 import functools
 import operator
-import pickle
 import random
 import struct
 import sys
@@ -22,6 +21,7 @@ from typing import Any
 
 from pymw_worker.task_process import absent, program_state
 
+from pymw.programs.changes.digests import Hash
 from pymw.programs.graph.names import names_of
 
 _USE_ERRNO, _PYTHON_API = 8, 4  # flags of functions
@@ -123,20 +123,11 @@ def remade(obj: Any) -> Any:
 
 def with_state(obj: Any, reduced: Any) -> Any:
     """Return how to pickle a context variable or threading.local with what this thread has set in it."""
-    if type(obj) is threading.local:
-        return *reduced, {name: one for name, one in vars(obj).items() if _can_pickle(one)}
+    if type(obj) is threading.local:  # without a thread's connection, which is why programs use it
+        return *reduced, {name: one for name, one in vars(obj).items() if Hash().of(one)}
     if type(obj) is contextvars.ContextVar and obj in contextvars.copy_context():
         return *reduced, [obj.get()], None, None, program_state.set_context
     return reduced
-
-
-def _can_pickle(value: Any) -> bool:
-    """Return False for a thread's connection, which is why programs use threading.local."""
-    try:
-        pickle.dumps(value)
-    except Exception:
-        return False
-    return True
 
 
 def is_of_process(obj: Any) -> bool:

@@ -15,9 +15,8 @@ from collections.abc import Iterable, Iterator
 from types import FunctionType
 from typing import Any
 
-import cloudpickle
-
 from pymw.programs import notices, syntax
+from pymw.programs.changes.digests import Hash
 from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -61,11 +60,8 @@ def find(functions: Iterable[FunctionType]) -> bool:
 def find_variable(values: dict[str, Any], name: str) -> None:
     """Find out how to make a module's variable again, if it is a handle that cannot be pickled."""
     value = values.get(name)
-    if id(value) not in _known and is_opened(value):
-        try:
-            cloudpickle.dumps(value)
-        except Exception:
-            _add(values, name)
+    if id(value) not in _known and is_opened(value) and Hash().of(value) is None:
+        _add(values, name)
 
 
 def is_used_by_program(value: Any, module: str, name: str, of_task: set[str]) -> bool:

@@ -1,7 +1,7 @@
 """Finds the places of the settings that the program makes in libraries that library_settings.TABLE lacks.
 
 Libraries have thousands of variables, including caches. So the program's text shows where to read, by an
-assignment (`json.JSONEncoder.item_separator = ";"`) or a call (`torch.set_default_dtype(...)`).
+assignment (`json.JSONEncoder.item_separator = ";"`, `mock.patch`) or a call (`torch.set_default_dtype(...)`).
 """
 
 from __future__ import annotations
@@ -52,6 +52,7 @@ _SETTING = (
     "register",
 )
 _RANDOM = {"seed", "state", "rng"}  # with these all tasks would draw equal numbers
+_PATCH = ("mock", "patch"), ("unittest.mock", "patch")
 _ACCESSORS = ("DataFrame", "Index", "Series")
 _places: dict[tuple[Any, ...], tuple[Place, ...]] = {}  # the last result of `places`, by `progress`
 _waiting: list[int] = []  # the lines of registrations in __main__ that have not run yet
@@ -98,7 +99,6 @@ class Statements(NamedTuple):
         registrations: Those outside of its functions.
         imports: The names that are imported here or before, and their meanings.
         read: The names that it reads. stores: for each name, the last line that assigns it.
-        acts: Whether it does more than define names.
     """
 
     assigned: frozenset[Dotted]
@@ -107,7 +107,6 @@ class Statements(NamedTuple):
     imports: Imports
     read: frozenset[str]
     stores: dict[str, int]
-    acts: bool
 
 
 @lru_cache(maxsize=4096)
@@ -125,8 +124,11 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
             assigned.add(_path(node, meanings))
         elif isinstance(node, ast.Call):
             name = last_name(node.func)
-            if name == "setattr" and len(node.args) == 3 and isinstance(node.args[1], ast.Constant):
-                assigned.add(_path(ast.Attribute(node.args[0], str(node.args[1].value)), meanings))
+            given = [getattr(one, "value", None) for one in node.args]
+            if name in ("setattr", "object") and len(given) > 1 and type(given[1]) is str:
+                assigned.add(_path(ast.Attribute(node.args[0], given[1]), meanings))
+            elif given and type(given[0]) is str and _path(node.func, meanings)[-2:] in _PATCH:
+                assigned.add(tuple(given[0].split(".")))
             elif name.startswith("set"):
                 called.add(_call(node, meanings))
         elif isinstance(node, ast.Expr) and isinstance(node.value, ast.Call):
@@ -141,17 +143,7 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
         tuple(meanings.items()),
         frozenset(node.id for node in names if isinstance(node.ctx, ast.Load)),
         {node.id: node.lineno for node in names if isinstance(node.ctx, ast.Store)},
-        any(map(_acts, tree.body)),
     )
-
-
-def _acts(statement: ast.stmt) -> bool:
-    if isinstance(statement, ast.FunctionDef | ast.ClassDef):
-        return bool(statement.decorator_list or getattr(statement, "bases", ()))
-    if isinstance(statement, ast.Assign):
-        return not isinstance(statement.targets[0], ast.Name)
-    is_text = isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
-    return not (is_text or isinstance(statement, ast.Import | ast.ImportFrom | ast.AnnAssign))
 
 
 def _path(node: ast.expr, meanings: dict[str, Dotted]) -> Dotted:
@@ -202,7 +194,7 @@ def places() -> tuple[Place, ...]:
         for module, made in of_all:
             found.update(dict.fromkeys(_registered(made, module, bool(of_main) and made is of_main[-1])))
             found.update(dict.fromkeys(_set_in(made)))
-            if made.acts and not is_by_value(module) and _is_only_imported(module, of_main):
+            if not is_by_value(module) and _is_only_imported(module, of_main):
                 found["builtins", module, statements.IMPORT.format(module), statements.KIND] = None
         _places.clear()
         known = _places[progress()] = tuple(found)

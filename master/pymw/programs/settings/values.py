@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from types import BuiltinFunctionType, FunctionType
 from typing import Any, NamedTuple
 
 from pymw_worker.task_process import library_settings
-from pymw_worker.task_process.library_settings import ENVIRONMENT, TABLE, Glance
+from pymw_worker.task_process.library_settings import ARGV, ENVIRONMENT, TABLE, Glance
 
 from pymw.programs import notices
 from pymw.programs.changes.immutable import ATOMS
@@ -124,18 +124,21 @@ class Packed:
     """Settings as workers get them.
 
     Attributes:
+        settings: Those that concern the function.
         pickles: The argument of library_settings.Settings.
         imports: The imports that loading them causes, by package.
     """
 
-    def __init__(
-        self, settings: Settings, audience: Audience, as_text: bool, classes: Iterable[Any] = ()
-    ) -> None:
+    def __init__(self, settings: Settings, audience: Audience, reach: Reach) -> None:
         """Pickle settings. The function's classes are only named: a copy would replace their methods."""
-        self._audience, self._as_text, self._classes = audience, as_text, set(map(id, classes))
+        self._audience, self._as_text = audience, reach.as_text
+        self._classes = {id(one) for one in reach.named.values() if isinstance(one, type)}
+        # Otherwise a run could not continue with another command line.
+        reads_argv = not reach.names.isdisjoint(("argv", "parse_args", "parse_known_args"))
+        self.settings = tuple(one for one in settings if reads_argv or one[0] != ARGV)
         self.imports: dict[str, list[Import]] = {}
         by_module: dict[str, list[tuple[Place, Any, bool]]] = {}
-        for place, value in settings:
+        for place, value in self.settings:
             for sent in self._sent(place, value):
                 by_module.setdefault(place[0], []).append((place, sent, _is_default(place, value)))
         self.pickles = [(module, self._dumps(module, found)) for module, found in by_module.items()]
@@ -150,6 +153,11 @@ class Packed:
             names = sorted(audience.changed) if audience.gets_environment else []
             value = {key: value.get(key) for key in names if self._may_have(key, f"os.environ[{key!r}]")}
             return [value] if value else []
+        if place == ARGV and not audience.gets_environment:
+            audience.say("volunteers do not get sys.argv: read it in the program, and pass on its values")
+            return []
+        if place == ARGV and not self._may_have(" ".join(value[1:]), name):
+            return []
         if place == _REDUCERS and not value:
             return []
         if place not in _IN_TABLE:

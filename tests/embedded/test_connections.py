@@ -10,8 +10,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from pymw.boinc.embedded.http import request_limits, serve
 from pymw.boinc.embedded.http.connections import Admission
 from pymw.boinc.embedded.project import Project
+from pymw.errors import ProjectError
 
 from tests.embedded.conftest import served
 
@@ -130,3 +132,24 @@ def test_behind_a_proxy_the_volunteers_addresses_count(project: Project, connect
                 upload(port, f"192.0.2.{number}")
         assert ask(connect(port, "127.0.0.1"), "X-Forwarded-For: 192.0.2.9\r\n") == b"HTTP/1.1 200"
         assert ask(connect(port, "127.0.0.1"), "X-Forwarded-For: 192.0.2.1\r\n") == b"HTTP/1.1 503"
+
+
+def test_many_addresses_neither_free_a_greedy_one_nor_lock_out_new_ones(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(request_limits, "_ADDRESSES", 10)
+    rate = request_limits.Rate(1)
+    assert rate.allows("greedy", 1000)
+    for number in range(100):
+        assert rate.allows(str(number)) and not rate.allows("greedy")
+    assert len(rate._buckets) == 10
+
+
+def test_a_port_that_is_taken_is_explained() -> None:
+    with serve.bound(serve.Listening("127.0.0.1", 0)) as first:
+        taken = serve.Listening("127.0.0.1", first.getsockname()[1])
+        with (
+            pytest.raises(ProjectError, match=f"cannot listen at 127.0.0.1 port {taken.port}: .* --port"),
+            serve.bound(taken),
+        ):
+            pass

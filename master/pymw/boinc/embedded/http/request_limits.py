@@ -8,9 +8,8 @@ from __future__ import annotations
 import logging
 import sqlite3
 import time
-from collections import Counter
+from collections import Counter, OrderedDict
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from starlette.requests import Request
@@ -85,39 +84,22 @@ async def beginning(request: Request, most: int, longest: int) -> tuple[bytes, b
     return b"".join(kept), size <= most
 
 
-@dataclass(slots=True)
-class _Bucket:
-    tokens: float
-    at: float
-
-
 class Rate:
     """A token bucket for each address: a minute's requests may come in one burst."""
 
     def __init__(self, per_minute: float) -> None:
-        self._per_minute = float(per_minute)
-        self._buckets: dict[str, _Bucket] = {}
+        self._per_minute = per_minute
+        self._buckets = OrderedDict[str, tuple[float, float]]()  # tokens and their time; the latest last
 
     def allows(self, address: str, count: int = 1) -> bool:
         """Count a request as `count` requests; return whether it is within the limit."""
         now = time.monotonic()
-        if len(self._buckets) >= _ADDRESSES:
-            self._buckets = {
-                key: bucket
-                for key, bucket in self._buckets.items()
-                if self._refilled(bucket, now) < self._per_minute
-            }
-        if len(self._buckets) >= 2 * _ADDRESSES:  # this many addresses at once: an attack, not clients
-            return address in self._buckets
-        bucket = self._buckets.setdefault(address, _Bucket(self._per_minute, now))
-        bucket.tokens, bucket.at = self._refilled(bucket, now), now
-        if bucket.tokens < 1:
-            return False
-        bucket.tokens -= count
-        return True
-
-    def _refilled(self, bucket: _Bucket, now: float) -> float:
-        return min(self._per_minute, bucket.tokens + (now - bucket.at) * self._per_minute / 60)
+        tokens, then = self._buckets.pop(address, (self._per_minute, now))
+        tokens = min(self._per_minute, tokens + (now - then) * self._per_minute / 60)
+        self._buckets[address] = tokens - count * (tokens >= 1), now
+        if len(self._buckets) > _ADDRESSES:  # the one that has been quiet longest starts anew
+            self._buckets.popitem(last=False)
+        return tokens >= 1
 
 
 class RateLimiter:

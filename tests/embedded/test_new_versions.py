@@ -1,6 +1,7 @@
 """A server gives volunteers what pymw-package builds beside it, and `pymw doctor` says what is missing."""
 
 import asyncio
+import re
 import shutil
 from pathlib import Path
 
@@ -10,6 +11,8 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.cli import main as commands
 from pymw.errors import ProjectError
+from pymw.interfaces.boinc import BOINCInterface
+from pymw_packager import names
 
 from tests.bench.packages import Packages
 from tests.embedded.site import Site
@@ -66,3 +69,41 @@ def test_the_doctor_says_what_is_missing_and_what_to_type(
     status, said = doctor(built)
     assert status == 0 and f"  ok       the app version {built.parent.name} for {built.name} is whole" in said
     assert commands.main(["doctor", str(project.folder / "nothing")]) == 2
+
+
+def test_a_program_adds_the_app_versions_of_its_custom_app_dir(
+    project: Project, packages: Packages, tmp_path: Path
+) -> None:
+    built, own = packages.get("x86_64-pc-linux-gnu", "none"), tmp_path / "own"
+    own.mkdir()
+    with pytest.raises(ProjectError, match="does not contain an app version"):
+        BOINCInterface(project.folder, custom_app_dir=own)
+    shutil.copytree(built, own / "pymw" / built.parent.name / built.name)
+    for _ in range(2):
+        BOINCInterface(project.folder, custom_app_dir=own).close()
+        assert project.counts().app_versions == 1
+
+
+def test_a_project_that_signs_refuses_an_app_version_that_trusts_no_key(
+    packages: Packages, tmp_path: Path
+) -> None:
+    with Project.create(tmp_path / "signed", name="Lab", url="http://127.0.0.1:8080/pymw/") as project:
+        with pytest.raises(ProjectError, match="trusts no task key"):
+            project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
+        assert project.counts().app_versions == 0
+
+
+def test_the_doctor_names_the_package_that_a_computer_lacks(project: Project, play, submit, capsys) -> None:
+    submit()
+    assert play().ask()
+    with project._writing() as db:
+        db.execute("UPDATE host SET errors = 2")
+        db.execute("UPDATE result SET problem = ?", ("ModuleNotFoundError: No module named '_pytest'",))
+    assert commands.main(["doctor", str(project.folder)]) == 1
+    said = capsys.readouterr().out
+    assert "has failed 2 times in a row" in said
+    (number,) = re.findall(r"type: pymw-package .* --package pytest --app-version (\S+)", said)
+    with project._reading() as db:
+        assert (
+            names.version_num(number) > db.execute("SELECT max(version_num) FROM app_version").fetchone()[0]
+        )

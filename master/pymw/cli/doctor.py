@@ -23,7 +23,7 @@ from pymw.errors import ProjectError, PyMWError
 from pymw.terminal import in_a_line, typed
 
 if TYPE_CHECKING:
-    from pymw.boinc.embedded.layout import Layout
+    from pymw.boinc.embedded.project import Project
 
 DESCRIPTION = """\
 Checks this computer, or what you name:
@@ -136,21 +136,19 @@ def _embedded(folder: Path) -> Iterator[Finding]:
             if problem := failures(computer):
                 module = _MISSING.search(problem)
                 command = project.packaging_command([computer.platform])
-                yield fault(problem, f"{command} {_with_package(module[1], layout)}" if module else "")
+                yield fault(problem, f"{command} {_with_package(module[1], project)}" if module else "")
         for sentence in [*project.problems(), *project.weaknesses()]:
             yield fault(sentence.rstrip("."), "")
         for version in app_versions_in(layout):
             yield from _app_version(version)
 
 
-def _with_package(module: str, layout: Layout) -> str:
+def _with_package(module: str, project: Project) -> str:
     """Return the options that put a module into the next app version, which replaces the last one."""
-    versions = [folder.parent.name for folder in layout.apps.glob("pymw/[0-9]*/[!.]*")]
     from importlib import metadata  # noqa: PLC0415  slow to import
 
-    latest = max((names.version_num(names.normal_version(each)) for each in versions), default=99)
     package = metadata.packages_distributions().get(module, [module])[0]
-    return f"--package {typed(package)} --app-version {names.version_text(latest + 1)}"
+    return f"--package {typed(package)} --app-version {names.version_text(project.last_version() + 1)}"
 
 
 def _stock(folder: Path) -> Iterator[Finding]:

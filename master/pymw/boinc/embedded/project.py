@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw_packager.layers.targets import Target
+from pymw_packager.names import normal_version, version_num
 from pymw_packager.user_path import user_path
 from pymw_platforms import all_platforms
 
@@ -222,6 +223,13 @@ class Project:
         prepared = app_versions.prepare(self._layout, folder, key)
         with self._writing() as db:
             return app_versions.record(db, prepared, time.time())
+
+    def last_version(self) -> int:
+        """Return the highest number of an app version, added or only built; 99, before 1.00, for none."""
+        built = [normal_version(path.parent.name) for path in self._layout.apps.glob("pymw/[0-9]*/[!.]*")]
+        with self._reading() as db:
+            added = [version.version_num for version in app_versions.all_versions(db)]
+        return max([*map(version_num, built), *added], default=99)
 
     def packaging_command(self, platforms: Iterable[str] = ()) -> str:
         """Return the command that builds app versions for these platforms, or for the most common ones."""

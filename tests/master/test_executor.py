@@ -585,3 +585,16 @@ def test_a_class_with_a_string_for_its_slots_comes_back():
 def test_a_function_may_have_a_keyword_argument_named_self():
     with pymw.Executor(1) as pool:
         assert pool.submit(dict, self=1, fn=2).result(SOON) == {"self": 1, "fn": 2}
+
+
+def test_a_log_record_with_an_attribute_that_cannot_be_pickled_arrives(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    def note() -> None:
+        logging.getLogger("lab").warning("step %d", 3, extra={"lock": threading.Lock(), "sample": "b7"})
+
+    with pymw.Executor(1) as pool:
+        pool.submit(note).result()
+    assert [(each.getMessage(), each.sample) for each in caplog.records if each.name == "lab"] == [
+        ("step 3", "b7")
+    ]

@@ -88,3 +88,17 @@ def test_what_cannot_work_says_what_to_type(
     (tmp_path / "lab").mkdir()
     with pytest.raises((pymw.InterfaceError, TypeError), match=words):
         pymw.Master(*arguments, **options)
+
+
+def test_a_project_in_the_place_of_an_interface_is_explained(tmp_path: Path) -> None:
+    for project in (str(tmp_path), "http://127.0.0.1/lab/"):
+        with pytest.raises(pymw.InterfaceError, match="for a project write"):
+            pymw.Master(project)
+
+
+def test_the_wasi_runtime_is_refused_where_tasks_run_in_the_program_s_python() -> None:
+    with (
+        pymw.Master("multicore", runtime="wasi") as master,
+        pytest.raises(pymw.FunctionError, match="generic"),
+    ):
+        master.submit(double, 1)

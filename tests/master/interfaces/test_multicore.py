@@ -197,3 +197,19 @@ def fork_and_die() -> None:
     if os.fork() == 0:
         time.sleep(100)
     os._exit(4)
+
+
+def test_a_task_that_writes_into_its_worker_s_socket_fails_and_the_next_one_runs() -> None:
+    def scribble() -> None:
+        import gc
+        import time
+
+        from pymw.interfaces.pool.frames import WorkerEnd
+
+        (connection,) = (each for each in gc.get_objects() if type(each) is WorkerEnd)
+        connection._socket.sendall(b"\xff" * 16)
+        time.sleep(600)
+
+    with pymw.Master("multicore", 1) as master:
+        scribbled, following = master.submit(scribble), master.submit(pow, 2, 3)
+        assert isinstance(scribbled.exception(), pymw.WorkerDied) and following.result() == 8

@@ -117,3 +117,15 @@ def test_retry_of_a_run_without_code_says_so(kept: Path) -> None:
     assert "does not record where its tasks run" in command("retry", kept, "--failed").stderr
     done = command("retry", kept, "--failed", "-i", "generic")
     assert done.returncode == 2 and "does not have the code of work: start its program again" in done.stderr
+
+
+def test_files_of_a_task_that_a_killed_program_did_not_save_are_removed(run: Path) -> None:
+    with pymw.Master("multicore", 1, run=run, outputs=["*.txt"]) as master:
+        task = master.submit(note_and_fail, str(run))
+    with contextlib.closing(sqlite3.connect(run / "run.sqlite")) as database, database:
+        database.execute("DELETE FROM endings")
+        database.execute("UPDATE tasks SET state = ?, finished = NULL", (store.HANDED,))
+    assert task.files["out.txt"].exists()
+    with pymw.Master("multicore", 1, run=run, outputs=["*.txt"]) as master:
+        assert master.submit(work, 2).result() == 4
+    assert not task.files["out.txt"].parent.exists()

@@ -12,7 +12,7 @@ import pytest
 from pymw.interfaces import environments
 from pymw.programs import code_bundle
 from pymw.programs.own_modules import import_hook, module_origin
-from pymw.programs.settings import statements
+from pymw.programs.settings import in_text, statements
 from pymw_packager.errors import UsageError
 from pymw_packager.layers import installed
 from pymw_packager.layers.plan import Plan
@@ -245,6 +245,28 @@ def test_a_package_travels_if_tasks_repeat_a_statement_that_needs_it() -> None:
     text = "def again():\n    import iniconfig\n    iniconfig.register()"
     settings = ((("builtins", "__main__", text, statements.KIND), statements.function_of("__main__", text)),)
     assert environments.installed_imports(code_bundle.pickled(abs, settings=settings)) == {"iniconfig"}
+
+
+def test_tasks_repeat_an_unused_import_of_a_small_package_that_registers_something(
+    site: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = {
+        "accessors/__init__.py": "from . import table",
+        "accessors/table.py": "import idna as host\n@host.register_accessor('a')\nclass A: pass",
+        "filters.py": "def register(): pass\nregister()",
+        "in_use.py": "register()",
+        "leftover.py": "import atexit\natexit.register(print)",
+        **{f"bulky/{name}.py": "register()" for name in ("__init__", *range(100))},
+    }
+    for name, text in files.items():
+        (site / name).parent.mkdir(exist_ok=True)
+        (site / name).write_text(text)
+    monkeypatch.setattr(module_origin, "is_installed", lambda name, file: "site" in file)
+    made = in_text.statements_of(b"import accessors, filters, in_use, leftover, bulky\nin_use.call()", "")
+    assert [(one.called[0], one.is_for_others, one.text.split()[-1]) for one in made.registrations] == [
+        ("idna", False, "accessors"),
+        ("filters", True, "filters"),
+    ]
 
 
 def test_a_function_may_import_a_part_of_a_namespace_package(

@@ -13,13 +13,16 @@ import re
 import sys
 import zlib
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import lru_cache
+from itertools import islice
+from pathlib import Path
 from types import FunctionType
 from typing import Any, NamedTuple
 
 from pymw.programs import syntax
-from pymw.programs.own_modules import imported, source_imports
-from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.own_modules import imported, module_origin, source_imports
+from pymw.programs.own_modules.module_origin import Owner, is_owned_by, top_of
 
 KIND = "registration"
 _REGISTERS = re.compile("[Rr]egist|^add(_|[A-Z])")
@@ -35,6 +38,7 @@ _READ = {"calendar", "csv", "decimal", "locale", "mimetypes", "socket", "addHand
 ALIAS = "sys", "modules", "[]"  # as in sys.modules["old_name"] = module
 IMPORT = "def again():\n    import {}"
 _UNUSUAL = (ast.ExceptHandler, ast.While, ast.Match)
+_MOST_FILES = 60  # of a plug-in; the unused import of a larger package is more likely a leftover
 _IS_MAIN = "__name__ == '__main__'"
 
 
@@ -66,6 +70,7 @@ PathOf = Callable[[ast.expr], tuple[str, ...]]
 
 def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registration]:
     """Yield the registrations among a module's statements, whose names `path_of` resolves."""
+    yield from _plug_ins(statements)
     for statement, around in with_blocks(statements):
         for called, single in _calls(statement):
             path = path_of(_function(called))
@@ -83,6 +88,45 @@ def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registrati
             is_usual = not any(isinstance(block, _UNUSUAL) for block in around)
             text, line = as_function(single), statement.end_lineno or 0
             yield Registration(path, text, is_for_others, line, frozenset(names), is_sure, is_usual)
+
+
+def _plug_ins(statements: list[ast.stmt]) -> Iterator[Registration]:
+    """Yield the imports that are there only for what they register, as `import rioxarray` is."""
+    for one, around in with_blocks(statements):
+        if not isinstance(one, ast.Import) or not all(isinstance(block, ast.Try) for block in around):
+            continue
+        for name in [alias.name for alias in one.names if not alias.asname]:
+            package, nodes = top_of(name), (node for each in statements for node in ast.walk(each))
+            hosts = _hosts(package)
+            if hosts and not any(type(node) is ast.Name and node.id == package for node in nodes):
+                rest = one.lineno, frozenset[str](), True, True
+                yield from (
+                    Registration((host,), IMPORT.format(name), host == package, *rest) for host in hosts
+                )
+
+
+@lru_cache(maxsize=1024)
+def _hosts(package: str) -> list[str]:
+    """Return the packages in which a small installed one registers something; itself if that is unknown."""
+    spec = module_origin.spec_of(package) if is_owned_by(package, Owner.INSTALLED) else None
+    if spec is None:
+        return []
+    inside = (file for folder in module_origin.locations(package) for file in Path(folder).rglob("*.py"))
+    files, hosts = list(islice(inside, _MOST_FILES + 1)) or [Path(spec.origin or "")], set()
+    for file in files if len(files) <= _MOST_FILES else ():
+        text = b""
+        with suppress(OSError):
+            text = file.read_bytes()
+        tree = syntax.parse_or_empty(text if b"regist" in text else b"")
+        meanings = dict(source_imports.meanings(ast.walk(tree), package))
+        calls = [(one, called) for one, _ in with_blocks(tree.body) for called, _ in _calls(one)]
+        for statement, called in calls:
+            words = ast.unparse(_function(called)).split(".")
+            host = top_of(meanings.get(words[0], (package,))[0])
+            # Its own decorators only fill its own tables.
+            is_wanted = type(statement) is ast.Expr if host == package else is_owned_by(host, Owner.INSTALLED)
+            hosts |= {host} if is_wanted and "regist" in words[-1] else set()
+    return sorted(hosts)
 
 
 def with_blocks(statements: list[Any], around: Blocks = ()) -> Iterator[tuple[ast.stmt, Blocks]]:

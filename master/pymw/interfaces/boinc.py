@@ -43,6 +43,10 @@ _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
 _STATUS_SECONDS = 2.0  # seconds between checks of who works on what
 _JOBS_PER_STATUS = 500
 _DEADLINES = 3  # after this many, and a task's time limit, the master itself stops the task
+_OF_SET_BOINC_ARGS = (
+    *("target_nresults", "min_quorum", "max_total_results", "max_error_results"),
+    *("max_nbytes", "delay_bound", "seconds", "memory", "disk", "cores"),
+)
 _NOTHING = TaskMessages()
 _JOBS_UNTIL_LATE = 8  # with several calls, that a computer can finish one after the other in time
 
@@ -91,7 +95,7 @@ class BOINCInterface(Interface):
             raise
         self._batch = f"pymw_{uuid.uuid4().hex[:12]}"
         self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args))
-        self.origin = {
+        self.origin: dict[str, Any] = {
             "name": "boinc",
             "project_home": _absolute(project_home),
             "custom_args": list(custom_args),
@@ -168,6 +172,9 @@ class BOINCInterface(Interface):
         )
         self._jobs.agreement = agreements.checked("agreement", agreement) or self._jobs.agreement
         self._jobs.demand = demand
+        # `pymw retry` must not accept a single computer's result where the program would not.
+        kept = {name: getattr(demand, name) for name in _OF_SET_BOINC_ARGS}
+        self.origin["boinc_args"] = kept | Options(agreement=self._jobs.agreement).to_keep()
 
     def open(self, listener: Listener) -> None:
         """Start the thread that reports volunteers' results."""

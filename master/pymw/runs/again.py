@@ -45,7 +45,13 @@ def interface_of(folder: Path, changes: Mapping[str, Any]) -> Interface:
     origin.update(changes)
     if not origin:
         raise RunError(f"the run {folder} does not record where its tasks run: choose with -i or -p")
-    return registry.named(**origin)
+    boinc_args = origin.pop("boinc_args", None)
+    interface: Any = registry.named(**origin)
+    if boinc_args:
+        # A function that compared results is not here: then they must be equal.
+        agreement = Options.from_kept({"agreement": boinc_args.pop("agreement")}).agreement
+        interface.set_boinc_args(**boinc_args, agreement=agreement)
+    return interface  # type: ignore[no-any-return]
 
 
 def withdraw(folder: Path, changes: Mapping[str, Any]) -> int:

@@ -69,9 +69,7 @@ class RunDispatcher(Dispatcher):
         self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
         self._recorder = Recorder(self._store, self.settle, self._give_up)
-        # Jobs that wait for a later program must be withdrawn by the interface that has them.
-        if self.is_program and interface.origin and (self._adopts or not self._store.left()):
-            self._store.set("interface", json.dumps(interface.origin))
+        self._keep_origin(interface)
         interface.hash_seed = self._store.hash_seed
         try:
             self._files_to: Path | None = files_to
@@ -81,6 +79,14 @@ class RunDispatcher(Dispatcher):
         except BaseException:
             self._recorder.close()
             raise
+
+    def _keep_origin(self, interface: Interface) -> None:
+        """Save how `pymw retry` and `pymw cancel` create the interface again. Raises RunError."""
+        origin = json.dumps(interface.origin, default=float)  # a number may be numpy's
+        is_new = self.is_program and interface.origin and origin != self._store.setting("interface")
+        # Jobs that wait for a later program must be withdrawn by the interface that has them.
+        if is_new and (self._adopts or not self._store.left()):
+            self._store.set("interface", origin)
 
     # Called by the master.
 
@@ -134,6 +140,7 @@ class RunDispatcher(Dispatcher):
             return known
         if self._closing:  # `add` refuses the task
             return bundle.key, 0
+        self._keep_origin(self._interface)  # set_boinc_args may have changed it
         self._keys = self._keys or FunctionKeys(self._store)
         numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
         rows: list[tuple[Change, store.Row]] = []

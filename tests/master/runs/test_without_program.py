@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.runs import store
+from pymw.boinc.embedded.project import Project
+from pymw.runs import again, store
 
 from tests.master.runs.test_cli import pymw as command
 
@@ -85,8 +86,8 @@ def test_failed_tasks_are_done_again_without_their_program(kept: Path) -> None:
     done = command("retry", kept, "--failed", "-i", "multicore", "-n", 1)
     assert (done.returncode, done.stdout) == (0, "1 tasks run again: 1 finished, 0 failed.\n"), done.stderr
     with pymw.Master("generic", run=kept) as master:
-        again = [master.submit(work, x, str(kept.with_name("mark")), label="new") for x in range(5)]
-        assert [task.result() for task in again] == [0, 1, 4, 9, Point(4)]
+        repeated = [master.submit(work, x, str(kept.with_name("mark")), label="new") for x in range(5)]
+        assert [task.result() for task in repeated] == [0, 1, 4, 9, Point(4)]
     with contextlib.closing(store.open_to_read(kept)) as database:
         assert database.execute("SELECT SUM(attempts) FROM tasks").fetchone() == (7,)
 
@@ -129,3 +130,16 @@ def test_files_of_a_task_that_a_killed_program_did_not_save_are_removed(run: Pat
     with pymw.Master("multicore", 1, run=run, outputs=["*.txt"]) as master:
         assert master.submit(work, 2).result() == 4
     assert not task.files["out.txt"].parent.exists()
+
+
+def test_retry_asks_for_the_quorum_that_the_program_has_set(run: Path) -> None:
+    lab = run.with_name("lab")
+    Project.create(lab, name="Lab", url="http://127.0.0.1:8080/pymw/", unsigned=True).close()
+    first, close = pymw.BOINCInterface(lab), pymw.Close(rel=1e-6)
+    first.set_boinc_args(agreement=close)
+    with pymw.Master(first, run=run) as master:
+        first.set_boinc_args(min_quorum=2, deadline=5000)
+        master.submit(pow, 2, 3).cancel()
+    with contextlib.closing(again.interface_of(run, {})) as second:
+        assert (second._jobs.demand, second._jobs.agreement) == (first._jobs.demand, close)
+        assert second._jobs.demand.min_quorum == 2

@@ -9,7 +9,7 @@ from __future__ import annotations
 import codecs
 import struct
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from pymw.errors import UntrustedResult
@@ -18,12 +18,48 @@ from pymw.results.untrusted.limits import Budget, too_much
 from pymw.results.untrusted.placeholders import PLACEHOLDERS, refusal, to_tuple, to_value
 
 _NEWEST = 5  # protocol
-_INT2, _INT4, _SIZE4, _SIZE8 = (struct.Struct(code).unpack_from for code in ("<H", "<i", "<I", "<Q"))
-_FLOAT8 = struct.Struct(">d").unpack_from
+_SIZE4, _SIZE8 = (struct.Struct(code).unpack_from for code in ("<I", "<Q"))
 _MAX_INDEX = 20  # digits of an index into the memo
 # Bytes of memory that each takes, with its entry in the tables that check it.
 _TUPLE, _LIST, _MAPPING, _SET = 160, 160, 400, 400
 _DISTANT_ENTRY = 150  # bytes of memory for an entry of the memo that does not follow the one before
+
+Handler = Callable[[Any, int], int]
+
+
+def _constant(value: Any) -> Handler:
+    """Make the method for an opcode that stands for a value."""
+
+    def push(self: BasicOpcodes, position: int) -> int:
+        self._stack.append(value)
+        return position
+
+    return push
+
+
+def _fixed(code: str) -> Handler:
+    """Make the method for an opcode that a number follows. code: its format, as in the module struct."""
+    unpack, width = struct.Struct(code).unpack_from, struct.calcsize(code)
+
+    def push(self: BasicOpcodes, position: int) -> int:
+        self._stack.append(unpack(self._data, position)[0])
+        return position + width
+
+    return push
+
+
+def _sized(code: str, convert: Callable[[Any, memoryview], Any] | None = None) -> Handler:
+    """Make the method for an opcode that a size and bytes follow. They are text unless there is `convert`."""
+    unpack, width = struct.Struct(code).unpack_from, struct.calcsize(code)
+
+    def push(self: BasicOpcodes, position: int) -> int:
+        start = position + width
+        end: int = start + unpack(self._data, position)[0]
+        part = self._view[start:end]
+        self._stack.append(convert(self, part) if convert else str(part, "utf-8", "surrogatepass"))
+        return end
+
+    return push
 
 
 class BasicOpcodes:
@@ -84,96 +120,27 @@ class BasicOpcodes:
 
     # Numbers, text and bytes.
 
-    def none(self, position: int) -> int:
-        self._stack.append(None)
-        return position
+    def _long(self, part: memoryview) -> int:
+        self._budget.check_integer(len(part))
+        return int.from_bytes(part, "little", signed=True)
 
-    def true(self, position: int) -> int:
-        self._stack.append(True)
-        return position
+    def _bytes(self, part: memoryview) -> bytes:
+        return bytes(part)
 
-    def false(self, position: int) -> int:
-        self._stack.append(False)
-        return position
-
-    def empty_tuple(self, position: int) -> int:
-        self._stack.append(())
-        return position
-
-    def int1(self, position: int) -> int:
-        self._stack.append(self._data[position])
-        return position + 1
-
-    def int2(self, position: int) -> int:
-        self._stack += _INT2(self._data, position)
-        return position + 2
-
-    def int4(self, position: int) -> int:
-        self._stack += _INT4(self._data, position)
-        return position + 4
-
-    def float8(self, position: int) -> int:
-        self._stack += _FLOAT8(self._data, position)
-        return position + 8
-
-    def long1(self, position: int) -> int:
-        return self._long(position + 1, self._data[position])
-
-    def long4(self, position: int) -> int:
-        (size,) = _SIZE4(self._data, position)
-        self._budget.check_integer(size)
-        return self._long(position + 4, size)
-
-    def _long(self, start: int, size: int) -> int:
-        end = start + size
-        self._stack.append(int.from_bytes(self._view[start:end], "little", signed=True))
-        return end
-
-    def text1(self, position: int) -> int:
-        return self._text(position + 1, self._data[position])
-
-    def text4(self, position: int) -> int:
-        return self._text(position + 4, *_SIZE4(self._data, position))
-
-    def text8(self, position: int) -> int:
-        return self._text(position + 8, *_SIZE8(self._data, position))
-
-    def _text(self, start: int, size: int) -> int:
-        end = start + size
-        self._stack.append(str(self._view[start:end], "utf-8", "surrogatepass"))
-        return end
-
-    def bytes1(self, position: int) -> int:
-        return self._bytes(position + 1, self._data[position])
-
-    def bytes4(self, position: int) -> int:
-        return self._bytes(position + 4, *_SIZE4(self._data, position))
-
-    def bytes8(self, position: int) -> int:
-        return self._bytes(position + 8, *_SIZE8(self._data, position))
-
-    def _bytes(self, start: int, size: int) -> int:
-        end = start + size
-        self._stack.append(self._data[start:end])
-        return end
-
-    def bytearray8(self, position: int) -> int:
-        start = position + 8
-        end: int = start + _SIZE8(self._data, position)[0]
+    def _bytearray(self, part: memoryview) -> bytearray:
         self._budget.take(80)
-        self._stack.append(bytearray(self._view[start:end]))
-        return end
+        return bytearray(part)
 
-    def string1(self, position: int) -> int:
-        return self._string(position + 1, self._data[position])
+    def _string(self, part: memoryview) -> str | bytes:
+        return self._from_python_2(bytes(part))
 
-    def string4(self, position: int) -> int:
-        return self._string(position + 4, *_SIZE4(self._data, position))
-
-    def _string(self, start: int, size: int) -> int:
-        end = start + size
-        self._stack.append(self._from_python_2(self._data[start:end]))
-        return end
+    none, true, false, empty_tuple = map(_constant, (None, True, False, ()))
+    int1, int2, int4, float8 = map(_fixed, ("B", "<H", "<i", ">d"))
+    text1, text4, text8 = _sized("B"), _sized("<I"), _sized("<Q")
+    bytes1, bytes4, bytes8 = _sized("B", _bytes), _sized("<I", _bytes), _sized("<Q", _bytes)
+    long1, long4 = _sized("B", _long), _sized("<I", _long)
+    string1, string4 = _sized("B", _string), _sized("<I", _string)
+    bytearray8 = _sized("<Q", _bytearray)
 
     def _from_python_2(self, string: bytes) -> str | bytes:
         """Read a str of Python 2: text if it is ASCII, else bytes, as its encoding is unknown."""

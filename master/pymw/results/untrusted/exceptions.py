@@ -19,11 +19,9 @@ from pymw_worker import raised
 from pymw.errors import CommandFailed
 from pymw.results.untrusted.limits import OBJECT, Budget, size_of
 from pymw.results.untrusted.nesting import ATOMS, Contents
-from pymw.results.untrusted.placeholders import refusal
-from pymw.results.untrusted.program_classes import is_error, static
+from pymw.results.untrusted.placeholders import Key, refusal
+from pymw.results.untrusted.program_classes import HEAP_TYPE, is_error, static
 from pymw.terminal import guarded, visible
-
-Key = tuple[str, str]
 
 # By module and name. Those that end a loop or a program are missing: raised from future.result(), they would
 # cut the scientist's own loop short.
@@ -40,7 +38,6 @@ _PARSED = ATOMS | {tuple, list}
 _METHODS = (FunctionType, classmethod, staticmethod, property)
 _FARTHEST = 1 << 31  # position in a text, or number of a line
 _DETAILS = range(4, 8)  # how many a SyntaxError has
-_HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has made
 _DIMENSIONS = 64  # of numpy's arrays, at most
 _SHOWN = 16  # what it costs at least to show an object with contents, compared to a character
 _EXCEPTION = 256  # ... or an exception, with its part of a traceback
@@ -165,7 +162,7 @@ def _is_acted_on(cls: type, name: str, value: Any) -> bool:
     # The arguments say all that other built-in classes keep.
     return (
         isinstance(place, MemberDescriptorType | GetSetDescriptorType)
-        and not place.__objclass__.__flags__ & _HEAP_TYPE
+        and not place.__objclass__.__flags__ & HEAP_TYPE
     )
 
 

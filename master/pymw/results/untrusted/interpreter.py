@@ -15,17 +15,15 @@ from typing import Any
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted import accounting, exceptions, libraries, pandas_values, standard_types
-from pymw.results.untrusted.basic_opcodes import BasicOpcodes
+from pymw.results.untrusted.basic_opcodes import BasicOpcodes, Handler
 from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
-from pymw.results.untrusted.placeholders import Arguments, Name, Placeholder, Unfinished, refusal
+from pymw.results.untrusted.placeholders import Arguments, Key, Name, Placeholder, Unfinished, refusal
 from pymw.results.untrusted.program_classes import definer, made_by_calls, static
-
-Key = tuple[str, str]
 
 _NEWOBJ = ("copyreg", "__newobj__")
 _RECONSTRUCTOR = ("copyreg", "_reconstructor")
@@ -323,7 +321,7 @@ def _method_of(made: Any, name: Any) -> Any:
 # The method for each opcode. All other opcodes are refused: persistent ids (P, Q), which ask the program; the
 # extension registry (EXT1, EXT2, EXT4), which imports; buffers beside the pickle (NEXT_BUFFER,
 # READONLY_BUFFER), as there are none.
-OPCODES: dict[bytes, Callable[[Any, int], int]] = {
+OPCODES: dict[bytes, Handler] = {
     b".": Interpreter.stop,
     b"(": Interpreter.mark,
     b"0": Interpreter.pop,

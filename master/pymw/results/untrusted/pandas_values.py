@@ -16,8 +16,8 @@ from pymw_worker import tables as worker_tables
 from pymw.results.untrusted import accounting, libraries, numpy_values
 from pymw.results.untrusted.limits import OBJECT, Budget
 from pymw.results.untrusted.nesting import ATOMS
-from pymw.results.untrusted.placeholders import refusal
-from pymw.results.untrusted.standard_types import Build, Key, zones
+from pymw.results.untrusted.placeholders import Key, refusal
+from pymw.results.untrusted.standard_types import Build, zones
 
 _OFFSET = re.compile(r"UTC[+-]\d\d:\d\d", re.ASCII)
 _FREQUENCY = re.compile(r"-?[A-Za-z0-9-]{1,20}", re.ASCII)

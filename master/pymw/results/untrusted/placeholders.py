@@ -19,6 +19,8 @@ _MODULES = {
 }
 _MAX_NAME = 1000
 
+Key = tuple[str, str]  # a module, and a name in it
+
 
 class Placeholder:
     """An entry of the stack that must not get into a value as it is."""

@@ -29,10 +29,9 @@ from pymw_worker.values import name_with_fields
 
 from pymw.programs.own_modules.module_origin import Owner, origin_of
 from pymw.results.untrusted import libraries
+from pymw.results.untrusted.placeholders import Key
 
-Key = tuple[str, str]
-
-_HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has made
+HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has made
 _METACLASSES = (type, ABCMeta, enum.EnumMeta, type(typing.Protocol))
 _MAKE_CLASSES = {
     *("__new__", "__init__", "__prepare__", "__call__", "__setattr__", "__dir__", "__repr__", "__doc__"),
@@ -185,7 +184,7 @@ def is_passive(cls: type) -> bool:
 
 def written_in_python(cls: type) -> Iterator[type]:
     """Iterate over the class and its bases, without those that are built into Python."""
-    return (base for base in cls.__mro__ if base.__flags__ & _HEAP_TYPE and base is not typing.Generic)
+    return (base for base in cls.__mro__ if base.__flags__ & HEAP_TYPE and base is not typing.Generic)
 
 
 @lru_cache(maxsize=4096)
@@ -215,9 +214,7 @@ def hashes_itself(cls: type) -> bool:
 def _is_generated(method: Any) -> bool:
     if type(method) is not FunctionType:
         return True  # of a built-in class, or None
-    return (
-        method.__module__ == "enum" or method.__code__.co_filename == "<string>"
-    )  # as dataclasses make them
+    return method.__module__ == "enum" or method.__code__.co_filename == "<string>"  # as in dataclasses
 
 
 def is_named_tuple(cls: type) -> bool:

@@ -24,10 +24,9 @@ from pymw.errors import UntrustedResult
 from pymw.results.untrusted.classes import is_special
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.limits import Budget
-from pymw.results.untrusted.placeholders import Name, refusal
+from pymw.results.untrusted.placeholders import Key, Name, refusal
 
 Build = Callable[..., Any]
-Key = tuple[str, str]
 
 _DECIMAL = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+|s?NaN\d*|Infinity)([eE][+-]?\d{1,18})?", re.ASCII)
 _FRACTION = re.compile(r"[+-]?\d+(/\d+)?", re.ASCII)
@@ -201,9 +200,8 @@ class _Counted:
 
 def _tuple(items: Any) -> tuple[Any, ...]:
     """Build what `date.isocalendar` returns, which its pickle makes a plain tuple."""
-    if type(items) is not tuple:
-        raise TypeError("invalid tuple")
-    return items
+    _exactly(tuple, items)
+    return tuple(items)
 
 
 def _defaultdict(factory: Any = None) -> defaultdict[Any, Any]:

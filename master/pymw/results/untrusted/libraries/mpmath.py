@@ -17,9 +17,7 @@ def _checked(parts: Any) -> tuple[Any, ...]:
         digits = int(digits, 16)
     if not {int}.issuperset(map(type, (sign, digits, exponent, bits))) or abs(exponent) > _MAX_EXPONENT:
         raise ValueError("invalid number")
-    if (
-        sign not in (0, 1) or digits < 0 or (digits and bits != digits.bit_length())
-    ):  # else sums may never end
+    if sign not in (0, 1) or digits < 0 or (digits and bits != digits.bit_length()):  # sums might never end
         raise ValueError("invalid number")
     return sign, mpmath.libmp.MPZ(digits), exponent, bits
 

@@ -63,18 +63,11 @@ def _text_type(storage: Any = None, missing: Any = pandas.NA) -> Any:
         return pandas.StringDtype(storage)
 
 
-def _places(length: Any, indices: Any, _checked: Any = True) -> Any:
-    """Build the places of a sparse array's values; the constructor checks them."""
-    if type(length) is not int or type(indices) is not numpy.ndarray or indices.dtype != "i4":
+def _places(cls: Any, length: Any, *parts: Any) -> Any:
+    """Build the places of a sparse array's values, or of their blocks; the constructor checks them."""
+    if type(length) is not int or not all(type(n) is numpy.ndarray and n.dtype == "i4" for n in parts):
         raise TypeError("invalid places of a sparse array")
-    return sparse.IntIndex(length, indices)
-
-
-def _blocks(length: Any, starts: Any, lengths: Any) -> Any:
-    for each in (starts, lengths):
-        if type(length) is not int or type(each) is not numpy.ndarray or each.dtype != "i4":
-            raise TypeError("invalid places of a sparse array")
-    return sparse.BlockIndex(length, starts, lengths)
+    return cls(length, *parts)
 
 
 def _arrow(made: Any, state: Any) -> None:
@@ -119,8 +112,8 @@ CALLS = {  # each by the name that pandas 2 writes, and by that of pandas 3
     "pandas.core.indexes.frozen.FrozenList": _list,
     "pandas.api.typing.FrozenList": _list,
     "pandas.core.indexes.base._new_Index": _index,
-    "pandas._libs.sparse.IntIndex": _places,
-    "pandas._libs.sparse.BlockIndex": _blocks,
+    "pandas._libs.sparse.IntIndex": lambda length, indices, *_: _places(sparse.IntIndex, length, indices),
+    "pandas._libs.sparse.BlockIndex": lambda *parts: _places(sparse.BlockIndex, *parts),
 }
 NEW = {"pandas._libs.tslibs.offsets.BaseOffset": _offset}
 STATES = {

@@ -3,6 +3,7 @@
 import re
 from decimal import Decimal
 from fractions import Fraction
+from functools import partial
 from typing import Any
 
 import numpy
@@ -21,19 +22,10 @@ def _checked(units: Any) -> Any:
     return units
 
 
-def _check_magnitude(magnitude: Any) -> None:
+def _quantity(kind: str, _cls: Any, magnitude: Any, units: Any) -> Any:
     if not isinstance(magnitude, _NUMBERS) and type(magnitude).__module__ != "uncertainties.core":
         raise TypeError("a quantity that does not consist of numbers")  # text would be evaluated
-
-
-def _quantity(_cls: Any, magnitude: Any, units: Any) -> Any:
-    _check_magnitude(magnitude)
-    return pint.application_registry.Quantity(magnitude, _checked(units))
-
-
-def _measurement(_cls: Any, magnitude: Any, units: Any) -> Any:
-    _check_magnitude(magnitude)
-    return pint.application_registry.Measurement(magnitude, _checked(units))
+    return getattr(pint.application_registry, kind)(magnitude, _checked(units))
 
 
 def _unit(_cls: Any, units: Any) -> Any:
@@ -52,8 +44,8 @@ def _fill_units(made: Any, state: Any) -> None:
 
 
 CALLS = {
-    "pint._unpickle_measurement": _measurement,
-    "pint._unpickle_quantity": _quantity,
+    "pint._unpickle_measurement": partial(_quantity, "Measurement"),
+    "pint._unpickle_quantity": partial(_quantity, "Quantity"),
     "pint._unpickle_unit": _unit,
 }
 STATES = {"pint.util.UnitsContainer": _fill_units}

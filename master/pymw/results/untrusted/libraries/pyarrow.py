@@ -3,6 +3,7 @@
 import datetime
 from collections.abc import Callable
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 import pyarrow
@@ -55,15 +56,11 @@ def _chunks(chunks: Any, kind: Any = None) -> Any:
     return pyarrow.chunked_array(chunks, kind)
 
 
-def _table(arrays: Any, schema: Any, kind: Any = pyarrow.Table) -> Any:
+def _table(kind: Any, arrays: Any, schema: Any) -> Any:
     _check(arrays)
     made = kind.from_arrays(arrays, schema=schema)
     made.validate(full=True)
     return made
-
-
-def _batch(arrays: Any, schema: Any) -> Any:
-    return _table(arrays, schema, pyarrow.RecordBatch)
 
 
 CALLS = {
@@ -72,7 +69,7 @@ CALLS = {
     "pyarrow.lib.scalar": _checked(pyarrow.scalar),
     "pyarrow.lib._restore_array": _array,
     "pyarrow.lib.chunked_array": _chunks,
-    "pyarrow.lib._reconstruct_record_batch": _batch,
-    "pyarrow.lib._reconstruct_table": _table,
+    "pyarrow.lib._reconstruct_record_batch": partial(_table, pyarrow.RecordBatch),
+    "pyarrow.lib._reconstruct_table": partial(_table, pyarrow.Table),
 }
 COSTS = {"pyarrow.lib.chunked_array": lambda chunks, *_: sum(each.nbytes for each in chunks)}

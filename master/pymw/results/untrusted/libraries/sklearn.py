@@ -96,10 +96,6 @@ def _isotonic(made: Any, state: Any) -> None:
     made._build_f(*points)
 
 
-def _ignore(_made: Any, _state: Any) -> None:
-    """Leave a metric as it is: it has no numbers."""
-
-
 _METRICS = ("Euclidean", "Manhattan", "Chebyshev", "Haversine")
 _WITHOUT_NUMBERS = [f"{name}Distance{bits}" for name in _METRICS for bits in (64, 32)]
 _CHOSEN = (feature_selection, metrics, metrics.pairwise)  # whose functions estimators take as parameters
@@ -129,5 +125,5 @@ STATES = {
     "sklearn.tree._tree.Tree": _fill_tree,
     "sklearn.neighbors._kd_tree.KDTree": _fill_neighbours,
     "sklearn.neighbors._ball_tree.BallTree": _fill_neighbours,
-    **{f"sklearn.metrics._dist_metrics.{name}": _ignore for name in _WITHOUT_NUMBERS},
+    **{f"sklearn.metrics._dist_metrics.{name}": lambda *_: None for name in _WITHOUT_NUMBERS},
 }

@@ -92,7 +92,8 @@ def _scalar(scalar):
     numpy = sys.modules["numpy"]
     whole = numpy.empty((), scalar.dtype)
     whole[()] = scalar
-    return make_scalar, (described, bytes_of(whole))
+    view = isinstance(scalar, numpy.record) and ("recarray",) or ()
+    return make_scalar, (described, bytes_of(whole)) + view
 
 
 def describe(dtype):
@@ -182,13 +183,13 @@ def make_dtype(described):
     return to_dtype(described)
 
 
-def make_scalar(described, data):
-    """Return a number or text of numpy."""
+def make_scalar(described, data, view=None):
+    """Return a number, text or record of numpy. view: "recarray" if a record's fields are attributes."""
     numpy = import_numpy()
     dtype = to_dtype(described)
     if not dtype.itemsize:
         return dtype.type()
-    return numpy.frombuffer(_raw(data), dtype)[0]
+    return numpy.frombuffer(_raw(data), dtype).view(view and numpy.recarray or numpy.ndarray)[0]
 
 
 def make(described, shape, data, view=None, order="C"):

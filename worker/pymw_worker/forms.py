@@ -28,6 +28,7 @@ class Forms(object):
 
     Attributes:
         table: the reducers by class, as in a pickler's dispatch_table.
+        copies: the instances.Copies on which reducers try classes' code; None if it must not run.
 
     Args:
         can_pickle: as in raised.by_name.
@@ -40,7 +41,7 @@ class Forms(object):
             self.table = self.table.copy()
         self.has_errors = False
         self._can_pickle = can_pickle
-        self._copies = restore and instances.Copies() or None
+        self.copies = restore and instances.Copies() or None
 
     def learn(self, kind):
         """Add a class to the table if it has a form; return whether its objects are mutable."""
@@ -51,7 +52,7 @@ class Forms(object):
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES
         is_mutable = not is_value and (reducer is None or reducer in _CHANGEABLE)
         if reducer is None and not is_value:
-            reducer = instances.reducer(kind, self._copies)
+            reducer = instances.reducer(kind, self.copies)
         if reducer is not None:
             self.table[kind] = reducer
         return is_mutable or issubclass(kind, BaseException)

@@ -268,7 +268,8 @@ for _reduce, _names in (
     (_categorical, "StringArray ArrowStringArray"),
 ):
     _REDUCERS.update(dict.fromkeys(_names.split(), _or_as_it_is(_reduce)))
-CHANGEABLE = [_REDUCERS[name] for name in ("DataFrame", "Series", "Categorical")] + [_of_subclass]
+CHANGEABLE = [_REDUCERS[name] for name in "DataFrame Series Categorical DatetimeArray StringArray".split()]
+CHANGEABLE.append(_of_subclass)
 
 
 # Pickles call these functions: their names and parameters are part of the format.

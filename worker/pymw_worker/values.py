@@ -89,6 +89,13 @@ def _can_pickle(value):
 
 
 def _dumps(value, forms):
+    data = _within_limits(value, forms)
+    if forms.copies is not None and forms.copies.give_up_if_entangled():
+        return _within_limits(value, forms)
+    return data
+
+
+def _within_limits(value, forms):
     try:
         return _canonical(value, forms, ALLOWANCE)
     except _TooLarge:

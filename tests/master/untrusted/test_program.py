@@ -156,7 +156,7 @@ def test_classes_that_would_run_something_are_refused(name):
 def test_a_field_that_is_a_descriptor_may_be_kept_under_another_name():
     found = read_untrusted(new("Watched", b"}X\x01\0\0\0xK\x01X\x02\0\0\0_yK\x02u"))
     assert vars(found) == {"x": 1, "_y": 2}
-    with pytest.raises(UntrustedResult, match="has no x"):
+    with pytest.raises(UntrustedResult, match="without its field x"):
         read_untrusted(new("Watched", b"}X\x01\0\0\0yK\x02u"))
 
 

@@ -1,6 +1,7 @@
 """A value from a volunteer has every part that was sent, or it is refused by the name of the part."""
 
 import array
+import collections
 import dataclasses
 import pickle
 import sys
@@ -145,6 +146,186 @@ def test_an_instance_has_what_its_setstate_restores_or_is_refused():
     assert instances.furnish.__name__.encode() in as_older_workers_write
     with pytest.raises(UntrustedResult, match="cache, which only its __setstate__ computes"):
         read_untrusted(as_older_workers_write)
+
+
+class Logged(dict):
+    def __setitem__(self, key, value):
+        super().__setitem__(key, value)
+        vars(self).setdefault("log", []).append(key)
+
+    def __getstate__(self):
+        return None
+
+
+class Counted(list):
+    count = 0
+
+    def append(self, item):
+        super().append(item)
+        self.count, self.last = self.count + 1, item
+
+    def extend(self, items):
+        for item in items:
+            self.append(item)
+
+    def __getstate__(self):
+        return {"count": self.count}
+
+
+class Sized(set):
+    def __init__(self, items):
+        super().__init__(items)
+        self.size = len(self)
+
+    def __reduce__(self):
+        return Sized, (sorted(self, reverse=True),)
+
+
+@dataclasses.dataclass
+class Prepared:
+    x: int
+
+    def __new__(cls, *_):
+        made = super().__new__(cls)
+        made.cache = {}
+        return made
+
+    def __getstate__(self):
+        return {"x": self.x}
+
+
+def test_an_instance_has_what_its_constructor_and_its_items_restore():
+    logged, counted = Logged(), Counted()
+    logged["a"] = 1
+    counted.extend([[1], [2]])
+    for value in (logged, counted, Sized([1, 2]), Prepared(1)):
+        sent, real = values.dumps(value), pickle.loads(pickle.dumps(value))
+        for found in (read_untrusted(sent, [type(value)]), read_trusted(sent)):
+            assert (found, vars(found)) == (real, vars(real))
+    found = read_untrusted(values.dumps(counted), [Counted])
+    assert found.last is found[-1]
+
+
+@dataclasses.dataclass
+class Viewed:
+    x: list
+
+    def __setstate__(self, state):
+        vars(self).update(state, views=[state["x"]])
+
+
+def test_restored_attributes_share_their_parts_with_the_others():
+    found = read_untrusted(values.dumps(Viewed([1])))
+    assert found.views[0] is found.x
+
+
+class Kelvin(float):
+    def __new__(cls, celsius):
+        return super().__new__(cls, celsius + 273)
+
+    def __getnewargs_ex__(self):
+        return (self - 273,), {}
+
+
+class Span(collections.namedtuple("Span", "start stop")):
+    def __new__(cls, start, length):
+        return super().__new__(cls, start, start + length)
+
+    def __getnewargs__(self):
+        return self.start, self.stop - self.start
+
+
+class Square(collections.namedtuple("Square", "side area")):
+    def __new__(cls, side):
+        return super().__new__(cls, side, side * side)
+
+    def __getnewargs__(self):
+        return (self.side,)
+
+
+class Lists(dict):
+    def __setitem__(self, key, value):
+        self.setdefault(key, []).append(value)
+
+    def items(self):
+        return [(key, each) for key in self for each in self[key]]
+
+
+class Keyed(collections.OrderedDict):
+    def __init__(self):
+        self.key = lambda item: item
+
+    def __reduce__(self):
+        return Keyed, ()
+
+
+class Only:
+    def __new__(cls):
+        return ONLY
+
+
+ONLY = object.__new__(Only)
+
+
+@pytest.mark.parametrize(
+    ("value", "part"),
+    [
+        (Kelvin(20.0), "converted contents"),
+        (Span(1, 2), "converted contents"),
+        (Lists(a=[1, 2]), "converted contents"),
+        (Square(2), "arguments for its __new__"),
+        (Keyed(), "the part 'key'"),
+        (ONLY, "a singleton's identity"),
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_an_instance_that_only_its_class_can_build_is_refused_or_unpickled(value, part):
+    sent = values.dumps(value)
+    with pytest.raises(UntrustedResult, match=f"{type(value).__name__} with {part}"):
+        read_untrusted(sent, [type(value)])
+    assert read_trusted(sent) == value
+
+
+@dataclasses.dataclass
+class Child:
+    parent: object = None
+
+    def __getstate__(self):
+        return {"parent": None}
+
+
+@dataclasses.dataclass
+class Parent:
+    child: Child
+
+    def __setstate__(self, state):
+        vars(self).update(state)
+        self.child.parent = self
+
+
+def test_a_link_that_another_instance_restores_is_refused_or_unpickled():
+    parent = Parent(Child())
+    parent.child.parent = parent
+    sent = values.dumps([parent.child, parent])
+    with pytest.raises(UntrustedResult, match=r"Parent\.__setstate__"):
+        read_untrusted(sent)
+    child, parent = read_trusted(sent)
+    assert child.parent is parent
+
+
+@pytest.mark.parametrize("read", [read_untrusted, read_trusted])
+def test_a_record_keeps_its_attributes_and_an_array_of_pandas_its_identity(read):
+    assert read(values.dumps(np.rec.array([(1, 2.0)], names="a,b")[0])).b == 2
+    for shared in (pd.array(["a"]), pd.date_range("2020", periods=2).array):
+        first, second = read(values.dumps([shared, shared]))
+        assert first is second
+
+
+def test_a_refusal_of_several_things_says_why_the_first_is_refused():
+    polynomial = np.poly1d([1, 2])
+    polynomial.domain = (0, 1)
+    with pytest.raises(UntrustedResult, match=r"part 'domain'.*, and for \S+Gauge"):
+        read_untrusted(values.dumps([polynomial, Gauge()]))
 
 
 def test_a_refusal_is_not_damage_though_a_library_has_replaced_its_module(monkeypatch):

@@ -57,8 +57,8 @@ def _explained(refused: UntrustedResult, classes: Classes, limits: Limits) -> Un
         value = None
     missing = list(reader.missing) or [refused.asked]
     words = advice(missing)
-    all_of_it = f"the result asks for {listed(missing)}, which are not built from what strangers send"
-    what = refused if len(missing) == 1 else all_of_it
+    others = [name for name in missing if not f"{name} ".startswith(f"{refused.asked} ")]
+    what = f"{refused}, and for {listed(others)}" if others else refused
     explained = UntrustedResult(f"{what}; {words}{TRUSTED_ADVICE}", refused.asked, refused.data)
     if isinstance(value, Exception):
         if hasattr(value, "add_note"):

@@ -23,12 +23,11 @@ from pymw.results.untrusted import accounting, exceptions, libraries, program_cl
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.nesting import ATOMS, slots_of
-from pymw.results.untrusted.placeholders import refusal
+from pymw.results.untrusted.placeholders import Key, refusal
 from pymw.results.untrusted.program_classes import static
 
 _METHODS = (FunctionType, classmethod, staticmethod)  # a property is asked before an attribute of its name
 
-Key = tuple[str, str]
 _VALUES = (int, float, complex, str, bytes)
 _FILLED = (object, list, dict, set, OrderedDict)
 # How dataclasses with slots that are frozen get their attributes.
@@ -205,13 +204,13 @@ class Classes:
         self.furnish(made, state)
 
     def furnish(self, made: Any, state: Any) -> None:
-        """Set the attributes of an instance. Raises UntrustedResult, AttributeError."""
+        """Set the attributes of an instance. Raises UntrustedResult."""
         cls = type(made)
         if type(state) is list or (type(state) is tuple and static(cls, "__setstate__") is OF_DATACLASS):
             names = [field.name for field in dataclasses.fields(cls)]  # of a dataclass with slots
             state = dict(zip(names, state, strict=True))
         if missing := self._fields[cls] - named(cls, state).keys():
-            raise AttributeError(f"{name_of(cls)} has no {min(missing)}")
+            raise refusal(name_of(cls), f"without its field {min(missing)}", checked=True)
         set_attributes(made, state)
         accounting.check_set(made, "__setstate__")
 
@@ -245,13 +244,11 @@ def _missing_of(cls: type) -> Any:
 
 def _tuple(cls: type, args: tuple[Any, ...]) -> Any:
     fields = static(cls, "_fields")
-    if fields is not None:
-        if len(args) != len(fields):
-            raise TypeError(f"{len(args)} fields of {name_of(cls)}")
+    if fields is not None and len(args) == len(fields):
         return tuple.__new__(cls, args)
-    if len(args) != 1 or type(args[0]) is not tuple:
-        raise TypeError(f"invalid contents of {name_of(cls)}")
-    return tuple.__new__(cls, args[0])
+    if fields is None and len(args) == 1 and type(args[0]) is tuple:
+        return tuple.__new__(cls, args[0])
+    raise refusal(name_of(cls), "with arguments for its __new__")
 
 
 def can_be_allowed(cls: type) -> bool:

@@ -22,10 +22,8 @@ from pymw.results.untrusted.classes import set_attributes
 from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.limits import OBJECT, Budget, too_much
 from pymw.results.untrusted.nesting import ATOMS
-from pymw.results.untrusted.placeholders import Name, Unfinished, refusal
+from pymw.results.untrusted.placeholders import Key, Name, Unfinished, refusal
 from pymw.results.untrusted.program_classes import loaded
-
-Key = tuple[str, str]
 
 # Any: this program works without numpy. It is imported because it is installed, never because of a pickle.
 numpy: Any
@@ -231,7 +229,9 @@ class Arrays:
             return numpy.frombuffer(data, dtype)[0]
         return self._array(data, dtype, (1,))[0] if dtype.itemsize else dtype.type()
 
-    def _scalar_of_worker(self, described: Any, data: Any) -> Any:
+    def _scalar_of_worker(self, described: Any, data: Any, view: Any = None) -> Any:
+        if view is not None:
+            return self._array_of_worker(described, (1,), data, "recarray")[0]
         return self._scalar(self.checked(self._described_dtype(described)), data)
 
     # Arrays.

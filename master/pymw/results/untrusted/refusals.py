@@ -32,7 +32,7 @@ class Tolerant(StandInReader):
     def _refused(self, error: Exception, called: Any, args: Iterable[Any]) -> StandIn:
         """Record a refusal and return a stand-in. Raises the error if it is about damage or a limit."""
         asked = getattr(error, "asked", "")
-        given = [self._to_value(each, "") for each in args] if isinstance(args, tuple) else []
+        given = [self._to_value(n, "") for n in args] if isinstance(args, tuple) and " " not in asked else []
         if isinstance(error, UntrustedResult) and not asked:
             raise error
         if getattr(error, "checked", False):
@@ -65,9 +65,7 @@ class Tolerant(StandInReader):
         try:
             return super()._to_value(item)
         except Refusal as error:
-            error.how = (
-                how if type(item) is Name else ""
-            )  # a class itself, while allow= is about its instances
+            error.how = how if type(item) is Name else ""  # a class itself: allow= is about its instances
             return self._refused(error, item, ())
 
     def _furnish(self, made: Any, state: Any) -> None:

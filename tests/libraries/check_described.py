@@ -17,7 +17,7 @@ from pymw import UntrustedResult
 from pymw.interfaces.volunteer_check import StateComparison
 from pymw.results import read_untrusted
 from pymw.results.untrusted import libraries
-from pymw_worker import values
+from pymw_worker import frames, values
 
 from tests.bench.soak import SOAKING, rounds
 
@@ -346,10 +346,13 @@ def of_sympy():
 
     x = sympy.Symbol("x", positive=True)
     yield from (sympy.sin(x) / 2 + 0.5, sympy.Integral(x, (x, 0, 1)), sympy.Poly(x**2), sympy.eye(2))
-    yield from (x + sympy.O(x**2), sympy.Min(x, 2))
+    yield from (x + sympy.O(x**2), sympy.Min(x, 2), sympy.FiniteSet(-1, -2), sympy.Lambda(x, (x, 1)))
+    yield sympy.Poly(3 * sympy.sqrt(2) * x**2 + sympy.pi * sympy.sin(sympy.Symbol("y")), x)
     a, b = sympy.symbols("a b")
     assert read_untrusted(values.dumps(sympy.Equivalent(a, b))) == sympy.Equivalent(a, b)
-    yield from (a >> b, sympy.Function("f")(x), sympy.Basic.__new__(sympy.Add, 3 * x, sympy.Integer(5)))
+    if hasattr(sympy.core.function, "_rebuild_undef"):  # sympy 1.13 cannot pickle it
+        yield sympy.Function("f")(x)
+    yield from (a >> b, sympy.Basic.__new__(sympy.Add, 3 * x, sympy.Integer(5)))
     yield from (sympy.CRootOf(x**5 - x + 1, 1), sympy.Dict({x: 1}), sympy.Equivalent(a, b), a ^ b)
     from sympy.physics import units, vector
 
@@ -452,11 +455,75 @@ def test_a_few_bytes_cannot_ask_for_a_huge_awkward_array():
         read_untrusted(values.dumps(Forged(build, (form, 1 << 50, *rest))))
 
 
+def test_lists_that_share_their_parts_cannot_keep_a_description_busy():
+    items, kind = [], ("Int64",)
+    for _ in range(15):
+        items, kind = [items] * 20, ("Struct", [("a", kind)] * 20)
+    for call in ((import_module("pyarrow").lib._restore_array, (items,)), (frames.series, ("a", kind, []))):
+        with pytest.raises(UntrustedResult, match="would take forever"):
+            read_untrusted(pickle.dumps(Forged(*call)))
+
+
 def test_a_number_with_a_wrong_count_of_bits_is_refused():
     data = values.dumps(import_module("sympy").Float(0.5))
     assert data.count(b"K\x01t") == 1
     with pytest.raises(UntrustedResult, match="invalid number"):
         read_untrusted(data.replace(b"K\x01t", b"K\xfft"))
+
+
+def unevaluated(cls, *parts):
+    return Forged(pickle.loads, (cls, *parts))  # `sent` replaces this function
+
+
+def sent(expression):
+    return pickle.dumps(expression, 3).replace(b"_pickle\nloads", b"copyreg\n__newobj__")
+
+
+def test_a_few_bytes_cannot_keep_sympy_busy():
+    sympy = import_module("sympy")
+    x, y = sympy.symbols("x y")
+    huge = unevaluated(sympy.Pow, sympy.Integer(9), sympy.Integer(10**10))
+
+    def doubled(cls, part=x):
+        for _ in range(60):
+            part = unevaluated(cls, part, part)
+        return part
+
+    unknown = unevaluated(sympy.log, unevaluated(sympy.Add, huge, sympy.S.One), sympy.Tuple())
+    for parts, reason in (
+        ((sympy.Poly, sympy.sin((x + y + 1) ** 9999), x), "whole powers of names"),
+        ((sympy.Poly, unevaluated(sympy.Mul, huge, x), x), "more memory"),
+        ((sympy.Poly, y**10**10, y), "more memory"),
+        ((sympy.FiniteSet, doubled(sympy.Tuple), doubled(sympy.Tuple)), "more than 500000 parts"),
+        ((sympy.And, doubled(sympy.atan2), doubled(sympy.atan2)), "more than 500000 parts"),
+        ((sympy.FiniteSet, *(sympy.Integer(n * sys.hash_info.modulus) for n in range(2000))), "forever"),
+        ((sympy.Rational, (1 << 10**6) + 1, (1 << 10**6) - 1), "forever"),
+        ((sympy.ImmutableSparseMatrix, 10**10, 0, ()), "not a dense matrix"),
+        ((sympy.Add, unknown, x), "may or may not commute"),
+    ):
+        with pytest.raises(UntrustedResult, match=reason):
+            read_untrusted(sent(unevaluated(*parts)))
+    sums = [unevaluated(sympy.Add, doubled(sympy.atan2), x) for _ in range(2)]
+    assert [each.is_commutative for each in read_untrusted(sent(sums))] == [True, True]
+
+
+def test_a_result_cannot_change_the_symbols_and_numbers_that_sympy_keeps():
+    sympy = import_module("sympy")
+    for value, state in ((sympy.Symbol("x"), {"name": "y"}), (sympy.S.One, {"p": 2})):
+        with pytest.raises(UntrustedResult, match="that PyMW would lose"):
+            read_untrusted(pickle.dumps(value, 3)[:-1] + values.dumps(state)[2:-1] + b"b.")
+    assert (sympy.Symbol("x").name, sympy.S.One.p) == ("x", 1)
+
+
+def test_computed_parameters_are_updated_in_the_order_in_which_they_depend_on_each_other():
+    parameters = import_module("lmfit").Parameters()
+    parameters.add("p0", 1.0)
+    for n in range(1, 20):  # without that order lmfit takes the one of a set
+        parameters.add(f"p{n}", expr=f"p{n - 1} + 1")
+    found = read_untrusted(values.dumps(parameters))
+    found["p0"].value = 2.0
+    found.update_constraints()
+    assert found["p19"].value == 21
 
 
 def test_an_expression_that_would_be_unusable_is_refused():

@@ -25,6 +25,7 @@ EXCEPTIONS: dict[str, set[str | int]] = {
     "lmfit.": {"_asteval", "_expr_eval"},  # its interpreter, which knows when it has started
     "networkx.": {"__networkx_cache__"},
     "pandas.": {"_cache", "_readonly", "_freq"},  # the last is compared in the pickle
+    "pymatgen.": {"_diags"},  # which older releases send, and newer ones neither use nor keep
     "scipy.spatial._ckdtree.cKDTree": {0},  # its nodes, with addresses in memory
     "sklearn.": {"_sklearn_version"},
     "statsmodels.base.data.": {  # a formula is not evaluated

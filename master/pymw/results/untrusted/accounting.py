@@ -12,7 +12,7 @@ import inspect
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import lru_cache
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Any
 
 from pymw_worker import states
@@ -57,6 +57,7 @@ def checking(name: str) -> Iterator[None]:
 def call(build: Function, name: str, args: tuple[Any, ...], budget: Budget) -> Any:
     """Return what a description builds for a call of this name. Raises UntrustedResult."""
     with checking(name):
+        _pay_for_containers(args, budget)
         _pay(name, args, budget)
         try:
             made = build(*args)
@@ -75,6 +76,8 @@ def call(build: Function, name: str, args: tuple[Any, ...], budget: Budget) -> A
 def new(build: Function, cls: type, args: tuple[Any, ...], options: Mapping[str, Any], budget: Budget) -> Any:
     """Return the instance that a description makes in place of `__new__`. Raises UntrustedResult."""
     with checking(name_of(cls)):
+        for base in libraries.bases_of(cls):
+            _pay(f"{name_of(base)}.__new__", (cls, *args), budget)
         made = build(cls, *args, **options)
         maker, own = _arguments(made) if args or options else ("", {})
         if maker:
@@ -143,6 +146,13 @@ def _pay(name: str, args: tuple[Any, ...], budget: Budget) -> None:
     if cost := libraries.cost(name, *args):
         budget.take(cost)
         budget.spend(cost // _COPIED)
+
+
+def _pay_for_containers(parts: Iterable[Any], budget: Budget) -> None:
+    """Charge for containers each time that they occur, as checks walk through them: each may be shared."""
+    while level := [each for each in parts if type(each) in (list, tuple, dict)]:
+        budget.spend(sum(map(size_of, level)) // 4)
+        parts = chain.from_iterable(each.values() if type(each) is dict else each for each in level)
 
 
 def check_set(made: Any, method: str) -> None:

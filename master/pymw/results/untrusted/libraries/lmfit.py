@@ -73,6 +73,9 @@ def _parameters(made: Any, state: Any) -> None:
         dict.__setitem__(made, parameter.name, parameter)
         parameter._expr_eval = made._asteval
         symbols[parameter.name] = parameter._val
+        if parameter._expr_ast is None:
+            with syntax.lock():  # this parses it, and so finds the parameters that must be updated before it
+                parameter.expr = parameter._expr
 
 
 DATA = {"lmfit.parameter.Parameters"}

@@ -1,10 +1,13 @@
 """sympy: an expression is a class and its parts. Its constructors evaluate text, so none is called.
 
-Numbers and symbols are made only of numbers and names; everything else is put together as it was.
+Numbers and symbols are made only of numbers and names; everything else is put together as it was. Nor may
+sympy evaluate a part: 9**9**9**9 takes a few bytes.
 """
 
 import math
 import re
+from functools import partial
+from itertools import starmap
 from types import MemberDescriptorType
 from typing import Any
 
@@ -30,8 +33,7 @@ from pymw.results.untrusted.program_classes import static
 
 _HEXADECIMAL = re.compile(r"[0-9a-f]{1,5000}", re.ASCII)
 _MAX_EXPONENT = 1 << 24  # exponent and precision of a number, which is shown with that many digits
-_MOST_BITS, _MOST_DIMENSIONS = 20_000, 64
-_HIGHEST_DEGREE = 10_000  # of a polynomial, which is a list with an entry for each power
+_MOST_DIMENSIONS, _MOST_PARTS = 64, 500_000
 
 
 def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
@@ -58,13 +60,36 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
         raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something other than expressions")
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)
-    if issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp | sympy.MatrixExpr):
-        # As in Add.flatten, the O(x) of a series does not count.
-        return cls._from_args(parts, all(part.is_commutative or part.is_Order for part in parts))
+    is_operation = issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp | sympy.MatrixExpr)
+    # As in Add.flatten, the O(x) of a series does not count.
+    counted = [part for part in parts if not (is_operation and part.is_Order)]
+    if (is_operation or _asks_parts(cls)) and any(map(_is_undecided, counted)):
+        raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of a part that may or may not commute")
     made = sympy.Basic.__new__(cls, *parts)
+    if is_operation:
+        made.is_commutative = all(part.is_commutative for part in counted)
+        return made
     _complete(made, parts)
     check_set(made, "__new__")
     return made
+
+
+def _is_deduced(cls: Any) -> bool:
+    """Return whether `is_commutative` comes from sympy's assumptions; its property is called getit."""
+    return getattr(getattr(static(cls, "is_commutative"), "fget", None), "__name__", "") == "getit"
+
+
+def _asks_parts(cls: Any) -> bool:
+    """Return whether it depends on its parts whether an expression commutes."""
+    return "commutative" in cls._prop_handler if _is_deduced(cls) else type(cls.is_commutative) is not bool
+
+
+def _is_undecided(part: Any) -> bool:
+    """Return whether sympy would evaluate a part, to deduce from other properties whether it commutes."""
+    if not _is_deduced(type(part)) or not part._prop_handler or "commutative" in part._assumptions:
+        return False
+    rule = part._prop_handler.get("commutative")
+    return rule is None or rule(part) is None or part.is_commutative is None  # the last one keeps the answer
 
 
 def _is_of_physics(cls: Any, parts: tuple[Any, ...]) -> bool:
@@ -73,13 +98,6 @@ def _is_of_physics(cls: Any, parts: tuple[Any, ...]) -> bool:
     if cls.__module__ == "sympy.physics.units.quantities":
         return kinds == (sympy.Symbol, sympy.Symbol)
     return cls.__module__ == "sympy.physics.vector.frame" and len(kinds) == 3 and kinds[::2] == (str, int)
-
-
-def _rational(numerator: Any, denominator: Any) -> Any:
-    """Build a coefficient of a matrix or polynomial. Reducing it takes quadratic time."""
-    if any(type(each) is not int or each.bit_length() > _MOST_BITS for each in (numerator, denominator)):
-        raise TypeError("invalid fraction")
-    return PythonMPQ(numerator, denominator)
 
 
 def _complete(made: Any, parts: tuple[Any, ...]) -> None:
@@ -122,13 +140,8 @@ def _undefined(name: Any, properties: Any) -> Any:
 
 def _domain_matrix(_cls: Any, cells: Any, shape: Any, domain: Any) -> Any:
     """Build what is in matrices: rows and columns as dictionaries, or lists of lists."""
-    if not isinstance(domain, Domain):
-        raise TypeError("invalid matrix")
-    if (
-        type(shape) is not tuple
-        or not {int}.issuperset(map(type, shape))
-        or not isinstance(cells, dict | list)
-    ):
+    has_shape = type(shape) is tuple and {int}.issuperset(map(type, shape))
+    if not has_shape or not isinstance(domain, Domain) or not isinstance(cells, dict | list):
         raise TypeError("invalid matrix")
     if isinstance(cells, SDM | DDM):
         return DomainMatrix.from_rep(cells)
@@ -168,39 +181,73 @@ def _places(numbers: list[Any]) -> list[int]:
 def _matrix(cls: Any, rows: Any, columns: Any, cells: Any) -> Any:
     sizes = int(rows), int(columns)
     whole = isinstance(rows, int | sympy.Integer) and isinstance(columns, int | sympy.Integer)
-    if not whole or not isinstance(cells, tuple | sympy.Tuple) or len(cells) != sizes[0] * sizes[1]:
-        raise TypeError("invalid matrix")
+    is_dense = issubclass(cls, sympy.ImmutableDenseMatrix) and isinstance(cells, tuple | sympy.Tuple)
+    if not whole or not is_dense or len(cells) != sizes[0] * sizes[1]:
+        raise TypeError("not a dense matrix")
     if not all(isinstance(cell, sympy.Basic) for cell in cells):
         raise TypeError("a matrix that does not consist of expressions")
     return cls(*sizes, list(cells))
 
 
+def _powers(term: Any) -> list[tuple[Any, Any]]:
+    """Return the factors of a term, each as base and exponent."""
+    return [each.args if each.is_Pow else (each, sympy.S.One) for each in sympy.Mul.make_args(term)]
+
+
+def _is_simple(base: Any, power: Any) -> bool:
+    """Return whether it is a number, a square root, or a whole power of a name or of a function of names."""
+    if base.is_Number:
+        return power == 1 or (power is sympy.S.Half and base.is_Integer and 0 < base.p < 1 << 64)
+    is_name = base.is_Atom or (base.is_Function and all(each.is_Symbol for each in base.args))
+    return bool(is_name and power.is_Integer and power.p > 0)
+
+
 def _polynomial(cls: Any, expression: Any, *variables: Any) -> Any:
-    """Build a polynomial of its terms. It must be expanded already: to do so could take forever."""
-    for term in sympy.Add.make_args(expression):
-        for factor in sympy.Mul.make_args(term):
-            base, power = factor.as_base_exp()
-            if isinstance(base, sympy.Add) or (base in variables and not 0 <= power <= _HIGHEST_DEGREE):
-                raise refusal("sympy.Poly", "that is not expanded")
-    return cls.from_expr(expression, *variables)
+    """Build a polynomial of its terms. sympy multiplies their factors, so these must be simple."""
+    for powers in map(_powers, (*sympy.Add.make_args(expression), *variables)):
+        if not variables or sum(b.is_Number for b, _ in powers) > 2 or not all(starmap(_is_simple, powers)):
+            raise refusal("sympy.Poly", "of more than numbers, square roots and whole powers of names")
+    return cls.from_expr(expression, *variables, expand=False)
 
 
 @rebuilds(0)  # sympy keeps one polynomial for all names of its variable
 def _root(cls: Any, expression: Any, index: Any) -> Any:
     """Build a root of a polynomial, as `solve` returns them, without factoring the polynomial again."""
-    if not isinstance(expression, sympy.Expr) or not isinstance(index, sympy.Expr):
+    if not isinstance(expression, sympy.Expr) or not isinstance(index, sympy.Integer):
         raise TypeError("invalid root")
-    powers = (each for term in sympy.Add.make_args(expression) for each in sympy.Mul.make_args(term))
-    (variable,) = {each.as_base_exp()[0] for each in powers if not each.is_Integer}
-    if not variable.is_Symbol or not index.is_Integer:
-        raise TypeError("invalid root")
+    (variable,) = {b for term in sympy.Add.make_args(expression) for b, _ in _powers(term) if b.is_Symbol}
     polynomial = _polynomial(sympy.Poly, expression, variable)
     if not 0 <= index < polynomial.degree():
         raise ValueError("invalid root")
     return cls._new(polynomial, int(index))
 
 
-CALLS = {"sympy.core.function._rebuild_undef": _undefined, "sympy.external.pythonmpq.PythonMPQ": _rational}
+def _size(parts: Any, known: dict[int, int]) -> int:
+    """Count parts as sympy hashes and compares them: shared ones each time that they occur."""
+    for part in parts:
+        if id(part) not in known:
+            known[id(part)] = 1 + _size(getattr(part, "_args", ()), known)
+    if (size := sum(known[id(part)] for part in parts)) > _MOST_PARTS:
+        raise ValueError(f"more than {_MOST_PARTS} parts")
+    return size
+
+
+def _cost(cls: Any, *parts: Any) -> int:
+    """Return the bytes that could be made in the time that sympy takes to reduce, multiply or compare."""
+    if issubclass(cls, sympy.Rational):  # raises TypeError for text, which its constructor would parse
+        return math.prod(int.bit_length(part) for part in parts) >> 12
+    if issubclass(cls, sympy.Poly | sympy.CRootOf):  # lists in lists, with an entry for each power
+        powers = (power for term in sympy.Add.make_args(parts[0]) for _, power in _powers(term))
+        return len(parts) ** 2 * (100 * _size(parts, {}) + sum(abs(int(n)) for n in powers if n.is_Integer))
+    if issubclass(cls, sympy.FiniteSet | sympy.Dict) or "_argset" in set_by(cls, "__new__"):
+        keys = [part[0] for part in parts] if issubclass(cls, sympy.Dict) else parts
+        return 32 * _size(parts, {}) * (1 + len(keys) - len(set(map(hash, keys))))  # equal hashes collide
+    return 0
+
+
+_FRACTION = "sympy.external.pythonmpq.PythonMPQ"  # a coefficient of a matrix or polynomial
+COSTS = {"sympy.core.basic.Basic.__new__": _cost, _FRACTION: partial(_cost, sympy.Rational)}
+CALLS = {"sympy.core.function._rebuild_undef": _undefined, _FRACTION: PythonMPQ}
 NEW = {
     "sympy.core.basic.Basic": _expression,
     "sympy.polys.rootoftools.ComplexRootOf": _root,
@@ -208,6 +255,7 @@ NEW = {
     "sympy.polys.polyclasses.DMP_Python": lambda cls, *_: object.__new__(cls),  # its slots follow
 }
 STATES = {
-    "sympy.core.basic.Basic": set_attributes,
+    # sympy sends no state. One would change the program's own symbols and numbers, which sympy keeps.
+    "sympy.core.basic.Basic": lambda made, state: None,
     "sympy.matrices.repmatrix.RepMatrix": set_attributes,
 }

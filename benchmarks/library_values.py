@@ -132,7 +132,7 @@ def measure(library: str) -> Count:
             if len(seen) % EVERY or any(_ONLINE.search(example.source) for example in test.examples):
                 continue
             test.globs = usual | test.globs
-            signal.setitimer(signal.ITIMER_PROF, SECONDS)
+            signal.setitimer(signal.ITIMER_PROF, SECONDS, SECONDS)  # again: a bare `except:` may swallow it
             signal.alarm(10 * SECONDS)  # for examples that wait
             try:
                 runner.run(test, out=lambda _: None, clear_globs=False)

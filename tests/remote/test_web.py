@@ -9,11 +9,13 @@ from urllib.parse import urlsplit
 
 import pytest
 from pymw import InterfaceError
+from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.remote.account_key import VARIABLE, AccountKey
 from pymw.boinc.remote.backend import RemoteBackend, check_account
 from pymw.boinc.remote.http import PLAIN_HTTP, HttpClient, ReplyTooLarge, Unreachable
 from pymw.boinc.remote.replies import Rejected
+from pymw.cli import main as commands
 from pymw.errors import KeyFileError, ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 
@@ -181,3 +183,18 @@ def test_a_server_needs_a_valid_certificate(
     backend = RemoteBackend(encrypted)
     assert backend.status()["unsent"] == 0
     backend.close()
+
+
+def test_the_doctor_checks_a_url_with_the_account_key(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with (
+        Project.create(
+            tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/", unsigned=True
+        ) as project,
+        served(project) as port,
+    ):
+        doctor = ["doctor", f"http://127.0.0.1:{port}/pymw/"]
+        assert commands.main(doctor) == 2 and "does not know this account key" in capsys.readouterr().err
+        monkeypatch.setenv(VARIABLE, project.owner_key())
+        assert commands.main(doctor) == 0 and "answers, and takes your tasks" in capsys.readouterr().out

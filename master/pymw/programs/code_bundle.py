@@ -172,7 +172,7 @@ class CodeBundle:
         members = container.read(self.data, bundle.KIND).members.values()
         return len(self.data) - sum(int(member.stored) for member in members)
 
-    def signed(self, key: task_keys.SigningKey) -> CodeBundle:
+    def signed(self, key: task_keys.TaskKey) -> CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
         return replace(self, data=task_keys.sign(self.data, key))
 

@@ -14,7 +14,7 @@ import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 import platformdirs
 from pymw_packager.files import decoded
@@ -153,11 +153,6 @@ def load(path: Path | None = None, passphrase: str = "") -> TaskKey:
     return TaskKey(secret)
 
 
-def is_locked(path: Path) -> bool:
-    """Return whether a secret key needs a passphrase. Raises OSError."""
-    return b"ENCRYPTED" in path.read_bytes()
-
-
 def read_public(path: Path) -> PublicKey:
     """Return the public key in NAME.pub, or in that beside NAME.pem. Raises KeyFileError."""
     path = path.with_suffix(_PUBLIC)
@@ -178,21 +173,7 @@ def all_public() -> Iterator[PublicKey]:
         yield read_public(path)
 
 
-class SigningKey(Protocol):
-    """A key that can sign.
-
-    Attributes:
-        public: 32 bytes.
-    """
-
-    @property
-    def public(self) -> bytes: ...
-
-    def sign(self, message: bytes) -> bytes:
-        """Return the 64 bytes of an Ed25519 signature."""
-
-
-def sign(data: bytes, key: SigningKey) -> bytes:
+def sign(data: bytes, key: TaskKey) -> bytes:
     """Return a code bundle or an arguments file with a signature added to the existing ones.
 
     Signing twice with the same key changes nothing. Raises KeyFileError for other data.

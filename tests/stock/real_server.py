@@ -47,6 +47,7 @@ class RealServer:
         self.first = self.setup(
             *("-p", self.task_dir, "--key", key.path, "--quorum", 2, *self.options, *self._if_there())
         )
+        self.home = ServerHome.open(project)  # now with this task folder
         self._running.callback(self.stop)
 
     def start_clients(self, number: int) -> None:

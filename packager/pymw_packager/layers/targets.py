@@ -69,7 +69,7 @@ def read(platform: str, launcher: Path, *others: Path) -> Target:
 
 
 def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]:
-    """Describe app versions in `apps/pymw/VERSION`. That server sends all computers the same inputs."""
+    """Describe app versions in `apps/pymw/VERSION`. By that server's URL they take no layers."""
     from pymw_packager import names  # noqa: PLC0415
 
     found = []

@@ -116,6 +116,7 @@ class Facts:
         targets: the app versions that its computers get.
         gpus: the values that the option gpu may have; "" is no card.
         gpu_memory: bytes that each task's card has at least; None if programs choose.
+        variants: whether a stock server sends the layers of programs that submit by its folder.
     """
 
     app: str
@@ -130,12 +131,14 @@ class Facts:
     targets: tuple[Target, ...] = ()
     gpus: tuple[str, ...] = ("",)
     gpu_memory: int | None = None
+    variants: bool = False
 
     def text(self) -> str:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        for name, value in {**usual, "targets": (), "gpus": ("",), "gpu_memory": None}.items():
+        usual |= {"targets": (), "gpus": ("",), "gpu_memory": None, "variants": False}
+        for name, value in usual.items():
             if content[name] == value:
                 del content[name]
         return json.dumps(content, indent=2) + "\n"
@@ -199,6 +202,7 @@ def parse(data: bytes) -> Facts:
         targets.parse(content.get("targets", [])),
         tuple(gpus),
         gpu_memory,
+        content.get("variants") is True,
     )
 
 

@@ -11,21 +11,24 @@ import os
 import threading
 import time
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import project_facts, templates, waiting_reasons
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.jobs import Input
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.boinc.stock import daemons, jobs_table, tools
+from pymw.boinc.stock import daemons, jobs_table, tools, variants
 from pymw.boinc.stock.daemons import TRIVIAL
 from pymw.boinc.stock.home import ASSIMILATOR, ServerHome, split_command
 from pymw.boinc.stock.jobs_table import JobsTable
-from pymw.boinc.stock.staging import StagedBundle, Staging
+from pymw.boinc.stock.staging import Staging
 from pymw.boinc.stock.task_folder import BatchFolder, MessageFiles, TaskFolder
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import files
@@ -57,8 +60,11 @@ class ServerBackend(DescribedBackend):
             raise ProjectError(f"the project {home.folder} has no application {APP}: run pymw_setup there")
         self._app = app
         self._staging = Staging(home, self._folder)
-        self._bundles: dict[str, StagedBundle] = {}
-        self._templates: dict[tuple[Demand, int], tuple[str, str]] = {}  # by demand and number of data files
+        self._bundles: dict[str, variants.StagedFile] = {}
+        # By demand, number of data files, and variants.
+        self._templates: dict[tuple[Demand, int, str], tuple[str, str]] = {}
+        # Names of their folders, by batch, platforms and layers.
+        self._variants: dict[tuple[str, tuple[str, ...], tuple[Input, ...]], str] = {}
         self._lock = threading.Lock()
         self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
         self._message_files: dict[str, MessageFiles] = {}  # by batch
@@ -66,6 +72,9 @@ class ServerBackend(DescribedBackend):
         self._has_warned = False  # about disagreeing results
         self._jobs: dict[str, set[str]] = {}  # this program's jobs in the project, by batch
         self._away_since: float | None = None
+
+    def targets(self) -> Sequence[Target]:
+        return [replace(target, takes_layers=self._facts.variants) for target in self._facts.targets]
 
     def stage(self, data: bytes | Path, batch: str) -> str:
         self._wait_for_folder()
@@ -212,17 +221,27 @@ class ServerBackend(DescribedBackend):
     def _line(self, job: Job, batch: str) -> bytes:
         """Write the line for create_work."""
         arguments = self._staging.arguments_name(job.name)
-        workunit = job.workunit(arguments, batch)
+        workunit = replace(job, layers=()).workunit(arguments, batch)
         workunit.check()
-        kind = job.demand, len(job.data)
+        folder = self._stage_variants(job, batch) if job.platforms and self._facts.variants else ""
+        kind = job.demand, len(job.data), folder
         if kind not in self._templates:
             self._check_quorum(job.demand)
-            self._templates[kind] = templates.write_templates(self._home.folder, workunit)
+            self._templates[kind] = templates.write_templates(self._home.folder, workunit, folder)
         staged = [self._bundles[name] for name in (job.bundle, *job.data)]
         bundle, *data = [tools.remote_file(file.url, file.nbytes, file.md5) for file in staged]
         return tools.create_work_line(
             job.name, self._templates[kind], job.command_line, (bundle, arguments, *data)
         )
+
+    def _stage_variants(self, job: Job, batch: str) -> str:
+        """Tell the scheduler which layers each platform gets; return the name of the folder that does."""
+        key = batch, job.platforms, job.layers
+        if key not in self._variants:
+            name, texts = variants.folder_for(job, self._bundles, self._table.plan_classes(self._app))
+            self._staging.variants(name, texts, batch)
+            self._variants[key] = name
+        return self._variants[key]
 
     def _check_quorum(self, demand: Demand) -> None:
         commands = [split_command(command) for command in self._home.daemons]

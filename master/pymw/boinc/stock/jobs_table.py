@@ -86,6 +86,14 @@ class JobsTable:
             (app,),
         )
 
+    def plan_classes(self, app: int) -> list[tuple[str, str]]:
+        """Return the platform and plan class of each version of the application with this id."""
+        return self._rows(
+            "SELECT DISTINCT p.name, v.plan_class FROM app_version v JOIN platform p ON p.id = v.platformid"
+            " WHERE v.appid = %s AND v.deprecated = 0",
+            (app,),
+        )
+
     def existing(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs are in the database."""
         return self._matching(names, "1")

@@ -229,7 +229,8 @@ def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:
     else:
         agreements = "".join(f", agreement {word}" for word in state.facts.agreements)
         runtime = f", all tasks in the {state.runtime} runtime" if state.runtime else ""
-        yield ok(f"{home.facts.name}: quorum {state.facts.min_quorum}{agreements}{runtime}")
+        layers = ", layers" if state.facts.variants else ""
+        yield ok(f"{home.facts.name}: quorum {state.facts.min_quorum}{agreements}{runtime}{layers}")
     program = home.folder / "bin" / AGREE
     if any(AGREE in command for command in home.daemons) and not os.access(program, os.X_OK):
         yield fault(f"there is no {program}, so that no results agree", "pymw_setup -p TASK_DIR --agreement")

@@ -22,12 +22,12 @@ from pymw_worker.gpu.cards import OPENCL, WEBGPU
 
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.project_facts import Facts, Pythons
-from pymw.boinc.stock import daemons, tools
+from pymw.boinc.stock import daemons, tools, variants
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
 from pymw.boinc.stock.setup import project_files, publishing, scheduling
 from pymw.boinc.stock.setup.installation import Installation, read_installation
-from pymw.boinc.stock.setup.plan import Plan
+from pymw.boinc.stock.setup.plan import WINDOWS, Plan
 from pymw.boinc.stock.setup.preflight import MODULE, check_waiting_programs
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.boinc.stock.xml_edit import XmlText
@@ -73,7 +73,7 @@ class Setup:
         self._config = read_xml(home.folder / "config.xml")
         self.project = read_xml(home.folder / "project.xml")
         self._config_changes = daemons.add_daemons(self._config, plan.task_dir, plan.quorum, plan.agreement)
-        self._config_changes += scheduling.add_settings(self._config, plan.quorum)
+        self._config_changes += scheduling.add_settings(self._config, plan.quorum, plan.layers)
         self._old_kinds = scheduling.read_kinds(self._config, database)
         # Results of the runtime are the same on all platforms.
         self._kinds = self._old_kinds.changed(False if plan.runtime else plan.alike)
@@ -107,6 +107,8 @@ class Setup:
                 what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
                 what = "with a graphics card (others are refused from now on)" if plan.gpu else what
                 yield Step(f"{project_files.NAME}, for tasks {what}", self._put_plan_class)
+            if plan.layers:
+                yield Step(f"{variants.FOLDER} and {project_files.NAME}, for layers", self._allow_layers)
             yield Step("bin/update_versions, which gives it to volunteers", self._add_versions)
             if BROWSER in [platform.name for platform in plan.platforms]:
                 yield Step(f"html/user/{BROWSER_PAGE}, the page for browsers", self._put_browser_page)
@@ -241,11 +243,18 @@ class Setup:
         return ", ".join(done)
 
     def _put_plan_class(self) -> str:
-        done = []
-        for name, entries in self._plan.plan_classes.items():
-            is_new = project_files.add_plan_class(self._home.folder, name, entries)
-            done.append(f"{name} {'added' if is_new else 'exists'}")
-        return ", ".join(done)
+        new = project_files.add_plan_classes(self._home.folder, self._plan.plan_classes)
+        return ", ".join(f"{name} {'added' if name in new else 'exists'}" for name in self._plan.plan_classes)
+
+    def _allow_layers(self) -> str:
+        (self._home.folder / variants.FOLDER).mkdir(exist_ok=True)
+        shared = project_files.share(self._home)
+        classes = {
+            variants.plan_class(platform.name, name): entries | variants.conditions(platform.name)
+            for platform in self._built
+            for name, entries in self._plan.plan_classes.items()
+        }
+        return f"{shared}; {len(project_files.add_plan_classes(self._home.folder, classes))} new plan classes"
 
     def _put_browser_page(self) -> str:
         if BROWSER not in [platform.name for platform in self._built]:
@@ -286,6 +295,10 @@ class Setup:
         quorum = plan.quorum or (old.min_quorum if old else 1)
         runtimes = (plan.runtime,)
         gpu_memory = plan.gpu_memory if plan.mode != "folder" or old is None else old.gpu_memory
+        no_layers = plan.no_layers
+        if plan.layers and load(WINDOWS) not in self._built:
+            no_layers = f"they need an app version for {WINDOWS}"
+        has_variants = plan.layers and not no_layers if plan.mode != "folder" or old is None else old.variants
         facts = Facts(
             APP,
             keys,
@@ -298,12 +311,13 @@ class Setup:
             targets=built,
             gpus=tuple(dict.fromkeys([plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
             gpu_memory=gpu_memory if plan.gpu else None,
+            variants=has_variants,
         )
         facts.write(path)
         if project_facts.read(path) != facts:
             raise ProjectError(f"{path} does not have the content that was written")
         tasks = f"{len(keys)} task key{'s' * (len(keys) != 1)}" if keys else "unsigned tasks"
-        return f"written; {tasks}, quorum {facts.min_quorum}"
+        return f"written; {tasks}, quorum {facts.min_quorum}" + f"; no layers: {no_layers}" * bool(no_layers)
 
     def _contents(self) -> tuple[tuple[Pythons, ...], tuple[Target, ...]]:
         """Return what the app versions contain; nothing if volunteers also get versions of an earlier setup.

@@ -50,18 +50,21 @@ class RealServer:
         self.home = ServerHome.open(project)  # now with this task folder
         self._running.callback(self.stop)
 
-    def start_clients(self, number: int) -> None:
+    def start_clients(self, number: int, gpus: bool = False) -> None:
         """Start clients of the project's first account, and let them ask for work again and again."""
         (account,) = self.database.rows("SELECT authenticator FROM user ORDER BY id LIMIT 1")
-        for each in range(number):
-            client = Volunteer(self.folder / f"client{each}", self.home.master_url, account[0])
+        is_first = not self.clients
+        for _ in range(number):
+            folder = self.folder / f"client{len(self.clients)}"
+            client = Volunteer(folder, self.home.master_url, account[0], gpus=gpus)
             client.start()
             self._running.callback(client.stop, 10)
             self.clients.append(client)
-        thread = threading.Thread(target=self._ask)
-        thread.start()
-        self._running.callback(thread.join)
-        self._running.callback(self._closing.set)
+        if is_first:
+            thread = threading.Thread(target=self._ask)
+            thread.start()
+            self._running.callback(thread.join)
+            self._running.callback(self._closing.set)
 
     def setup(self, *options: object) -> str:
         """Run pymw_setup, and start the daemons again; returns what it says."""

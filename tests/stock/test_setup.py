@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
+from pymw.boinc.protocol.backend import Job
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.stock import daemons
 from pymw.boinc.stock.backend import ServerBackend
@@ -26,6 +28,7 @@ from pymw_packager.layers.targets import Target
 from pymw_worker import outcome, values
 
 from tests.stock.fresh_project import QUICK, FreshProject
+from tests.stock.stock_project import install_create_work
 
 PYTHONS = (Pythons("", "2.5-"),)  # QUICK builds app versions without one
 TARGETS = tuple(map(Target, sorted(DEFAULT_PLATFORMS)))
@@ -253,22 +256,35 @@ def test_a_restart_starts_the_project_although_a_daemon_takes_long_to_end(
     assert len(started.read_text()) == 2
 
 
-def test_all_tasks_may_have_a_graphics_card(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:
-    offered = "SELECT DISTINCT plan_class FROM app_version WHERE NOT deprecated ORDER BY 1"
+def test_only_tasks_with_gpu_need_a_card(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:
+    offered = (
+        "SELECT DISTINCT name, plan_class FROM app_version v JOIN app ON app.id = appid"
+        " WHERE NOT v.deprecated ORDER BY 1, 2"
+    )
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, "--gpu", "--gpu-memory", 2**31, *QUICK)
     classes = [f"pymw_gpu_opencl_{vendor}_2048mb" for vendor in ("amd", "apple_gpu", "intel_gpu", "nvidia")]
-    assert fresh_project.database.rows(offered) == [(name,) for name in classes]
+    assert fresh_project.database.rows(offered) == [("pymw", ""), *(("pymw_gpu", name) for name in classes)]
     spec = (fresh_project.folder / "plan_class_spec.xml").read_text(encoding="utf-8")
     assert spec.count("<opencl>1</opencl>") == spec.count("<min_gpu_ram_mb>2048</min_gpu_ram_mb>") == 4
-    fresh_project.setup("-p", tmp_path / "tasks", "--quorum", 2)
+    fresh_project.setup("-p", tmp_path / "other", "--quorum", 2, "--alike")
     facts = project_facts.read(fresh_project.home.facts)
-    assert (facts.gpus, facts.gpu_memory, facts.pythons) == (("opencl", "webgpu"), 2**31, PYTHONS)
-    assert not [fault for fault in fresh_project.faults() if "version" in fault]
-    (fresh_project.folder / "bin" / "create_work").touch(0o755)
+    assert (facts.gpus, facts.gpu_memory, facts.pythons) == (("", "opencl", "webgpu"), 2**31, PYTHONS)
+    commands = fresh_project.home.daemons
+    for app in ("pymw", "pymw_gpu"):
+        assert daemons.assimilator_command(tmp_path / "other", app) in commands
+        assert f"sample_bitwise_validator -d 3 --app {app} --sleep_interval 1" in commands
+    assert [command for command in commands if command.startswith("feeder") and "--allapps" in command]
+    assert fresh_project.database.rows("SELECT homogeneous_redundancy FROM app") == [(1,), (1,)]
+    assert not [fault for fault in fresh_project.faults() if "version" in fault or "pymw_gpu" in fault]
+    install_create_work(fresh_project.home)
     with contextlib.closing(ServerBackend(fresh_project.home)) as backend:
         of_card = Refusals(backend).of_card
         assert of_card(Options(gpu="webgpu", gpu_memory=10**9)) is None
-        assert 'set gpu="opencl"' in str(of_card(Options()))
+        assert of_card(Options()) is None
+        bundle = backend.stage(b"code", "b")
+        backend.submit([Job(f"b_{gpu}", bundle, b"", "", Demand(gpu=gpu)) for gpu in ("", "webgpu")], "b")
+        apps = "SELECT w.name, app.name FROM workunit w JOIN app ON app.id = appid ORDER BY 1"
+        assert fresh_project.database.rows(apps) == [("b_", "pymw"), ("b_webgpu", "pymw_gpu")]
         assert "--gpu cuda on" in str(of_card(Options(gpu="cuda")))
         assert "--gpu-memory 4000000000" in str(of_card(Options(gpu="opencl", gpu_memory=4 * 10**9)))
         add_host = "INSERT INTO host (rpc_time, serialnum) VALUES (UNIX_TIMESTAMP(), %s)"
@@ -280,8 +296,17 @@ def test_all_tasks_may_have_a_graphics_card(fresh_project: FreshProject, key: Pa
         ):
             fresh_project.database.change(add_host, (cards,))
             assert [backend._table._knows_card(*need) for need in needs] == known
+            reasons = backend._table.reasons(["b_", "b_webgpu"], backend._app, "", "opencl", 0)
+            assert ["needs a graphics card" in reasons[name].text for name in sorted(reasons)] == [
+                False,
+                not known[0],
+            ]
+        assert "b_webgpu have not ended" in fresh_project.setup(
+            "--upgrade", "--gpu", "none", *QUICK, status=2
+        )
+        backend.forget("b")
     fresh_project.setup("--upgrade", "--gpu", "none", *QUICK)
-    assert fresh_project.database.rows(offered) == [("",)]
+    assert fresh_project.database.rows(offered) == [("pymw", "")]
     with contextlib.closing(ServerBackend(fresh_project.home)) as backend:
         assert Refusals(backend).of_card(Options()) is None
         assert "--upgrade --gpu opencl on" in str(Refusals(backend).of_card(Options(gpu="opencl")))

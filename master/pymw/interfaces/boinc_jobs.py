@@ -83,17 +83,12 @@ class Refusals:
         )
 
     def of_card(self, options: Options) -> InterfaceError | None:
-        """Return why a task cannot have its graphics card, or cannot run without one; None if it can."""
-        if not options.gpu and self._backend.learns:
+        """Return why a task cannot have its graphics card; None if it can."""
+        if not options.gpu:
             return None
         kinds, memory = self._backend.cards()
         if options.gpu in kinds and (memory is None or (options.gpu_memory or 0) <= memory):
             return None
-        if not options.gpu:
-            return InterfaceError(
-                f'all tasks of this project get a graphics card: set gpu="{kinds[0]}", or run pymw_setup '
-                "--upgrade --gpu none on its server"
-            )
         if self._backend.learns:
             return InterfaceError(
                 "the project's server or its app versions are too old for the option gpu: restart it with a "

@@ -9,9 +9,11 @@ from pathlib import Path
 from typing import Any
 
 from pymw_packager.layers.targets import Target
+from pymw_packager.names import APP
 from pymw_worker import names
 
 from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.jobs import (
     MOST_FPOPS,
     RESULT_AND_LOG,
@@ -327,3 +329,10 @@ class DescribedBackend(Backend):
         """Require the number of equal results that was passed to pymw_setup."""
         quorum, cores = self._facts.min_quorum, max(1, self._facts.cores)
         return Demand(target_nresults=quorum, min_quorum=quorum, cores=cores)
+
+    def _by_app(self, jobs: Iterable[Job]) -> dict[str, list[Job]]:
+        """Group jobs by their application. An embedded project has only one."""
+        groups: dict[str, list[Job]] = {}
+        for job in jobs:
+            groups.setdefault(CARD_APP if job.demand.gpu and not self.learns else APP, []).append(job)
+        return groups

@@ -18,6 +18,8 @@ REMOTE_PREFIX = "pymw_remote_"
 REMOTE_FILE = re.compile(REMOTE_PREFIX + "(?:bundle|arguments)_[0-9a-f]{32}")
 MULTITHREADED = "pymw_mt"  # the number of cores follows
 GRAPHICS = "pymw_gpu"
+# A stock server may send a job to any version of its application, so jobs for cards have their own.
+CARD_APP = "pymw_gpu"
 # How plan classes name the types of cards. Not "ati": clients take such a class to need AMD's old CAL.
 VENDORS = {NVIDIA: "nvidia", AMD: "amd", INTEL: "intel_gpu", APPLE: "apple_gpu"}
 _PREFIX = "pymw_"

@@ -133,6 +133,11 @@ class Facts:
     gpu_memory: int | None = None
     variants: bool = False
 
+    @property
+    def gpu(self) -> str:
+        """Return the kind of card that a stock project's computers must have for the option gpu, or ""."""
+        return next(filter(None, self.gpus), "")
+
     def text(self) -> str:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}

@@ -12,8 +12,6 @@ import re
 import secrets
 from collections.abc import Iterable, Mapping
 
-from pymw_packager.names import APP
-
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.jobs import VERSION, Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements, escape
@@ -25,10 +23,10 @@ _ESCAPED_BYTE = re.compile(rb"&#([0-9]{1,3});")
 _FILE_REF = re.compile(r"<file_ref>(.*?)</file_ref>", re.DOTALL)
 
 
-def batch(batch_id: int, workunits: Iterable[Workunit]) -> str:
+def batch(batch_id: int, workunits: Iterable[Workunit], app: str) -> str:
     """Write the batch that submit_batch submits. Raises ProjectError if a command line is too long."""
     jobs = "".join(job(workunit) for workunit in workunits)
-    return block("batch", element("app_name", APP), element("batch_id", batch_id), jobs)
+    return block("batch", element("app_name", app), element("batch_id", batch_id), jobs)
 
 
 def job(workunit: Workunit) -> str:

@@ -117,10 +117,11 @@ class RemoteBackend(DescribedBackend):
         """Submit jobs as BOINC batches, which are named after the batch, with a number."""
         self._load(batch)
         new = [job for job in jobs if self._jobs.status(job.name) is None]
-        for start in range(0, len(new), JOBS_IN_BATCH):
-            self._submit(new[start : start + JOBS_IN_BATCH], batch)
+        for app, its_jobs in self._by_app(new).items():
+            for start in range(0, len(its_jobs), JOBS_IN_BATCH):
+                self._submit(its_jobs[start : start + JOBS_IN_BATCH], batch, app)
 
-    def _submit(self, jobs: Sequence[Job], batch: str) -> None:
+    def _submit(self, jobs: Sequence[Job], batch: str, app: str) -> None:
         arguments = [job_names.remote_file("arguments", job.arguments) for job in jobs]
         files = dict(zip(arguments, (job.arguments for job in jobs), strict=True))
         # Uploading a bundle again extends its lifetime at the project, as long as these jobs may take.
@@ -137,7 +138,7 @@ class RemoteBackend(DescribedBackend):
             {workunit.name: tuple(map(workunit.max_nbytes_of, workunit.outputs)) for workunit in workunits}
         )
         try:
-            batch_id = self._submission.submit(name, workunits)
+            batch_id = self._submission.submit(name, workunits, app)
         except ProjectError:
             self._last_numbers.pop(batch)  # it may have some of them: the next call asks for them
             raise

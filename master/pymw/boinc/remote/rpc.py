@@ -96,9 +96,9 @@ class Rpc:
         )
         return Fields(content).integer("batch_id", high=LARGEST_ID)
 
-    def submit_batch(self, batch: int, workunits: Iterable[Workunit]) -> None:
+    def submit_batch(self, batch: int, workunits: Iterable[Workunit], app: str) -> None:
         """Submit the jobs of a batch in the state INIT. Never repeated."""
-        self._call("submit_batch", rpc_format.batch(batch, workunits))
+        self._call("submit_batch", rpc_format.batch(batch, workunits, app))
 
     def batches(self, prefix: str) -> list[BatchStatus]:
         """Return the account's batches whose names begin with a prefix, except retired ones."""

@@ -48,31 +48,31 @@ class Submission:
             for upload in uploads:
                 upload.cancel()
 
-    def submit(self, name: str, workunits: Sequence[Workunit]) -> int:
-        """Submit these workunits as a new batch of this name, and return its id. Raises ProjectError."""
+    def submit(self, name: str, workunits: Sequence[Workunit], app: str) -> int:
+        """Submit an application's workunits as a new batch, and return its id. Raises ProjectError."""
         try:
-            return self._create(name, workunits)
+            return self._create(name, workunits, app)
         except Unreachable:
             # Only the reply may have been lost, and create_batch is not idempotent: ask what the project has.
             if self._closing.wait(_PAUSE):
                 raise
-        return self._rpc.again(lambda: self._complete(name, workunits), (Unreachable, Rejected), _BUSY)
+        return self._rpc.again(lambda: self._complete(name, workunits, app), (Unreachable, Rejected), _BUSY)
 
-    def _create(self, name: str, workunits: Sequence[Workunit]) -> int:
+    def _create(self, name: str, workunits: Sequence[Workunit], app: str) -> int:
         batch_id = self._rpc.create_batch(name, _keep_until())
-        self._rpc.submit_batch(batch_id, workunits)
+        self._rpc.submit_batch(batch_id, workunits, app)
         return batch_id
 
-    def _complete(self, name: str, workunits: Sequence[Workunit]) -> int:
+    def _complete(self, name: str, workunits: Sequence[Workunit], app: str) -> int:
         """Submit the jobs that the project lacks of a batch."""
         batch = next((batch for batch in self._rpc.batches(name) if batch.name == name), None)
         if batch is None:
-            return self._create(name, workunits)
+            return self._create(name, workunits, app)
         if batch.state == INIT:
             submitted = self._rpc.job_ids(batch.id)
             missing = [workunit for workunit in workunits if workunit.name not in submitted]
             if missing:
-                self._rpc.submit_batch(batch.id, missing)
+                self._rpc.submit_batch(batch.id, missing, app)
         return batch.id
 
     def _absent(self, names: list[str]) -> list[str]:

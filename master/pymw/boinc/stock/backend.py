@@ -26,7 +26,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.stock import daemons, jobs_table, tools, variants
 from pymw.boinc.stock.daemons import TRIVIAL
-from pymw.boinc.stock.home import ASSIMILATOR, ServerHome, split_command
+from pymw.boinc.stock.home import APPS, ASSIMILATOR, ServerHome, split_command
 from pymw.boinc.stock.jobs_table import JobsTable
 from pymw.boinc.stock.staging import Staging
 from pymw.boinc.stock.task_folder import BatchFolder, MessageFiles, TaskFolder
@@ -63,8 +63,8 @@ class ServerBackend(DescribedBackend):
         self._bundles: dict[str, variants.StagedFile] = {}
         # By demand, number of data files, and variants.
         self._templates: dict[tuple[Demand, int, str], tuple[str, str]] = {}
-        # Names of their folders, by batch, platforms and layers.
-        self._variants: dict[tuple[str, tuple[str, ...], tuple[Input, ...]], str] = {}
+        # Names of their folders, by batch, application, platforms and layers.
+        self._variants: dict[tuple[str, str, tuple[str, ...], tuple[Input, ...]], str] = {}
         self._lock = threading.Lock()
         self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
         self._message_files: dict[str, MessageFiles] = {}  # by batch
@@ -87,18 +87,22 @@ class ServerBackend(DescribedBackend):
         self._wait_for_folder()
         self._folder.create(batch)
         self._watch(batch)
+        for app, its_jobs in self._by_app(jobs).items():
+            self._create(its_jobs, batch, app)
+        self._watch(batch, (job.name for job in jobs))
+
+    def _create(self, jobs: Sequence[Job], batch: str, app: str) -> None:
         end = time.monotonic() + jobs_table.OUTAGE_SECONDS
         while new := self._missing(jobs):
-            lines = [self._line(job, batch) for job in new]
+            lines = [self._line(job, batch, app) for job in new]
             self._staging.arguments(new, batch)
-            output = tools.create_work(self._home.folder, lines)
+            output = tools.create_work(self._home.folder, lines, app)
             missing = self._missing(new)
             if not missing:
                 self._staging.created(batch)
             elif not tools.may_work_later(output) or time.monotonic() > end:
                 self._staging.created(batch, [job.name for job in missing])
                 raise ProjectError(f"BOINC's create_work made no workunit {missing[0].name}: {output}")
-        self._watch(batch, (job.name for job in jobs))
 
     def is_full(self) -> bool:
         """Return whether the database or TASK_DIR is unavailable."""
@@ -156,9 +160,7 @@ class ServerBackend(DescribedBackend):
         stopped = "" if home.exists() else waiting_reasons.no_folder(home)
         if not stopped and (programs := self._stopped_daemons()):
             stopped = f"{', '.join(sorted(programs))} does not run: no results come until bin/start in {home}"
-        return self._table.reasons(
-            names, self._app, stopped, self._facts.gpus[0], self._facts.gpu_memory or 0
-        )
+        return self._table.reasons(names, self._app, stopped, self._facts.gpu, self._facts.gpu_memory or 0)
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
         """Return which jobs the database or TASK_DIR has. From now on their batches' journals are read."""
@@ -218,12 +220,12 @@ class ServerBackend(DescribedBackend):
     def close(self) -> None:
         self._table.close()
 
-    def _line(self, job: Job, batch: str) -> bytes:
+    def _line(self, job: Job, batch: str, app: str) -> bytes:
         """Write the line for create_work."""
         arguments = self._staging.arguments_name(job.name)
         workunit = replace(job, layers=()).workunit(arguments, batch)
         workunit.check()
-        folder = self._stage_variants(job, batch) if job.platforms and self._facts.variants else ""
+        folder = self._stage_variants(job, batch, app) if job.platforms and self._facts.variants else ""
         kind = job.demand, len(job.data), folder
         if kind not in self._templates:
             self._check_quorum(job.demand)
@@ -234,11 +236,11 @@ class ServerBackend(DescribedBackend):
             job.name, self._templates[kind], job.command_line, (bundle, arguments, *data)
         )
 
-    def _stage_variants(self, job: Job, batch: str) -> str:
+    def _stage_variants(self, job: Job, batch: str, app: str) -> str:
         """Tell the scheduler which layers each platform gets; return the name of the folder that does."""
-        key = batch, job.platforms, job.layers
+        key = batch, app, job.platforms, job.layers
         if key not in self._variants:
-            name, texts = variants.folder_for(job, self._bundles, self._table.plan_classes(self._app))
+            name, texts = variants.folder_for(job, self._bundles, self._table.plan_classes(app))
             self._staging.variants(name, texts, batch)
             self._variants[key] = name
         return self._variants[key]
@@ -266,7 +268,8 @@ class ServerBackend(DescribedBackend):
         return [
             process.daemon.program
             for process in processes
-            if process.pid is None and (process.daemon.program in _NEEDED or process.daemon.validates)
+            if process.pid is None
+            and (process.daemon.program in _NEEDED or any(map(process.daemon.validates, APPS)))
         ]
 
     def _missing(self, jobs: Sequence[Job]) -> list[Job]:

@@ -2,18 +2,28 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import socket
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
 from pymw_packager.names import APP
 
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.stock import tools
-from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator, split_command, with_task_dir
+from pymw.boinc.stock.home import (
+    AGREE,
+    APPS,
+    ASSIMILATOR,
+    ServerHome,
+    is_assimilator,
+    split_command,
+    with_task_dir,
+)
 from pymw.boinc.stock.xml_edit import New, Node, XmlText
 from pymw.errors import ProjectError
 
@@ -25,10 +35,6 @@ COMMON = {
     "transitioner": "transitioner -d 3 --sleep_interval 1",
     "file_deleter": "file_deleter -d 3 --sleep_interval 5",
 }
-# bin/start identifies daemons by the names of their log and pid files. Another application may use the same
-# validator: with the same names, bin/start would mistake the two for one daemon.
-VALIDATOR_LOG, VALIDATOR_PID = "pymw_validator.log", "pymw_validator.pid"
-
 
 STOP_SECONDS = 60.0  # seconds for all daemons to stop; a transitioner or validator finishes its round first
 _FINISHING = 600.0  # additional seconds for a daemon that is writing large files
@@ -56,11 +62,10 @@ class DaemonEntry:
     pid: str
     disabled: bool
 
-    @property
-    def validates(self) -> bool:
-        """Return whether it is a validator of PyMW's results."""
+    def validates(self, app: str = APP) -> bool:
+        """Return whether it is a validator of an application's results."""
         words = [word.lstrip("-") for word in split_command(self.command)]
-        return "validator" in self.program and ("app", APP) in pairwise(words)
+        return "validator" in self.program and ("app", app) in pairwise(words)
 
 
 def daemons_of(config: XmlText) -> list[DaemonEntry]:
@@ -89,9 +94,9 @@ def _daemon(config: XmlText, node: Node) -> DaemonEntry:
     )
 
 
-def assimilator_command(task_dir: Path) -> str:
+def assimilator_command(task_dir: Path, app: str) -> str:
     """Return the command line of the assimilator."""
-    return f"{ASSIMILATOR} -d 3 --app {APP} --sleep_interval 1 -p {shlex.quote(str(task_dir))}"
+    return f"{ASSIMILATOR} -d 3 --app {app} --sleep_interval 1 -p {shlex.quote(str(task_dir))}"
 
 
 def validator_command(quorum: int, agreement: bool) -> str:
@@ -102,11 +107,13 @@ def validator_command(quorum: int, agreement: bool) -> str:
 
 def compares_closely(config: XmlText) -> bool:
     """Return whether the validator can accept results that differ. The project's own validator may do so."""
-    validators = [daemon.program for daemon in daemons_of(config) if daemon.validates]
+    validators = [daemon.program for daemon in _validators(config, APP)]
     return bool(validators) and validators[0] not in (TRIVIAL, BITWISE)
 
 
-def add_daemons(config: XmlText, task_dir: Path, quorum: int | None, agreement: bool = False) -> list[str]:
+def add_daemons(
+    config: XmlText, task_dir: Path, quorum: int | None, agreement: bool = False, cards: bool = False
+) -> list[str]:
     """Add the daemons that PyMW needs to config.xml, or change them. Raises ProjectError.
 
     Args:
@@ -114,12 +121,15 @@ def add_daemons(config: XmlText, task_dir: Path, quorum: int | None, agreement: 
         task_dir: for the assimilator.
         quorum: for the validator; None leaves an existing one unchanged.
         agreement: whether results may agree within a tolerance.
+        cards: whether the project has the application for graphics cards.
 
     Returns a description of the changes.
     """
-    changes = list(dict.fromkeys(_add_assimilator(config, task_dir)))
+    changes = list(dict.fromkeys(_add_assimilators(config, task_dir, APPS if cards else (APP,))))
     if quorum is not None or agreement:
         changes.append(_add_validator(config, validator_command(quorum or 1, agreement)))
+    if cards:
+        changes.append(_copy_validator(config))
     present = {daemon.program for daemon in daemons_of(config)}
     for program, command in COMMON.items():
         if program not in present:
@@ -128,13 +138,13 @@ def add_daemons(config: XmlText, task_dir: Path, quorum: int | None, agreement: 
     return [change for change in changes if change]
 
 
-def _add_assimilator(config: XmlText, task_dir: Path) -> Iterator[str]:
-    """Add the assimilator, or change the folder of all assimilators that share the work."""
-    count = len(_assimilators(config))
-    if not count:
-        _add(config, New("cmd", assimilator_command(task_dir)))
-        yield f"{ASSIMILATOR} is new, with {task_dir}"
-    for number in range(count):
+def _add_assimilators(config: XmlText, task_dir: Path, apps: Sequence[str]) -> Iterator[str]:
+    """Add an assimilator for each application that has none, and give all of them the folder."""
+    for app in apps:
+        if not any(is_assimilator(daemon.command, [app]) for daemon in daemons_of(config)):
+            _add(config, New("cmd", assimilator_command(task_dir, app)))
+            yield f"{ASSIMILATOR} is new, with {task_dir}"
+    for number in range(len(_assimilators(config))):
         daemon = _assimilators(config)[number]
         command = with_task_dir(daemon.command, task_dir)
         if split_command(command) != split_command(daemon.command):
@@ -153,11 +163,15 @@ def _assimilators(config: XmlText) -> list[DaemonEntry]:
     return [daemon for daemon in daemons_of(config) if is_assimilator(daemon.command)]
 
 
+def _validators(config: XmlText, app: str) -> list[DaemonEntry]:
+    return [daemon for daemon in daemons_of(config) if daemon.validates(app)]
+
+
 def _add_validator(config: XmlText, command: str) -> str:
     program = command.split(maxsplit=1)[0]
-    validators = [daemon for daemon in daemons_of(config) if daemon.validates]
+    validators = _validators(config, APP)
     if not validators:
-        _add(config, New("cmd", command), New("output", VALIDATOR_LOG), New("pid_file", VALIDATOR_PID))
+        _add_named(config, command, f"{APP}_validator")
         return f"{program} is new"
     present = validators[0]
     # The project's own validator stays: it knows more about the results than BOINC's samples.
@@ -168,6 +182,28 @@ def _add_validator(config: XmlText, command: str) -> str:
         next(present.node.all("cmd")), f"{replaced} {_COMPARE}" if program == SCRIPT else replaced
     )
     return f"{program} replaces {present.program}"
+
+
+def _copy_validator(config: XmlText) -> str:
+    """Validate the results of graphics cards with the same command as the others, for all workunits."""
+    for model in _validators(config, APP)[:1]:
+        command = re.sub(rf"(-app\s+)['\"]?{APP}\b['\"]?", rf"\1{CARD_APP}", model.command)
+        command = re.sub(r"\s--?mod\s+\d+\s+\d+", "", command)
+        present = _validators(config, CARD_APP)
+        if not present:
+            _add_named(config, command, f"{CARD_APP}_validator")
+        elif present[0].program != model.program:
+            config.set_text(next(present[0].node.all("cmd")), command)
+        else:
+            return ""
+        return f"{model.program} also validates {CARD_APP}"
+    return ""
+
+
+def _add_named(config: XmlText, command: str, name: str) -> None:
+    # bin/start identifies daemons by the names of their log and pid files. Another application may use the
+    # same program: with the same names, bin/start would mistake the two for one daemon.
+    _add(config, New("cmd", command), New("output", f"{name}.log"), New("pid_file", f"{name}.pid"))
 
 
 def _add(config: XmlText, *entries: New) -> None:

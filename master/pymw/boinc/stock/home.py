@@ -10,12 +10,14 @@ import os
 import re
 import shlex
 import xml.etree.ElementTree as ET
+from collections.abc import Container
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pymw_packager.names import APP
 from pymw_packager.user_path import user_path
 
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.errors import ProjectError
 from pymw.system import files
 
@@ -26,6 +28,7 @@ _TASK_DIR = re.compile(r"--?p(?:y|ym|ymw)?(?:=|$)|-p")
 _APP = re.compile(r"--?app(?:=|$)")
 
 AGREE = "pymw_agree"
+APPS = (APP, CARD_APP)
 
 
 def split_command(command: str) -> list[str]:
@@ -36,10 +39,10 @@ def split_command(command: str) -> list[str]:
         return []
 
 
-def is_assimilator(command: str) -> bool:
-    """Return whether a daemon is the assimilator of PyMW's application."""
+def is_assimilator(command: str, apps: Container[str] = APPS) -> bool:
+    """Return whether a daemon is the assimilator of one of these applications."""
     words = split_command(command)
-    return bool(words) and Path(words[0]).name == ASSIMILATOR and (_value(command, _APP) or APP) == APP
+    return bool(words) and Path(words[0]).name == ASSIMILATOR and (_value(command, _APP) or APP) in apps
 
 
 def task_dir(command: str) -> str:

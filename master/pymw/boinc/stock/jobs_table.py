@@ -9,7 +9,7 @@ import logging
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 import pymysql
@@ -86,11 +86,11 @@ class JobsTable:
             (app,),
         )
 
-    def plan_classes(self, app: int) -> list[tuple[str, str]]:
-        """Return the platform and plan class of each version of the application with this id."""
+    def plan_classes(self, app: str) -> list[tuple[str, str]]:
+        """Return the platform and plan class of each version of an application."""
         return self._rows(
             "SELECT DISTINCT p.name, v.plan_class FROM app_version v JOIN platform p ON p.id = v.platformid"
-            " WHERE v.appid = %s AND v.deprecated = 0",
+            " JOIN app a ON a.id = v.appid WHERE a.name = %s AND v.deprecated = 0",
             (app,),
         )
 
@@ -126,15 +126,17 @@ class JobsTable:
 
         Args:
             names: of the jobs.
-            app: the application's id.
+            app: the id of the application for tasks without a graphics card.
             stopped: a sentence about the stopped daemons; "" if all run.
-            gpu: what each task's graphics card is for; "" if tasks have none.
+            gpu: what the other tasks' cards are for; "" if there are no such tasks.
             memory: the least bytes of that card.
         """
         if stopped:
             return dict.fromkeys(names, Reason("stopped", stopped, True))
-        unmet = waiting_reasons.card(gpu, memory) if gpu and not self._knows_card(gpu, memory) else ""
-        return waiting_reasons_of(self._rows, names, [name for name, _ in self.app_versions(app)], unmet)
+        on_cards = self._matching(names, f"w.appid <> {app:d}") if gpu else set()
+        unmet = waiting_reasons.card(gpu, memory) if on_cards and not self._knows_card(gpu, memory) else ""
+        versions = [name for name, _ in self.app_versions(app)]
+        return waiting_reasons_of(self._rows, names, versions, dict.fromkeys(on_cards, unmet))
 
     def _knows_card(self, gpu: str, memory: int) -> bool:
         """Return whether a computer of the last month has such a graphics card."""
@@ -251,9 +253,12 @@ def _in_batch(batch: str) -> Condition:
 
 
 def waiting_reasons_of(
-    rows: Rows, names: Sequence[str], versions: Sequence[str], unmet: str
+    rows: Rows, names: Sequence[str], versions: Sequence[str], unmet: Mapping[str, str]
 ) -> dict[str, Reason]:
-    """Return why these jobs have not ended. `versions` are the platforms that have an app version."""
+    """Return why these jobs have not ended.
+
+    `versions` are the platforms that have an app version; `unmet` has what no computer offers, by job.
+    """
     if not names:
         return {}
     now = time.time()
@@ -264,7 +269,7 @@ def waiting_reasons_of(
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
         results.setdefault(name, []).append(tuple(result))
     return {
-        name: waiting_reasons.of_job(situation, _job(its_results, active, unmet, now), now)
+        name: waiting_reasons.of_job(situation, _job(its_results, active, unmet.get(name, ""), now), now)
         for name, its_results in results.items()
     }
 

@@ -119,13 +119,13 @@ def remote_file(url: str, nbytes: int, md5: str) -> str:
     return f"--remote_file {url} {nbytes} {md5}"
 
 
-def create_work(project: Path, lines: Iterable[bytes]) -> str:
+def create_work(project: Path, lines: Iterable[bytes], app: str = APP) -> str:
     """Create workunits; return the output of create_work. Raises ProjectError if it cannot be run.
 
     Neither the output nor the exit status shows which workunits were created: ask the database.
     """
     status, output = run(
-        project, "create_work", "--appname", APP, "--stdin", stdin=b"".join(lines), seconds=_SECONDS
+        project, "create_work", "--appname", app, "--stdin", stdin=b"".join(lines), seconds=_SECONDS
     )
     return " ".join(output.split())[-_SHOWN:] or f"exit status {status}"
 

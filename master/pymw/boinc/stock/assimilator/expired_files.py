@@ -10,6 +10,7 @@ removes the row.
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Iterator, Sequence
 
@@ -54,7 +55,7 @@ class ExpiredFiles:
     """Removes expired files in small steps, so that other work is never delayed for long."""
 
     def __init__(self, home: ServerHome, app: str, log: Log, stop: Stop) -> None:
-        """Look after the files that the workunits of `app` use."""
+        """Look after the files that the workunits of `app` use, and those for graphics cards."""
         self._home = home
         self._app = app
         self._log = log
@@ -142,9 +143,9 @@ class ExpiredFiles:
         which extended the expiry time.
         """
         pattern = f"%{_PATTERN}"
-        for state in _NOT_DONE:
+        for app, state in itertools.product((self._app, job_names.CARD_APP), _NOT_DONE):
             last_id = 0
-            while rows := database.rows(_UNFINISHED, (pattern, self._app, state, last_id)):
+            while rows := database.rows(_UNFINISHED, (pattern, app, state, last_id)):
                 for _, document in rows:
                     for name in job_names.REMOTE_FILE.findall((document or b"").decode("ascii", "replace")):
                         expired.pop(name, None)

@@ -24,7 +24,7 @@ from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.stock import daemons
 from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
+from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
 from pymw.boinc.stock.setup import project_files, publishing, scheduling
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
@@ -73,6 +73,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
     try:
         with contextlib.closing(Database(home.database)) as database:
             state = read_installation(home, database)
+            cards = read_installation(home, database, job_names.CARD_APP)
             config = read_xml(home.folder / "config.xml")
             kinds = scheduling.read_kinds(config, database)
     except ProjectError as error:
@@ -83,6 +84,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
     for findings in (
         _application(state),
         _versions(home, state),
+        _cards(home, cards),
         _facts(home, state),
         scheduling.check(config, quorum),
         scheduling.check_kinds(config, kinds),
@@ -121,7 +123,7 @@ def _daemons(home: ServerHome) -> Iterator[Finding]:
     for program in ("feeder", "transitioner", "file_deleter", ASSIMILATOR):
         if program not in programs:
             yield fault(f"config.xml has no {program} for this computer", "pymw_setup -p TASK_DIR")
-    if not any(process.daemon.validates for process in processes):
+    if not any(process.daemon.validates() for process in processes):
         yield fault(
             f"config.xml has no validator of the application {APP}", "pymw_setup -p TASK_DIR --quorum 1"
         )
@@ -221,6 +223,21 @@ def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted
         key_ids = ", ".join(sorted(task_keys.id_of(key) for key in keys))
         return ok(f"{name}; {'tasks signed with ' + key_ids if key_ids else 'UNSIGNED tasks'}")
     return fault(problem, "pymw_setup --upgrade")
+
+
+def _cards(home: ServerHome, state: Installation) -> Iterator[Finding]:
+    """Check the application for graphics cards, whose files are those of the other one."""
+    if not state.gpu:
+        return
+    app, entries = job_names.CARD_APP, daemons.daemons_of(read_xml(home.folder / "config.xml"))
+    if state.deprecated or not state.current():
+        yield fault(f"the application {app} is deprecated or has no version", "pymw_setup --upgrade --gpu")
+    elif not any(each.validates(app) for each in entries) or not any(
+        is_assimilator(each.command, [app]) for each in entries
+    ):
+        yield fault(f"config.xml lacks a validator or an assimilator of {app}", "pymw_setup -p TASK_DIR")
+    else:
+        yield ok(f"the application {app} gives tasks with gpu= a card for {state.gpu}")
 
 
 def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:

@@ -112,8 +112,8 @@ def _parser() -> argparse.ArgumentParser:
         nargs="?",
         const=OPENCL,
         choices=[*TITLES, NO_GPU],
-        help="give all tasks a graphics card, and refuse those without gpu= (docs/gpu.md): any vendor's for "
-        "opencl (the default) and webgpu, NVIDIA's for cuda. Without this option: none, or as before",
+        help="add an application for tasks with gpu=, which get a graphics card (docs/gpu.md): any vendor's "
+        "for opencl (the default) and webgpu, NVIDIA's for cuda. Without this option: none, or as before",
     )
     add("--gpu-memory", metavar="BYTES", type=float, help="memory that the card must have, such as 4e9")
     add("--app-version", metavar="V", help="its version MAJOR.MINOR (default: the next free one)")

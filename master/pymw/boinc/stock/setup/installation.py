@@ -75,8 +75,8 @@ class Installation:
 
     @property
     def gpu(self) -> str:
-        """Return what the graphics card of each task is for; "" if tasks have none."""
-        return self.facts.gpus[0] if self.facts else ""
+        """Return what the project's graphics cards are for; "" if it uses none."""
+        return self.facts.gpu if self.facts else ""
 
     @property
     def newest(self) -> int:
@@ -98,15 +98,15 @@ class Installation:
         return {version.folder: version for version in sorted(offered, key=lambda each: each.version_num)}
 
 
-def read_installation(home: ServerHome, database: Database) -> Installation:
-    """Read a project's state. Raises ProjectError."""
-    app = next(iter(database.rows("SELECT id, deprecated FROM app WHERE name = %s", (APP,))), None)
+def read_installation(home: ServerHome, database: Database, name: str = APP) -> Installation:
+    """Read the state of a project, and of the application with this name. Raises ProjectError."""
+    app = next(iter(database.rows("SELECT id, deprecated FROM app WHERE name = %s", (name,))), None)
     facts = project_facts.read(home.facts) if home.facts.exists() else None
     return Installation(
         app=app is not None,
         deprecated=bool(app and app[1]),
         versions=_versions(database, app[0]) if app else (),
-        folders=frozenset(_folders(home.folder / "apps" / APP)),
+        folders=frozenset(_folders(home.folder / "apps" / name)),
         platforms=frozenset(name for (name,) in database.rows("SELECT name FROM platform")),
         facts=facts,
         facts_time=home.facts.stat().st_mtime if facts else 0.0,

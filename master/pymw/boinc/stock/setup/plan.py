@@ -10,7 +10,7 @@ from typing import Literal
 
 from pymw_packager import recipes
 from pymw_packager.errors import PackagerError
-from pymw_packager.names import folder_name, normal_version, platform_of, version_num, version_text
+from pymw_packager.names import APP, folder_name, normal_version, platform_of, version_num, version_text
 from pymw_packager.recipes import Recipe
 from pymw_packager.task_keys import id_of, key_id, read_public
 from pymw_platforms import BROWSER, Platform, all_platforms, load
@@ -18,7 +18,7 @@ from pymw_worker.gpu.cards import CUDA, NVIDIA, OPENCL
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.job_defaults import MOST_CORES
-from pymw.boinc.stock.home import ServerHome
+from pymw.boinc.stock.home import APPS, ServerHome
 from pymw.boinc.stock.setup.installation import Installation
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
@@ -67,7 +67,7 @@ class Plan:
         alike: whether it sends the results of a task to computers of one kind; None leaves it unchanged.
         cores: number of processors for each task.
         runtime: where all tasks run; "" is a normal Python.
-        gpu, gpu_memory: each task's graphics card is for OPENCL or CUDA, "" for none; and its least bytes.
+        gpu, gpu_memory: tasks may have a graphics card for OPENCL or CUDA, "" for none; and its least bytes.
         version: of the application, such as 1.04; "" with mode "folder".
         recipes: its app versions, one for each platform.
         optional: names of the platforms that are skipped if they cannot be built here.
@@ -102,29 +102,39 @@ class Plan:
         return [recipe.platform for recipe in self.recipes]
 
     @property
-    def plan_classes(self) -> dict[str, dict[str, str]]:
-        """Return the plan classes of the app versions, with their entries in plan_class_spec.xml.
+    def apps(self) -> tuple[str, ...]:
+        """Return the names of the applications."""
+        return APPS if self.gpu else (APP,)
 
-        The only class is "" if the versions need none. BOINC needs a class for each vendor of cards.
-        """
+    @property
+    def plan_class(self) -> str:
+        """Return the plan class of the app versions for processors; "" if they need none."""
+        return self.runtime or job_names.plan_class(self.cores)
+
+    @property
+    def card_classes(self) -> dict[str, dict[str, str]]:
+        """Return the plan classes for graphics cards, one for each vendor, with their entries."""
+        megabytes, cores = math.ceil(self.gpu_memory / 2**20), str(self.cores)
+        # With all of the work on the processor, BOINC estimates run times as for other tasks.
+        entries = {self.gpu: "1", "min_gpu_ram_mb": str(megabytes), "avg_ncpus": cores, "cpu_frac": "1"}
+        return {
+            job_names.card_class(self.gpu, card, self.cores, megabytes): {"gpu_type": vendor, **entries}
+            for card, vendor in job_names.VENDORS.items()
+            if self.gpu == OPENCL or (self.gpu, card) == (CUDA, NVIDIA)
+        }
+
+    @property
+    def plan_classes(self) -> dict[str, dict[str, str]]:
+        """Return the plan classes of all app versions, with their entries in plan_class_spec.xml."""
         cores = str(self.cores)
-        if self.gpu:
-            megabytes = math.ceil(self.gpu_memory / 2**20)
-            # With all of the work on the processor, BOINC estimates run times as for other tasks.
-            entries = {self.gpu: "1", "min_gpu_ram_mb": str(megabytes), "avg_ncpus": cores, "cpu_frac": "1"}
-            return {
-                job_names.card_class(self.gpu, card, self.cores, megabytes): {"gpu_type": vendor, **entries}
-                for card, vendor in job_names.VENDORS.items()
-                if self.gpu != CUDA or card == NVIDIA
-            }
         # Estimates are for the run time on one processor, whatever it uses.
         scale = {"projected_flops_scale": f"{1 / self.cores:.6f}"}
         threads = {"min_ncpus": cores, "max_threads": cores, "nthreads_cmdline": "1", **scale}
-        return {self.runtime or job_names.plan_class(self.cores): threads if self.cores > 1 else {}}
+        return {self.plan_class: threads if self.cores > 1 else {}, **self.card_classes}
 
-    def folder_names(self, platform: Platform) -> list[str]:
-        """Return the names of the folders for this platform's app versions, which have the same files."""
-        return [folder_name(platform.name, plan_class) for plan_class in self.plan_classes]
+    def folder_name(self, platform: Platform) -> str:
+        """Return the name of the folder with this platform's app version for processors."""
+        return folder_name(platform.name, self.plan_class)
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -168,7 +178,7 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         revoked=revoked,
         no_layers=no_layers,
     )
-    folders = {name for platform in platforms for name in plan.folder_names(platform)}
+    folders = set(map(plan.folder_name, platforms))
     version = _version(options.app_version, state, folders)
     wanted = recipes.read(options, platforms, version=version, runtime=runtime, trust=trust, revoked=revoked)
     return replace(plan, version=version, recipes=tuple(wanted))

@@ -15,7 +15,7 @@ from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import batch_of
 from pymw.boinc.stock import tools, variants
 from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import ServerHome
+from pymw.boinc.stock.home import APPS, ServerHome
 from pymw.boinc.stock.setup import project_files, scheduling
 from pymw.boinc.stock.setup.installation import Installation
 from pymw.boinc.stock.setup.plan import Plan
@@ -32,7 +32,7 @@ SELECT name FROM workunit WHERE appid = (SELECT id FROM app WHERE name = %s)
 AND assimilate_state = 0 AND error_mask = 0 LIMIT 1"""
 _OTHERS = """
 SELECT name FROM app_version JOIN app ON app.id = appid
-WHERE app_version.deprecated = 0 AND app.deprecated = 0 AND name <> %s LIMIT 1"""
+WHERE app_version.deprecated = 0 AND app.deprecated = 0 AND name NOT IN %s LIMIT 1"""
 _PLAN_CLASSES = """
 SELECT DISTINCT plan_class FROM app_version JOIN app ON app.id = appid
 WHERE app_version.deprecated = 0 AND app.deprecated = 0"""
@@ -125,7 +125,7 @@ def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
 def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None:
     """Check that a new plan_class_spec.xml does not invalidate other plan classes. Raises ProjectError."""
     path = home.folder / project_files.NAME
-    needed = next(iter(plan.plan_classes))
+    needed = next(filter(None, plan.plan_classes), "")
     if not needed or path.exists():
         return
     classes = {str(name) for (name,) in database.rows(_PLAN_CLASSES)}
@@ -145,7 +145,7 @@ def obstacle_to_layers(home: ServerHome, database: Database, config: XmlText) ->
     if primary == "0":
         return f"config.xml turns {scheduling.PRIMARY} off"
     is_prepared = primary is not None and (home.folder / project_files.NAME).exists()
-    if not is_prepared and (others := database.rows(_OTHERS, (APP,))):
+    if not is_prepared and (others := database.rows(_OTHERS, (APPS,))):
         return (
             f"they need {project_files.NAME}, and <{scheduling.PRIMARY}/> in config.xml; both also affect "
             f"the application {others[0][0]}, so add them yourself, and run pymw_setup --upgrade"
@@ -155,8 +155,9 @@ def obstacle_to_layers(home: ServerHome, database: Database, config: XmlText) ->
 
 def check_tasks(home: ServerHome, database: Database, state: Installation, plan: Plan) -> None:
     """Check that the new app versions can run the tasks that BOINC already has. Raises ProjectError."""
-    is_other_kind = plan.runtime != state.runtime or plan.gpu != state.gpu
-    if is_other_kind and (waiting := database.rows(_WAITING, (APP,))):
+    changes = {APP: plan.runtime != state.runtime, job_names.CARD_APP: plan.gpu != state.gpu}
+    changed = [app for app, is_changed in changes.items() if is_changed]
+    if waiting := [row for app in changed for row in database.rows(_WAITING, (app,))]:
         name = str(waiting[0][0])
         remove = f'pymw.interfaces.boinc.Manager("{home.folder}").delete_batch("{batch_of(name)}")'
         raise ProjectError(
@@ -212,7 +213,7 @@ def _check_signing(home: ServerHome) -> None:
 
 def _is_signed(home: ServerHome, state: Installation, plan: Plan) -> bool:
     """Return whether each file that update_versions will add was signed on another computer."""
-    for name in [plan.folder_names(platform)[0] for platform in plan.platforms]:  # the others are copies
+    for name in map(plan.folder_name, plan.platforms):
         if state.version(version_num(plan.version), name):
             continue
         folder = home.folder / "apps" / APP / plan.version / name

@@ -13,6 +13,7 @@ from pymw_packager.names import APP
 from pymw_platforms import Platform
 
 from pymw.boinc.protocol import templates
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.stock import variants
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
@@ -23,7 +24,7 @@ from pymw.system.files import PUBLIC, error_context, write_durably
 BACKUP = ".pymw-backup"
 
 NAME = "plan_class_spec.xml"
-FRIENDLY_NAME = "PyMW"
+FRIENDLY_NAMES = {APP: "PyMW", CARD_APP: "PyMW on graphics cards"}
 
 
 _SHARED = stat.S_ISGID | stat.S_IRWXG
@@ -103,8 +104,10 @@ def with_only(project: XmlText, wanted: Container[str]) -> bytes:
     return project.data[: root.content] + kept + project.data[root.content_end :]
 
 
-def add_application(project: XmlText, platforms: Iterable[Platform]) -> list[str]:
-    """Add the application and these platforms to project.xml in memory; return a description of the changes.
+def add_application(
+    project: XmlText, platforms: Iterable[Platform], apps: Iterable[str] = (APP,)
+) -> list[str]:
+    """Add applications and these platforms to project.xml in memory; return a description of the changes.
 
     Raises ProjectError.
     """
@@ -114,9 +117,10 @@ def add_application(project: XmlText, platforms: Iterable[Platform]) -> list[str
         if platform.name not in present:
             _add(project, "platform", platform.name, platform.title)
             changes.append(f"the platform {platform.name} is new")
-    if APP not in names(project, "app"):
-        _add(project, "app", APP, FRIENDLY_NAME)
-        changes.append(f"the application {APP} is new")
+    for app in apps:
+        if app not in names(project, "app"):
+            _add(project, "app", app, FRIENDLY_NAMES[app])
+            changes.append(f"the application {app} is new")
     return changes
 
 

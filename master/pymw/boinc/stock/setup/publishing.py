@@ -128,12 +128,11 @@ def begin_version(folder: Path) -> None:
         (folder / _UNFINISHED).touch()
 
 
-def copy_version(folder: Path, name: str) -> None:
-    """Copy an app version's folder to another name beside it, unless that exists. Raises OSError."""
-    if not folder.with_name(name).exists():
-        temporary = folder.with_name(f".{name}")
-        shutil.rmtree(temporary, ignore_errors=True)
-        shutil.copytree(folder, temporary).rename(folder.with_name(name))
+def link_version(folder: Path, link: Path) -> None:
+    """Give an app version's files and signatures to another app version. Raises OSError."""
+    link.parent.mkdir(parents=True, exist_ok=True)
+    link.unlink(missing_ok=True)
+    link.symlink_to(Path("..", "..", *folder.parts[-3:]), target_is_directory=True)
 
 
 def remove_unpublished(home: ServerHome, installation: Installation) -> None:

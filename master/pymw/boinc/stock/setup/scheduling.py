@@ -12,9 +12,10 @@ from typing import NamedTuple
 
 from pymw_packager.names import APP
 
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.stock.daemons import daemons_of
 from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import split_command
+from pymw.boinc.stock.home import APPS, split_command
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.xml_edit import New, Node, XmlText
 from pymw.errors import ProjectError
@@ -31,7 +32,7 @@ _ALL_APPS = "--allapps"
 _FINE = 1  # by operating system and processor; 2 is coarser
 _LEVELS = """
 SELECT name, homogeneous_redundancy, homogeneous_app_version FROM app WHERE deprecated = 0 OR name = %s"""
-_CHANGE = "UPDATE app SET homogeneous_redundancy = %s, homogeneous_app_version = %s WHERE name = %s"
+_CHANGE = "UPDATE app SET homogeneous_redundancy = %s, homogeneous_app_version = %s WHERE name IN %s"
 
 
 def add_settings(config: XmlText, quorum: int | None, layers: bool = False) -> list[str]:
@@ -152,7 +153,7 @@ def read_kinds(config: XmlText, database: Database) -> Kinds:
     rows = database.rows(_LEVELS, (APP,))
     levels = {str(name): (int(level), bool(version)) for name, level, version in rows}
     ours, version = levels.pop(APP, (0, False))
-    others = frozenset(level for level, _ in levels.values())
+    others = frozenset(level for name, (level, _) in levels.items() if name != CARD_APP)
     return Kinds(int(everywhere) if everywhere.isdecimal() else 0, ours, version, others)
 
 
@@ -176,7 +177,7 @@ def write_kinds(database: Database, kinds: Kinds) -> None:
     Raises ProjectError.
     """
     values = kinds.ours, int(kinds.version)
-    database.change(_CHANGE, (*values, APP))
+    database.change(_CHANGE, (*values, APPS))
     if (APP, *values) not in database.rows(_LEVELS, (APP,)):
         raise ProjectError(f"the database does not have what was written for {APP}")
 

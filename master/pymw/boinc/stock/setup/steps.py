@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import shlex
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -14,13 +14,14 @@ from pymw_packager import launcher_config
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets
 from pymw_packager.layers.targets import Target
-from pymw_packager.names import APP, BROWSER_PAGE, launcher_name, version_num
+from pymw_packager.names import APP, BROWSER_PAGE, folder_name, launcher_name, version_num
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 from pymw_platforms import BROWSER, Platform, load
 from pymw_worker.gpu.cards import OPENCL, WEBGPU
 
 from pymw.boinc.protocol import project_facts
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.project_facts import Facts, Pythons
 from pymw.boinc.stock import daemons, tools, variants
 from pymw.boinc.stock.database import Database
@@ -43,6 +44,7 @@ _AGREE = f"""#!/bin/sh
 [ $# = 6 ] && set -- "$1" "$4"
 cmp -s "$1" "$2" || exec {shlex.quote(sys.executable)} -m pymw.comparison "$1" "$2"
 """
+_BRING_BACK = "UPDATE app SET deprecated = 0 WHERE name = %s"
 _END_OTHERS = """
 UPDATE app_version SET deprecated = 1 WHERE appid = (SELECT id FROM app WHERE name = %s)
 AND plan_class = %s"""
@@ -70,19 +72,23 @@ class Setup:
         """Raise ProjectError if config.xml or project.xml cannot be changed."""
         self._home, self._database, self._plan, self._progress = home, database, plan, progress
         self._state = state
+        self._cards = read_installation(home, database, CARD_APP)
         self._config = read_xml(home.folder / "config.xml")
         self.project = read_xml(home.folder / "project.xml")
-        self._config_changes = daemons.add_daemons(self._config, plan.task_dir, plan.quorum, plan.agreement)
+        self._config_changes = daemons.add_daemons(
+            self._config, plan.task_dir, plan.quorum, plan.agreement, bool(plan.gpu)
+        )
         self._config_changes += scheduling.add_settings(self._config, plan.quorum, plan.layers)
         self._old_kinds = scheduling.read_kinds(self._config, database)
         # Results of the runtime are the same on all platforms.
         self._kinds = self._old_kinds.changed(False if plan.runtime else plan.alike)
-        if self._kinds.differ:
+        # The feeder offers only the first 100 jobs: those that wait for a card must not keep out the others.
+        if self._kinds.differ or plan.gpu:
             self._config_changes += scheduling.let_differ(self._config)
         self._project_changes: list[str] = []
         if plan.mode != "folder":
             unknown = [platform for platform in plan.platforms if platform.name not in state.platforms]
-            self._project_changes = project_files.add_application(self.project, unknown)
+            self._project_changes = project_files.add_application(self.project, unknown, plan.apps)
         self._built: list[Platform] = []
 
     def steps(self) -> Iterator[Step]:
@@ -105,18 +111,21 @@ class Setup:
             yield Step("bin/xadd, which puts the application into the database", self._add_application)
             if any(plan.plan_classes):
                 what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
-                what = "with a graphics card (others are refused from now on)" if plan.gpu else what
+                what = "with a graphics card" if plan.gpu else what
                 yield Step(f"{project_files.NAME}, for tasks {what}", self._put_plan_class)
             if plan.layers:
                 yield Step(f"{variants.FOLDER} and {project_files.NAME}, for layers", self._allow_layers)
-            yield Step("bin/update_versions, which gives it to volunteers", self._add_versions)
+            yield Step("bin/update_versions, which gives it to volunteers", self._publish)
+            if plan.gpu:
+                yield Step(f"the same files as {CARD_APP}, for graphics cards", self._publish_for_cards)
             if BROWSER in [platform.name for platform in plan.platforms]:
                 yield Step(f"html/user/{BROWSER_PAGE}, the page for browsers", self._put_browser_page)
-            if self._other_classes():
+            if self._other_classes(self._state) or self._other_classes(self._cards):
                 yield Step("the versions for other kinds of tasks, in the database", self._end_others)
         if self._state.deprecated:
             yield Step("the application, which was retired", self._bring_back)
-        if plan.alike is not None or self._kinds != self._old_kinds:
+        is_second_app_new = plan.gpu and not self._state.gpu
+        if plan.alike is not None or self._kinds != self._old_kinds or is_second_app_new:
             yield Step("homogeneous redundancy and app version, in the database", self._write_kinds)
         if plan.mode != "folder" or plan.quorum is not None or plan.agreement or plan.alike is not None:
             yield Step("html/user/pymw.json, which tells programs about it", self._write_facts)
@@ -141,7 +150,7 @@ class Setup:
         return f"{'written' if is_new else 'exists'}; it runs {sys.executable}"
 
     def _bring_back(self) -> str:
-        self._database.change("UPDATE app SET deprecated = 0 WHERE name = %s", (APP,))
+        self._database.change(_BRING_BACK, (APP,))
         publishing.tell_feeder(self._home)
         return "volunteers get its tasks again"
 
@@ -189,16 +198,13 @@ class Setup:
         from rich.filesize import decimal  # noqa: PLC0415
 
         plan, platform = self._plan, recipe.platform
-        first, *others = plan.folder_names(platform)
-        recipe = replace(recipe, folder_name=first)
+        recipe = replace(recipe, folder_name=plan.folder_name(platform))
         try:
             built = app_version.build(recipe, self._home.folder / "apps", self._progress)
         except PackagerError as error:
             if platform.name in plan.optional:
                 return f"skipped, because it cannot be built here: {str(error).rstrip('.')}"
             raise
-        for name in others:
-            publishing.copy_version(self._home.folder / "apps" / APP / plan.version / first, name)
         self._built.append(platform)
         python = f"Python {built.python}" if built.python else "the volunteer's own Python"
         if platform.name == BROWSER:
@@ -206,7 +212,7 @@ class Setup:
         return f"{'exists' if built.unchanged else 'built'}; {decimal(built.download)}, {python}"
 
     def _add_application(self) -> str:
-        needed = {APP} | {platform.name for platform in self._built}
+        needed = set(self._plan.apps) | {platform.name for platform in self._built}
         present = self._declared_names()
         if needed <= present:
             return "the database has it"
@@ -221,13 +227,27 @@ class Setup:
         names = self._database.rows("SELECT name FROM app UNION SELECT name FROM platform")
         return {str(name) for (name,) in names}
 
-    def _add_versions(self) -> str:
+    def _publish(self) -> str:
+        done = self._add_versions(APP, {self._plan.folder_name(each): each for each in self._built})
+        publishing.remove_unpublished(self._home, read_installation(self._home, self._database))
+        return done
+
+    def _publish_for_cards(self) -> str:
+        plan, apps = self._plan, self._home.folder / "apps"
+        folders = {folder_name(each.name, name): each for each in self._built for name in plan.card_classes}
+        for name, platform in folders.items():
+            built = apps / APP / plan.version / plan.folder_name(platform)
+            publishing.link_version(built, apps / CARD_APP / plan.version / name)
+        self._database.change(_BRING_BACK, (CARD_APP,))
+        self._add_versions(CARD_APP, folders)
+        return f"{len(folders)} versions, for each platform and vendor"
+
+    def _add_versions(self, app: str, folders: Mapping[str, Platform]) -> str:
         number = version_num(self._plan.version)
-        before = read_installation(self._home, self._database)
-        built = self._home.folder / "apps" / APP / self._plan.version
-        folders = {name: platform for platform in self._built for name in self._plan.folder_names(platform)}
+        before = read_installation(self._home, self._database, app)
+        built = self._home.folder / "apps" / app / self._plan.version
         output = publishing.add_versions(self._home, [built / name for name in folders])
-        after = read_installation(self._home, self._database)
+        after = read_installation(self._home, self._database, app)
         reported, done = tools.added_versions(output), []
         for name, platform in folders.items():
             version, is_new = after.version(number, name), not before.version(number, name)
@@ -239,12 +259,12 @@ class Setup:
                 reason = tools.error_line(output)
                 raise ProjectError(f"it has added {platform.name} without signatures: {reason}")
             done.append(f"{platform.name} {'added' if is_new else 'exists'} with ID {version.id}")
-        publishing.remove_unpublished(self._home, after)
         return ", ".join(done)
 
     def _put_plan_class(self) -> str:
-        new = project_files.add_plan_classes(self._home.folder, self._plan.plan_classes)
-        return ", ".join(f"{name} {'added' if name in new else 'exists'}" for name in self._plan.plan_classes)
+        classes = {name: entries for name, entries in self._plan.plan_classes.items() if name}
+        new = project_files.add_plan_classes(self._home.folder, classes)
+        return ", ".join(f"{name} {'added' if name in new else 'exists'}" for name in classes)
 
     def _allow_layers(self) -> str:
         (self._home.folder / variants.FOLDER).mkdir(exist_ok=True)
@@ -260,23 +280,26 @@ class Setup:
         if BROWSER not in [platform.name for platform in self._built]:
             return "skipped, because its application was not built"
         version = (
-            self._home.folder / "apps" / APP / self._plan.version / self._plan.folder_names(load(BROWSER))[0]
+            self._home.folder / "apps" / APP / self._plan.version / self._plan.folder_name(load(BROWSER))
         )
         name = scheduling.setting(self._config, "long_name") or self._home.folder.name
         publishing.write_browser_page(self._home, name, version)
         return f"written; {self._home.master_url}{BROWSER_PAGE}"
 
-    def _other_classes(self) -> set[str]:
-        """Return the folders of current versions with other plan classes."""
-        classes = self._plan.plan_classes
-        return {name for name in self._state.current() if name.partition("__")[2] not in classes}
+    def _other_classes(self, state: Installation) -> set[str]:
+        """Return the folders of an application's current versions with other plan classes."""
+        classes = self._plan.card_classes if state is self._cards else [self._plan.plan_class]
+        return {name for name in state.current() if name.partition("__")[2] not in classes}
 
     def _end_others(self) -> str:
         # BOINC would choose the version that it considers the fastest.
-        for plan_class in {name.partition("__")[2] for name in self._other_classes()}:
-            self._database.change(_END_OTHERS, (APP, plan_class))
-        if left := self._other_classes() & read_installation(self._home, self._database).current().keys():
-            raise ProjectError(f"the database still offers {min(left)}")
+        for app, state in ((APP, self._state), (CARD_APP, self._cards)):
+            others = self._other_classes(state)
+            for plan_class in {name.partition("__")[2] for name in others}:
+                self._database.change(_END_OTHERS, (app, plan_class))
+            if left := others & read_installation(self._home, self._database, app).current().keys():
+                raise ProjectError(f"the database still offers {min(left)}")
+        publishing.tell_feeder(self._home)
         return "volunteers get no more of them"
 
     def _write_facts(self) -> str:
@@ -309,7 +332,7 @@ class Setup:
             cores=cores,
             runtimes=runtimes,
             targets=built,
-            gpus=tuple(dict.fromkeys([plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
+            gpus=tuple(dict.fromkeys(["", plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
             gpu_memory=gpu_memory if plan.gpu else None,
             variants=has_variants,
         )
@@ -324,10 +347,9 @@ class Setup:
 
         The Pythons in versions with a runtime do not run tasks.
         """
-        names = [self._plan.folder_names(platform) for platform in self._built]
-        if self._plan.runtime or (self._state.current().keys() - self._other_classes()).difference(*names):
+        built = set(map(self._plan.folder_name, self._built))
+        if self._plan.runtime or self._state.current().keys() - self._other_classes(self._state) - built:
             return (), ()
-        built = {first for first, *_ in names}
         folder = self._home.folder / "apps" / APP / self._plan.version
         try:
             configs = [launcher_config.of_app_version(folder / name) for name in built]

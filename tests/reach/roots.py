@@ -83,11 +83,16 @@ def emulator(architecture: str) -> Path:
     )
 
 
+def whole(suite: str, architecture: str) -> Chroot:
+    """Return a root in which packages are installed, not only unpacked, so that apt works."""
+    return Chroot(_made("chroot", suite, architecture))
+
+
 def wine(suite: str, architecture: str) -> Chroot:
     """Return a root with the Wine of a release of Debian."""
     require(can_be_root(), "root, or a sudo that asks for no password, and private mounts")
     if architecture == "i386":
-        return Chroot(_made("chroot", suite, architecture))
+        return whole(suite, architecture)
     system = debian(suite, architecture, "wine", "wine64", "dash", "coreutils")
     with locked(system.path):
         if not (system.path / ".pymw_windows").exists():

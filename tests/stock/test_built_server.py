@@ -67,7 +67,7 @@ def as_owner(*steps: str) -> str:
 
 def test_the_examples_run_on_a_server_that_is_built_as_the_docs_say(tmp_path: Path) -> None:
     system = Chroot(tmp_path / "root")
-    subprocess.run(["cp", "-a", roots.wine("bookworm", "amd64").path, system.path], check=True)
+    subprocess.run(["cp", "-a", roots.whole("bookworm", "amd64").path, system.path], check=True)
     shutil.copytree(f"/{CERTIFICATES}", system.path / CERTIFICATES, dirs_exist_ok=True)
     shutil.copy(SOURCES, system.path / "boinc.tar.gz")
     subprocess.run(["git", "clone", "--quiet", ROOT, system.path / "pymw"], check=True)

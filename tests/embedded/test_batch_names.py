@@ -24,6 +24,10 @@ def test_any_name_makes_a_batch_that_files_can_be_named_after(label: str) -> Non
     assert batch == BATCH or job_names.is_name(job_names.label_of(f"{batch}_1"))
 
 
+def test_letters_with_accents_stay_in_a_label() -> None:
+    assert job_names.label_of(job_names.labelled("Übung 1: Pokémon", BATCH)) == "Ubung-1-Pokemon"
+
+
 def test_unlabelled_and_foreign_batches_are_shown_by_name() -> None:
     assert [job_names.label_of(name) for name in (BATCH, "sweep/1", "")] == [BATCH, "sweep/1", ""]
 

@@ -6,6 +6,7 @@ import hashlib
 import os
 import re
 import sys
+import unicodedata
 from pathlib import Path, PureWindowsPath
 from typing import Any
 
@@ -85,7 +86,8 @@ def _notebook() -> str:
 
 def labelled(label: str, batch: str) -> str:
     """Put a label into the name of a batch, pymw_0123456789ab. All but letters and digits become "-"."""
-    word = re.sub(r"[^A-Za-z0-9]+", "-", label)[:_LONGEST].strip("-")
+    unaccented = re.sub(r"[\u0300-\u036f]", "", unicodedata.normalize("NFKD", label))
+    word = re.sub(r"[^A-Za-z0-9]+", "-", unaccented)[:_LONGEST].strip("-")
     return f"{_PREFIX}{word}_{batch.removeprefix(_PREFIX)}" if word else batch
 
 

@@ -49,6 +49,7 @@ _VALIDITIES = {
     Validity.INVALID: "differs from the valid result",
     Validity.INCONCLUSIVE: "not decided: results differ",
 }
+_INVISIBLE = ("Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp")  # categories of Unicode
 _UNITS = ((86_400.0, "d"), (3600.0, "h"), (60.0, "min"), (0.0, "s"))
 
 
@@ -169,9 +170,5 @@ def _decoded(text: str) -> str:
 
 def _visible(text: str) -> str:
     text = _ESCAPES.sub("", text)
-    kept = "".join(character if character in "\n\t" or _is_seen(character) else " " for character in text)
+    kept = "".join(c if c in "\n\t" or unicodedata.category(c) not in _INVISIBLE else " " for c in text)
     return _MARKS.sub(r"\1", kept)
-
-
-def _is_seen(character: str) -> bool:
-    return unicodedata.category(character) not in ("Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp")

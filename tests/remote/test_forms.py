@@ -16,7 +16,7 @@ from pymw.boinc.protocol import rpc_format
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.remote import replies
-from pymw.boinc.remote.http import Reply, Unreachable
+from pymw.boinc.remote.http import Reply, Unreachable, multipart
 from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
 
@@ -73,7 +73,7 @@ FILES = st.dictionaries(NAMES, st.binary(max_size=300) | st.just(b"\r\n--"), max
 def test_files_arrive_wherever_the_form_is_split(
     data: st.DataObject, files: dict[str, bytes], step: int
 ) -> None:
-    kind, body = rpc_format.multipart("<request/>", files)
+    kind, body = multipart("<request/>", files)
     cuts = [body[at : at + step] for at in range(0, len(body), step)]
     assert asyncio.run(_read(cuts, input_uploads.boundary_of(kind))) == [b"<request/>", *files.values()]
     short = data.draw(st.integers(0, len(body) - 5))

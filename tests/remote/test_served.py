@@ -13,10 +13,9 @@ from urllib.parse import urlencode, urlsplit
 import httpx
 import pytest
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.protocol import rpc_format
 from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import AccountKey
-from pymw.boinc.remote.http import HttpClient
+from pymw.boinc.remote.http import HttpClient, multipart
 from pymw.boinc.remote.rpc import Rpc
 from pymw_packager.layers.targets import Target
 
@@ -46,7 +45,7 @@ def ask(http: httpx.Client, command: str, *content: str, path: str = "submit_rpc
 def upload(http: httpx.Client, key: str, files: dict[str, bytes], names: list[str] | None = None) -> str:
     named = "".join(element("phys_name", name) for name in names or files)
     request = block("upload_files", element("authenticator", key), element("batch_id", 0), named)
-    kind, body = rpc_format.multipart(request, files)
+    kind, body = multipart(request, files)
     return http.post("job_file.php", content=body, headers={"Content-Type": kind}).text
 
 
@@ -108,7 +107,7 @@ def test_files_get_their_names_when_they_are_whole(http: httpx.Client, idle: Sit
 
 def test_an_upload_that_breaks_off_leaves_nothing(http: httpx.Client, idle: Site) -> None:
     request = block("upload_files", element("authenticator", idle.key), element("phys_name", "broken"))
-    kind, body = rpc_format.multipart(request, {"broken": bytes(500_000)})
+    kind, body = multipart(request, {"broken": bytes(500_000)})
 
     def half() -> Iterator[bytes]:
         yield body[:400_000]

@@ -9,8 +9,7 @@ from __future__ import annotations
 
 import html
 import re
-import secrets
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.jobs import VERSION, Input, Output, Workunit
@@ -86,18 +85,6 @@ def read_job(text: str) -> Workunit:
         gpu_memory=job_fields.integer("gpu_memory", 0, 0, 2**53),
         platforms=tuple(job_fields.get("platforms", "").split()),
     )
-
-
-def multipart(request: str, files: Mapping[str, bytes]) -> tuple[str, bytes]:
-    """Return the media type and the body of an upload: the request, then the files in the same order."""
-    boundary = secrets.token_hex(16)
-    parts = [f'--{boundary}\r\nContent-Disposition: form-data; name="request"\r\n\r\n{request}\r\n'.encode()]
-    for number, (name, data) in enumerate(files.items()):
-        disposition = f'form-data; name="file_{number}"; filename="{name}"'
-        head = f"--{boundary}\r\nContent-Disposition: {disposition}\r\nContent-Type: application/octet-stream"
-        parts += [f"{head}\r\n\r\n".encode(), data, b"\r\n"]
-    parts.append(f"--{boundary}--\r\n".encode())
-    return f"multipart/form-data; boundary={boundary}", b"".join(parts)
 
 
 def _input_file(file: Input) -> str:

@@ -145,6 +145,13 @@ class HttpClient:
         raise Unreachable(f"{old} has moved to {url}")
 
 
+def multipart(request: str, files: Mapping[str, bytes]) -> tuple[str, bytes]:
+    """Return the media type and the body of an upload: the request, then the files in the same order."""
+    parts = {f"file_{number}": file for number, file in enumerate(files.items())}
+    form = httpx.Request("POST", "", files={"request": (None, request.encode()), **parts})
+    return form.headers["Content-Type"], form.read()
+
+
 def is_loopback(host: str) -> bool:
     """Return whether a host is this computer, by a name that cannot mean another computer."""
     try:

@@ -22,13 +22,13 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
-from pymw.boinc.remote.http import HttpClient, Reply, Unreachable
+from pymw.boinc.remote.http import HttpClient, Reply, Unreachable, multipart
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.terminal import in_a_line
 
 T = TypeVar("T")
-INIT, IN_PROGRESS, COMPLETE, ABORTED, RETIRED = range(5)  # states of a batch
+INIT, ABORTED = 0, 3  # two of the states of a batch
 BAD_KEY = "bad authenticator"
 HANDLER, JOB_FILE, OUTPUT = "submit_rpc_handler.php", "job_file.php", "get_output.php"
 _LONGEST_REASON = 500
@@ -38,7 +38,7 @@ _PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)  # seconds before a call is repeated; 
 
 @dataclass(frozen=True)
 class BatchStatus:
-    """A batch at the project, in a state from INIT to RETIRED."""
+    """A batch at the project, with BOINC's number for its state."""
 
     id: int
     name: str
@@ -277,7 +277,7 @@ class Rpc:
     def upload_files(self, files: Mapping[str, bytes], keep_until: float) -> None:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))
-        media_type, body = rpc_format.multipart(request, files)
+        media_type, body = multipart(request, files)
         reply = self._send(JOB_FILE, body, media_type)
         self._content(reply, "upload_files")
 

@@ -64,7 +64,7 @@ def version_of_the_application() -> str:
 
 def test_the_project_is_set_up(server: RealServer) -> None:
     assert "daemons run" in server.first
-    assert "LACKS" not in server.check()
+    assert "FAULT" not in server.check()
 
 
 def test_create_work_behaves_as_pymw_assumes(server: RealServer) -> None:

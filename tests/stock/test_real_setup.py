@@ -131,7 +131,8 @@ def test_the_daemons_run_after_a_restart_and_there_is_no_fault(real: RealProject
     output = real.setup("-p", real.tasks, "--restart")
     assert "daemons run" in output
     listed = [line for line in real.tool("status", "-v").splitlines() if " pymw" in line]
-    assert len(listed) == 2 and all(" running " in line and " locked " in line for line in listed)
+    assert len(listed) == sum("--app pymw" in command for command in real.home.daemons) >= 2
+    assert all(" running " in line and " locked " in line for line in listed)
     assert "FAULT" not in real.setup("--check", "-p", real.tasks)
 
 

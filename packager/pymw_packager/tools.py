@@ -5,6 +5,7 @@ cache on first use. `tool_pins/` has the versions and hashes of each tool and of
 writes them.
 """
 
+import csv
 import importlib.machinery
 import importlib.metadata
 import importlib.util
@@ -50,9 +51,10 @@ def program(tool: str, name: str | None = None, say: Say | None = None) -> Path:
     """Return the executable file ``name`` of a tool; by default the one with the tool's name."""
     distribution = _distribution(tool, say)
     wanted = (name or tool) + (".exe" if os.name == "nt" else "")
-    for file in distribution.files or ():
-        if file.name == wanted:
-            # After `pip install --target`, RECORD still has the scripts' folder two levels higher.
+    # After `pip install --target`, RECORD still has the scripts' folder two levels higher, and since
+    # Python 3.12 `distribution.files` omits files that are not where RECORD says.
+    for row in filter(None, csv.reader((distribution.read_text("RECORD") or "").splitlines())):
+        if (file := Path(row[0])).name == wanted:
             inside = Path(*(part for part in file.parts if part != ".."))
             for path in (inside, file):
                 if (located := Path(str(distribution.locate_file(path)))).is_file():

@@ -8,6 +8,7 @@ from pathlib import Path
 from pymw_packager.interpreters.conda import channel
 from pymw_packager.interpreters.conda.channel import Pin
 
+from tests.bench.archives import extract
 from tests.bench.require import require
 
 PINS = [
@@ -27,5 +28,5 @@ def install(folder: Path) -> Path:
     require((sys.platform, platform.machine()) == ("linux", "x86_64"), "x86_64 Linux, for Python 2.6")
     for file in channel.fetch(PINS, print):
         with tarfile.open(file) as archive:
-            archive.extractall(folder, filter="tar")
+            extract(archive, folder)
     return folder / "bin" / "python"

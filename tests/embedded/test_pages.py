@@ -142,7 +142,7 @@ def test_the_plot_has_the_finest_scale_that_shows_all_of_the_work(
     with project._writing() as db:
         for number, minutes in enumerate(reversed(minutes_ago)):
             columns = "id, workunit, name, retry, created, state, nonce, outcome, exit_status"
-            db.execute(f"INSERT INTO result ({columns}) VALUES (?1, 1, ?1, 0, 0, 5, 0, 1, 0)", (number,))
+            db.execute(f"INSERT INTO result ({columns}) VALUES ({number}, 1, {number}, 0, 0, 5, 0, 1, 0)")
             db.execute("UPDATE result SET received = ? WHERE id = ?", (now - 60 * minutes, number))
         drawn = plots.read(db, now)
     assert drawn.period == period

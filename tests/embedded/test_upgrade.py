@@ -19,6 +19,7 @@ from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database
 from pymw.errors import ProjectError
 
+from tests.bench.archives import extract
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
@@ -31,7 +32,7 @@ PASSWORD = hashlib.md5(b"secretv@example.org", usedforsecurity=False).hexdigest(
 def earlier(tmp_path: Path) -> Path:
     """The folder of the earlier project."""
     with tarfile.open(Path(__file__).parent / "earlier" / "lab.tar.gz") as archive:
-        archive.extractall(tmp_path)  # our own archive
+        extract(archive, tmp_path)
     return tmp_path / "lab"
 
 

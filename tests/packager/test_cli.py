@@ -197,7 +197,7 @@ def test_an_interruption_that_python_drops_ends_a_command_as_well(name: str) -> 
     assert done.stderr == "pymw-test: interrupted; nothing half-written is left.\n"
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="only later ones can ignore the current folder")
+@pytest.mark.only_if(sys.version_info >= (3, 11), reason="only later ones can ignore the current folder")
 def test_modules_in_the_current_folder_are_not_imported(tmp_path: Path) -> None:
     for name in ("pip", "signal", "random"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('a module of the user')")

@@ -16,6 +16,8 @@ from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.progress import Progress
 from pymw_platforms import load
 
+from tests.bench.archives import extract
+
 pytestmark = pytest.mark.slow
 
 LINUX, WINDOWS = load("x86_64-pc-linux-gnu"), load("windows_intelx86")
@@ -191,6 +193,6 @@ def test_a_link_in_a_payload_is_refused(tmp_path: Path) -> None:
 def test_the_execute_bit_survives(tmp_path: Path) -> None:
     packed = pack(plant(tmp_path / "runtime"), tmp_path / "out")
     with tarfile.open(fileobj=io.BytesIO(plain(packed.path))) as archive:
-        archive.extractall(tmp_path / "unpacked", filter="tar")
+        extract(archive, tmp_path / "unpacked")
     assert (tmp_path / "unpacked" / "python").stat().st_mode & stat.S_IXUSR
     assert not (tmp_path / "unpacked" / "lib.txt").stat().st_mode & stat.S_IXUSR

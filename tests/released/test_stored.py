@@ -21,6 +21,7 @@ from pymw.tasks.options import Options
 from pymw_packager.client_process import free_port
 from pymw_worker import arguments, bundle, log, names, outcome
 
+from tests.bench.archives import extract
 from tests.embedded.server import Server
 
 HERE = Path(__file__).parent
@@ -30,7 +31,7 @@ OWNER = "ba681160c0b9520220f2be702e3b0c19"  # what `pymw project create` printed
 @pytest.fixture
 def stored(tmp_path: Path) -> Path:
     with tarfile.open(HERE / "stored.tar.xz") as archive:
-        archive.extractall(tmp_path)
+        extract(archive, tmp_path)
     return tmp_path
 
 
@@ -55,7 +56,7 @@ def test_the_run_shows_what_is_done(stored: Path) -> None:
 @pytest.mark.parametrize("release", ["9bcab69", "a93e751", "1453d054"])
 def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with tarfile.open(HERE / "killed_runs.tar.xz") as archive:
-        archive.extractall(tmp_path)
+        extract(archive, tmp_path)
     monkeypatch.chdir(tmp_path / release)
     tasks = map(json.loads, run("pymw", "export", "half").splitlines())
     finished = [task for task in tasks if task["state"] == "finished"]
@@ -142,7 +143,7 @@ def cube_root(number):  # type: ignore[no-untyped-def]
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-@pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="compiled code differs between versions")
+@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
 def test_a_client_of_the_project_continues_with_its_program(stored: Path, boinc_client: None) -> None:
     lab, port = stored / "lab", free_port()
     settings = (lab / "pymw_project.toml").read_text("utf-8")

@@ -128,7 +128,7 @@ class Returned:
         if self.own_processes:
             assert "in fail_if_3" in str(caught.value.__cause__)
 
-    @pytest.mark.skipif(sys.version_info < (3, 11), reason="needs exception groups")
+    @pytest.mark.only_if(sys.version_info >= (3, 11), reason="needs exception groups")
     def test_exception_groups_come_back(self, master):
         error = master.submit(fail_in_a_group).exception(SOON)
         assert [type(each) for each in error.exceptions] == [ValueError, Coded]

@@ -212,7 +212,7 @@ class SameAsHere:
     ) -> None:
         assert master.submit(program[name]).result(SOON) == program[name]()
 
-    @pytest.mark.skipif(sys.version_info < (3, 11), reason="groups of exceptions are newer")
+    @pytest.mark.only_if(sys.version_info >= (3, 11), reason="groups of exceptions are newer")
     def test_a_group_of_exceptions_comes_back_as_itself(
         self, master: pymw.Master, program: dict[str, Any]
     ) -> None:

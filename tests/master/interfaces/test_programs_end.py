@@ -90,6 +90,10 @@ with pymw.Master() as m:
         (tmp_path / "began").unlink()
 
 
+@pytest.mark.only_if(
+    not (3, 12) <= sys.version_info < (3, 12, 3),
+    reason="these start no thread once the main thread has ended (CPython issue 113964)",
+)
 def test_a_master_in_a_thread_works_until_the_thread_ends(tmp_path):
     source = """
 def work():

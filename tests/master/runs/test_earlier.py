@@ -11,7 +11,7 @@ import pytest
 EARLIER = Path(__file__).parent / "earlier"
 
 
-@pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="compiled code differs between versions")
+@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
 def test_tasks_that_an_earlier_version_has_finished_are_not_run_again(tmp_path: Path) -> None:
     run, journal = tmp_path / "run", tmp_path / "journal"
     run.mkdir()

@@ -58,12 +58,18 @@ def pack(folder: Path, archive: Path) -> Path:
     return archive
 
 
+def without_filters(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let tarfile trust every member and say nothing, as it did before it had filters."""
+    monkeypatch.delattr(tarfile, "data_filter", raising=False)
+    monkeypatch.setattr(tarfile.TarFile, "extraction_filter", lambda _, member, path: member, raising=False)
+
+
 @pytest.mark.parametrize("form", ["folder", "python.tar.gz", "python.tar.zst"])
 def test_a_standalone_python_becomes_a_runtime(
     form: str, standalone: Path, x86_64_runtime: Runtime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if form == "python.tar.zst":  # as Debian 12's Python is
-        monkeypatch.delattr(tarfile, "data_filter", raising=False)
+        without_filters(monkeypatch)
     source = standalone if form == "folder" else pack(standalone, tmp_path / form)
     made = build(LINUX, source, tmp_path / "runtime")
     assert made.version == x86_64_runtime.version
@@ -146,7 +152,7 @@ def test_an_archive_that_leaves_its_folder_is_refused(
     name: str, kind: bytes, link: str, old: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if old:
-        monkeypatch.delattr(tarfile, "data_filter", raising=False)
+        without_filters(monkeypatch)
     member = tarfile.TarInfo(name)
     member.type, member.linkname = kind, link
     with tarfile.open(tmp_path / "evil.tar", "w") as archive:

@@ -35,7 +35,7 @@ def test_compiled_modules_name_no_folder_and_hold_no_time(tmp_path: Path) -> Non
     assert str(tmp_path).encode() not in content
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons know no columns")
+@pytest.mark.only_if(sys.version_info >= (3, 11), reason="older Pythons know no columns")
 def test_compiled_modules_keep_lines_and_leave_out_columns(tmp_path: Path) -> None:
     library.write(MODULES, library.RUNNING, tmp_path / "library.zip", lambda step: None)
     _, code = compiled(tmp_path / "library.zip", "package/module.pyc")
@@ -91,7 +91,7 @@ def test_a_lean_library_has_compiled_only_what_every_task_imports(tmp_path: Path
         assert set(file.namelist()) == {"pickle.pyc", "datetime.py", "pdb.py", *not_frozen}
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="older Pythons have few frozen modules")
+@pytest.mark.only_if(sys.version_info >= (3, 11), reason="older Pythons have few frozen modules")
 def test_what_a_lean_library_leaves_to_the_interpreter_is_frozen_there() -> None:
     names = [name.replace("/", ".") for name in sorted(contents.FROZEN)]
     assert not any(map(contents.is_not_lean, names))

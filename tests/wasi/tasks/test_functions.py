@@ -22,7 +22,7 @@ def test_a_program_s_definitions_work_in_the_runtime() -> None:
     assert (run.stdout, run.stderr, run.returncode) == ("", "", 0)
 
 
-@pytest.mark.skipif(sys.version_info[:2] == (3, 13), reason="the runtime's own version needs no source")
+@pytest.mark.only_if(sys.version_info[:2] != (3, 13), reason="the runtime's own version needs no source")
 def test_a_function_without_source_is_refused_with_what_to_do() -> None:
     names: dict[str, object] = {"__name__": "__main__"}
     exec("def made(x): return x", names)

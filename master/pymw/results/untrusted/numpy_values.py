@@ -105,7 +105,7 @@ class Arrays:
             turned = numpy.zeros(array.shape, dtype.newbyteorder("="), order)
             turned[...] = array
             array = turned
-        if type(made.value) is numpy.char.chararray and array.dtype.kind not in "SU":
+        if type(made.value).__name__ == "chararray" and array.dtype.kind not in "SU":
             raise ValueError("invalid array of texts")
         made.value = array.view(type(made.value))
 
@@ -241,7 +241,10 @@ class Arrays:
         if not isinstance(kind, Name):
             raise refusal("an array of an unknown class")
         if kind.key == ("numpy.char", "chararray"):
-            return Unfinished(numpy.zeros(0, "S1").view(numpy.char.chararray))
+            # Since numpy 2.5 the public name warns, and the program may have made warnings errors.
+            texts = vars(numpy.char).get("chararray") or loaded("numpy._core.defchararray", "chararray")
+            if texts is not None:
+                return Unfinished(numpy.zeros(0, "S1").view(texts))
         if kind.key == ("numpy", "memmap"):  # without a file, as pickle itself returns it
             return Unfinished(numpy.zeros(0, "b1").view(numpy.memmap))
         if kind.key != ("numpy", "ndarray"):

@@ -184,7 +184,9 @@ def _set_by(cls: type, method: str) -> frozenset[str]:
         if method in code.co_names:  # it calls that of a base
             own = [vars(base)[method] for base in cls.__mro__ if method in vars(base)]
             waiting += [after for before, after in pairwise(own) if before is function]
-    return frozenset(name for name in found if name in slots_of(cls) or definer(cls, name) is None)
+    # A subclass may hide a slot behind a constant, which then is the attribute's default.
+    slots = {name for name in slots_of(cls) if type(static(cls, name)) not in states.ATOMS}
+    return frozenset(name for name in found if name in slots or definer(cls, name) is None)
 
 
 set_by: Callable[[type, str], frozenset[str]] = lru_cache(maxsize=4096)(_set_by)

@@ -82,6 +82,8 @@ def of_scipy():
     seeded.random_state, seeded.dist.xtol = 5, 1e-3
     assert read_untrusted(values.dumps(seeded)).rvs() == seeded.rvs()
     yield from (seeded, sparse.csr_array(np.eye(2)), interpolate.CubicSpline(X, X))
+    yield from (interpolate.make_interp_spline(X, X), interpolate.BPoly(POINTS, [0, 1, 2]))
+    yield interpolate.RegularGridInterpolator([X], X)
 
 
 def of_astropy():

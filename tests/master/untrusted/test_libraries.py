@@ -30,7 +30,7 @@ from pymw.boinc.protocol.backend import Comparison
 from pymw.interfaces import boinc_jobs
 from pymw.results import read_untrusted
 from pymw.results.comparison.values import are_close
-from pymw.results.untrusted import libraries, stand_ins
+from pymw.results.untrusted import accounting, libraries, stand_ins
 from pymw.tasks import ending
 from pymw.tasks.agreement import Close
 from pymw.tasks.ending import Ending
@@ -141,6 +141,31 @@ def test_a_spline_cannot_hide_missing_coefficients_behind_its_axis():
 
     with pytest.raises(UntrustedResult, match="inconsistent"):
         read_untrusted(with_state(interpolate.make_interp_spline(X, np.array([X, X]).T), turn))
+
+
+def test_a_spline_cannot_leave_its_work_to_an_unchecked_object():
+    """Since scipy 1.18 an inner object has the knots and coefficients."""
+    spline = interpolate.make_interp_spline(X, X)
+    inner = types.SimpleNamespace(t=spline.t, c=X[:1], k=3)
+    data = (
+        b"\x80\x03cscipy.interpolate._bsplines\nBSpline\n)\x81" + values.dumps((inner, X[:0]))[2:-1] + b"b."
+    )
+    with pytest.raises(UntrustedResult, match="BSpline"):
+        read_untrusted(data)
+
+
+@pytest.mark.parametrize("categories", [np.full(1, -1), [-1, -1], np.full(2, -1.0)])
+def test_a_tree_needs_a_count_of_categories_for_each_feature(categories):
+    arguments = values.dumps((2, np.ones(1, np.intp), 1, categories))[2:-1]
+    with pytest.raises(UntrustedResult, match="invalid tree"):
+        read_untrusted(b"\x80\x03csklearn.tree._tree\nTree\n" + arguments + b"R.")
+
+
+@pytest.mark.filterwarnings("error")
+def test_an_array_of_a_deprecated_class_is_read_without_a_warning():
+    data = pickle.dumps(np.array(["a", "bc"]), 3).replace(b"cnumpy\nndarray\n", b"cnumpy.char\nchararray\n")
+    found = read_untrusted(data)
+    assert (type(found).__name__, found.tolist()) == ("chararray", ["a", "bc"])
 
 
 def test_indices_beyond_an_array_are_refused():
@@ -379,3 +404,19 @@ def test_a_refused_class_as_a_value_gets_no_advice_to_allow_it() -> None:
     for value in (Made, [Made(1), Made]):
         with pytest.raises(UntrustedResult, match=r"allow= does not help with .*\.Made as a value"):
             read_untrusted(values.dumps(value), allow=[Made])
+
+
+def test_a_slot_that_a_constant_hides_need_not_be_set() -> None:
+    """sympy's Min and Max hide `is_commutative` in this way."""
+
+    class Operation:
+        __slots__ = ("commutes", "parts")
+
+        def __setstate__(self, state):
+            self.commutes, self.parts = state
+
+    class Minimum(Operation):
+        commutes = True
+
+    assert accounting.set_by(Operation, "__setstate__") == {"commutes", "parts"}
+    assert accounting.set_by(Minimum, "__setstate__") == {"parts"}

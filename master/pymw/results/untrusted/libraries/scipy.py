@@ -1,16 +1,20 @@
 """scipy: compiled code trusts the places that sparse arrays, trees and splines name, so these are checked."""
 
 import sys
+from functools import partial
 from typing import Any
 
 import numpy
 from scipy import interpolate, spatial, special, stats
 
 from pymw.results.untrusted.classes import named, set_attributes
-from pymw.results.untrusted.libraries import rebuilds
+from pymw.results.untrusted.libraries import Function, name_of, rebuilds
 
 _ARRAYS = ("data", "indices", "indptr", "offsets", "rows")  # of sparse arrays
 _SETTINGS = (int, float, numpy.number, numpy.random.RandomState, numpy.random.Generator, type(None))
+# scipy's wrapper of numpy, to which many objects refer. It has moved in 1.18, and a sender may have either.
+_WRAPPERS = ("scipy._external.array_api_compat.numpy", "scipy._lib.array_api_compat.numpy")
+_WRAPPER = next((sys.modules[name] for name in _WRAPPERS if name in sys.modules), numpy)
 
 
 def _sparse(made: Any, state: Any) -> None:
@@ -96,8 +100,18 @@ def _spline(made: Any, state: Any) -> None:
 
 def _pieces(made: Any, state: Any) -> None:
     set_attributes(made, state)
-    kind = interpolate.BPoly if isinstance(made, interpolate.BPoly) else interpolate.PPoly
-    kind(made.c, made.x)  # raises ValueError
+    interpolate.PPoly(made.c, made.x)  # raises ValueError; a BPoly has the same shapes
+
+
+def _front(inner: str, made: Any, state: Any) -> None:
+    """Complete a spline that leaves its work to an instance of the class `inner`, which has its own check.
+
+    In place of the module for its arrays, the state has an empty array of that module.
+    """
+    attributes = {"_delegate_to": state[0]} if isinstance(made, interpolate.BSpline) else state
+    set_attributes(made, attributes | {"_xp": _WRAPPER, "_xp_internal": _WRAPPER})
+    if name_of(type(made._delegate_to)) != inner:
+        raise TypeError("a spline that consists of something else")
 
 
 def _fitted(made: Any, state: Any) -> None:
@@ -113,17 +127,16 @@ DATA = {"scipy._lib._util._RichResult", "scipy.optimize._optimize.OptimizeResult
 _FITTED = "scipy.interpolate._fitpack2"
 _STEPS = [name for name in vars(interpolate.interp1d) if name.startswith("_call_")]
 _SPECIAL = ("scipy.special._special_ufuncs", "scipy.special._ufuncs")
-_ARRAY_MODULES = ("scipy._lib.array_api_compat.numpy", "numpy")
-_ALIASES = "scipy._lib.array_api_compat.numpy._aliases"
 VALUES = {
-    **{name: sys.modules[name] for name in _ARRAY_MODULES if name in sys.modules},
+    "numpy": numpy,
+    **dict.fromkeys(_WRAPPERS, _WRAPPER),
+    **{f"{name}._aliases.asarray": _WRAPPER.asarray for name in _WRAPPERS},
     **{
         f"{module}.{name}": found
         for module in _SPECIAL
         for name, found in vars(special).items()
         if isinstance(found, numpy.ufunc)
     },
-    f"{_ALIASES}.asarray": sys.modules.get(_ALIASES, numpy).asarray,
     f"{_FITTED}.UnivariateSpline": interpolate.UnivariateSpline,
     f"{_FITTED}.LSQUnivariateSpline": interpolate.LSQUnivariateSpline,
     f"{_FITTED}.InterpolatedUnivariateSpline": interpolate.InterpolatedUnivariateSpline,
@@ -133,7 +146,7 @@ VALUES = {
     },
 }
 NEW = {"scipy.spatial._ckdtree.cKDTree": spatial.cKDTree.__new__}
-STATES = {
+STATES: dict[str, Function] = {
     "scipy.sparse._base._spbase": _sparse,
     "scipy.stats._distn_infrastructure.rv_generic": _distribution,
     "scipy.spatial._ckdtree.cKDTree": _tree,
@@ -142,3 +155,7 @@ STATES = {
     "scipy.interpolate._interpolate._PPolyBase": _pieces,
     "scipy.interpolate._fitpack2.UnivariateSpline": _fitted,
 }
+if hasattr(interpolate._bsplines, "_BSpline"):  # since 1.18
+    STATES["scipy.interpolate._bsplines._BSpline"] = _spline
+    for _cls in (interpolate.BSpline, interpolate.PPoly, interpolate.BPoly):
+        STATES[name_of(_cls)] = partial(_front, f"{_cls.__module__}._{_cls.__name__}")

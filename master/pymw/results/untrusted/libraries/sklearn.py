@@ -19,14 +19,16 @@ _MOST_FEATURES = 1 << 24
 _LOSSES = [name for name in vars(_loss) if name.startswith("Cy")]
 
 
-def _tree(_cls: Any, features: Any, classes: Any, outputs: Any) -> Any:
+def _tree(_cls: Any, features: Any, classes: Any, outputs: Any, *categories: Any) -> Any:
+    """Make an empty tree. Since 1.10 it has a count of categories for each feature."""
     if type(features) is not int or type(outputs) is not int or not 0 < features < _MOST_FEATURES:
         raise TypeError("invalid tree")
-    if type(classes) is not numpy.ndarray or classes.dtype != numpy.intp or classes.shape != (outputs,):
-        raise TypeError("invalid tree")
+    for counts, length in zip((classes, *categories), (outputs, features), strict=False):
+        if type(counts) is not numpy.ndarray or counts.dtype != numpy.intp or counts.shape != (length,):
+            raise TypeError("invalid tree")
     if outputs and not 0 < classes.min() <= classes.max() < _MOST_FEATURES:
         raise ValueError("invalid tree")
-    return Tree(features, classes, outputs)
+    return Tree(features, classes, outputs, *categories)
 
 
 def _fill_tree(made: Any, state: Any) -> None:

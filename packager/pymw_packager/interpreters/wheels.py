@@ -32,8 +32,8 @@ FOLDER = "deploy_libs/"
 
 # Since Python 3.14 each extension module has a second file, for the free-threaded build.
 FREE_THREADED = re.compile(r"\.(?:cp|cpython-)3\d+t-")
-# Windows' own C runtime, and libraries that only tkinter and curses use.
-FOREIGN = re.compile(r"(api-ms-win-|ucrtbase|tcl\d|tk\d|libncurses|libpanel)", re.IGNORECASE)
+# Windows' own C runtime, and libraries that only tkinter and curses use (Python's own zlib is built in).
+FOREIGN = re.compile(r"(api-ms-win-|ucrtbase|tcl\d|tk\d|zlib1\.dll|libncurses|libpanel)", re.IGNORECASE)
 
 VISUAL_CPP = re.compile(r"(^|/)((msvcp|vcruntime|concrt|vcomp)140\w*\.dll)$", re.IGNORECASE)
 

@@ -1,7 +1,10 @@
 """Provides the shared fixtures, the marks of faults and the limits of tests to every test."""
 
 import gc
+import os
 import signal
+import sys
+from pathlib import Path
 
 import hypothesis
 import pytest
@@ -26,6 +29,10 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 for name in ("SIGCHLD", "SIGHUP"):
     if hasattr(signal, name):
         signal.signal(getattr(signal, name), signal.SIG_DFL)
+
+# A function's compiled code needs a volunteer with this version of Python, which need not be the system's.
+# Launchers look in PATH; at its end, the folder hides no other program.
+os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(Path(sys.executable).resolve().parent)])
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

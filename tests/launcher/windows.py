@@ -50,6 +50,8 @@ class WindowsApplication(Application):
         """
         script = self.root / "drive.py"
         begin = "import ctypes, os, subprocess, sys, time\ncommand, result = sys.argv[1:], {}\n"
+        # Wine 8 aborts at CopyFile2, which shutil calls since Python 3.12 if it is there.
+        begin += "import _winapi\nvars(_winapi).pop('CopyFile2', None)\n"
         end = "\nopen('driven.txt', 'w', encoding='utf-8').write(ascii(result))\n"
         script.write_text(begin + code + end, encoding="utf-8")
         argv = [self.wine.path(python / "python.exe"), self.wine.path(script), self.program(), *arguments]

@@ -52,6 +52,8 @@ def scientist(chroot: Chroot, wheel: Path, packages: Sequence[str] = ()) -> Iter
         needed = [*requirements(wheel), "pip", *packages]
         interpreters.build(windows, "auto", None, needed, python, lambda text: None)
         (python / RANDOM).write_bytes(stable_abi.leading({"ProcessPrng": PRNG}, MACHINE, RANDOM))
+        # Since Python 3.12. It calls VariantToString, at which Wine 8 aborts; `platform` works without it.
+        (python / "DLLs/_wmi.pyd").unlink(missing_ok=True)
         shutil.copy(wheel, wine.c)
         computer = Scientist(wine)
         # Without an index: all that the wheel needs on Windows must be there.

@@ -6,6 +6,7 @@ the start of every Python, so it imports next to nothing.
 """
 
 import mmap
+import os
 import sys
 
 MAX_LINES = 2048  # of a file
@@ -15,7 +16,11 @@ def start(marks_path, modules):
     """Mark lines from now on. Each of the modules, such as "pymw/future.py", has MAX_LINES bytes."""
     try:
         with open(marks_path, "r+b") as file:  # noqa: PTH123
+            # mmap keeps a copy of the descriptor, under the lowest free number. Tasks must not see it.
+            copy = os.dup(file.fileno())
+            os.close(copy)
             marks = mmap.mmap(file.fileno(), 0)
+            os.close(copy)
     except OSError:  # a process that a task has started in the sandbox
         return
     offsets = {module: number * MAX_LINES for number, module in enumerate(modules)}

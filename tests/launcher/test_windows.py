@@ -185,6 +185,7 @@ for round in range({number}):
         before |= pythons()
 result["before"] = len(before)
 """,
+        timeout=120 + 3 * number,
     )
     assert result["left"] == []
     assert 0 < result["had a Python"] < number

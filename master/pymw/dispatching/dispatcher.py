@@ -268,7 +268,7 @@ class Dispatcher(Owner):
         """Record that a worker has started a task; return False if the task is no longer needed."""
         if not task.run(worker):
             return False
-        if task.options.timeout is not None and (limit := self._interface.stop_after(task.options)):
+        if task.options.timeout is not None and (limit := self._interface.patience(task.options)):
             with self._lock:
                 self._limits.watch(task, limit)
                 self._tell()

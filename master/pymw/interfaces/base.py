@@ -199,7 +199,7 @@ class Interface(OriginalMethods, ABC):
         """
         return False
 
-    def stop_after(self, options: Options) -> float | None:
+    def patience(self, options: Options) -> float | None:
         """Return the seconds after `started` when the master must stop a task; None: never.
 
         More than options.timeout if the workers enforce that limit themselves.

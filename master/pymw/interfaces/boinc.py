@@ -209,7 +209,7 @@ class BOINCInterface(Interface):
         """Return whether several computers get a task."""
         return self._jobs.demand.target_nresults > 1
 
-    def stop_after(self, options: Options) -> float | None:
+    def patience(self, options: Options) -> float | None:
         """Return the time limit plus three deadlines: workers of older app versions ignore the limit."""
         deadline = options.deadline or self._jobs.demand.delay_bound
         return options.timeout and options.timeout + _DEADLINES * deadline

@@ -204,7 +204,7 @@ class GenericInterface(Interface):
             resident.join()
         self._folder.remove()
 
-    def stop_after(self, options: Options) -> float | None:
+    def patience(self, options: Options) -> float | None:
         """Return a little more than the time limit: the worker enforces it first."""
         return options.timeout and options.timeout + _STOPPING
 

@@ -133,8 +133,8 @@ class Packer(Interface):
         """Leave jobs where they are, including those of which only some calls are needed."""
         self._interface.detach(lambda: {handle.partition(":")[0] for handle in wanted()})
 
-    def stop_after(self, options: Options) -> float | None:
-        return self._interface.stop_after(options)
+    def patience(self, options: Options) -> float | None:
+        return self._interface.patience(options)
 
     def progress(self, task: Task) -> float:
         """Return the progress of the task's job."""

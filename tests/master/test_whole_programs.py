@@ -70,6 +70,8 @@ FILES = {
         @functools.cache
         def cached(): return count()
         class Plugin: pass
+        class Law:
+            rate = lambda: 1
         @functools.singledispatch
         def kind(value): return "other"
     """,
@@ -173,6 +175,22 @@ PROGRAMS = {
                 with mock.patch.object(*change):
                     check(look)
                 check(look)
+    """,
+    "lambdas and closures of classes": """
+        import sim
+        def holder(value):
+            def put(new):
+                nonlocal value
+                value = new
+            return lambda: value, put
+        class Law:
+            get, put = holder(1)
+            key = lambda self: 1
+            def __hash__(self): return self.key()
+        check(lambda *given: given == (Law.get, Law.put, sim.Law.rate), Law.get, Law.put, sim.Law.rate)
+        LAWS = {Law()}  # loading it calls key
+        def count(): return len(LAWS)
+        check(lambda: (Law.put(2), Law.get(), count()))
     """,
     "values that no pickle names": """
         import enum, importlib, time

@@ -71,8 +71,8 @@ class Program:
             known.get(tuple(found)) or known.setdefault(tuple(found), self._group(found, parts))
             for found, parts in _connected(readings)
         ]
-        # Loading an object may run code, which needs plain values and the variables found through it.
-        self._groups.sort(key=lambda group: bool(group.parts))
+        # Loading an object may run code, which needs plain values, methods, and what was found through it.
+        self._groups.sort(key=lambda group: (bool(group.parts), not _has_only_functions(group)))
         self._group_of = {key: group for group in self._groups for key in group.parts}
         self.imports: list[Import] = [Import(name, (), False) for name in reach.modules]
         self.packages: set[str] = set()
@@ -306,6 +306,12 @@ def _connected(readings: dict[Variable, Reading]) -> Iterable[tuple[dict[Variabl
         groups[variable] = found, parts
         first.update(dict.fromkeys(parts, variable))
     return groups.values()
+
+
+def _has_only_functions(group: Group) -> bool:
+    """Return whether its values are functions, without any instance of the program's classes in them."""
+    are_functions = all(type(value) is FunctionType for value in group.values)
+    return are_functions and not any(is_own(type(part).__module__) for part in group.parts.values())
 
 
 def _secret(readings: dict[Variable, Reading], needed: set[Variable]) -> set[Variable]:

@@ -323,7 +323,8 @@ class Reach:
         is_first = record is None or record.had(owner, name, value)
         if self.as_text and for_other_python.is_generated(value):
             return
-        is_code = imported.is_code(value)
+        # A class's lambdas and closures are variables like a module's: arguments may have them, too.
+        is_code = imported.is_code(value) and not (is_plain and not is_internal and _is_nameless(value))
         # A module's function that is not named is sent, as the import may make another.
         is_wrapper = is_code and type(value) is not FunctionType and getattr(value, "__module__", "") == home
         if references.is_named(value) and (value.__module__, value.__qualname__) == (home, full_name):
@@ -505,6 +506,11 @@ def _has_module(package: str, name: str) -> bool:
         with suppress(Exception):
             getattr(sys.modules[package], name)
     return bool(sys.modules.get(f"{package}.{name}"))
+
+
+def _is_nameless(value: Any) -> bool:
+    """Return whether it is a lambda of the program, or a function that it has defined inside another."""
+    return type(value) is FunctionType and "<" in value.__qualname__ and bool(references.home_of(value))
 
 
 def _is_own_module(value: Any) -> bool:

@@ -18,6 +18,7 @@ LOST = "lost"  # the result is missing or damaged
 UNREAD = "unread"  # there is a value, but this program cannot read it, or is not allowed to
 LATE = "late"  # the time limit was reached
 REFUSED = "refused"  # the interface could not run it; `error` says why
+STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 
 
 @dataclass(slots=True)
@@ -25,7 +26,7 @@ class Ending:
     """How an attempt at a task ended.
 
     Attributes:
-        status: one of the constants above.
+        status: one of STATUSES.
         data: pickle of the value (VALUE) or of the exception (EXCEPTION, None if it could not be pickled).
         type, message: name and text of the exception, or the reason in one sentence.
         traceback: the worker's.

@@ -124,7 +124,8 @@ class Reducer:
         if not issubclass(kind, getattr(numpy, "ndarray", ())) or array.dtype.hasobject:
             return None
         if kind is getattr(sys.modules.get("numpy.ma"), "MaskedArray", None) and array.nbytes >= LEAST:
-            return _masked, (array.data, numpy.ma.getmask(array), array.fill_value)
+            # Reading fill_value stores its default, so a view is asked, and not the program's array.
+            return _masked, (array.data, numpy.ma.getmask(array), array.view().fill_value)
         if any(getattr(kind, name) is not getattr(numpy.ndarray, name) for name in _PICKLING):
             return None
         if self._store.shares_files and (named := _of_memmap(array)) is not None:

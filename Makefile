@@ -17,7 +17,7 @@ help:
 	@echo '             (ARGS=--browser: volunteers are web browsers; yours, too)'
 	@echo 'make quick   run the fast tests: no BOINC client, no Wine, no chroot'
 	@echo 'make test    run every test (ARGS="-k checkpoint" for some)'
-	@echo 'make soak    repeat what depends on chance much more often (an hour at most)'
+	@echo 'make soak    repeat what depends on chance much more often (over an hour)'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/reach.md'

@@ -1,4 +1,4 @@
-"""Sets how often random tests are repeated: `make soak` has an hour for them, `make test` does not."""
+"""Sets how often random tests are repeated: `make soak` has time for them, `make test` does not."""
 
 import os
 

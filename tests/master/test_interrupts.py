@@ -72,6 +72,37 @@ def test_ctrl_c_in_a_finalizer_reaches_the_program() -> None:
         threading.Event().wait(30)
 
 
+FIRST_TASK = """
+import signal, sys, threading
+import pymw
+
+class Watch:
+    @staticmethod
+    def find_spec(name, path=None, target=None):
+        is_main = threading.current_thread() is threading.main_thread()
+        if is_main and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+            print(name)
+
+def large(size):
+    return bytes(size)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+with pymw.Master("multicore", 1) as master:
+    sys.meta_path.insert(0, Watch)
+    master.submit(large, 100_000).result()
+    sys.meta_path.remove(Watch)
+"""
+
+
+def test_the_first_task_imports_nothing_while_ctrl_c_can_interrupt(tmp_path: Path) -> None:
+    """Python drops a KeyboardInterrupt that comes when an import ends, and the program would go on."""
+    program = tmp_path / "program.py"
+    program.write_text(FIRST_TASK, encoding="utf-8")
+    command = [sys.executable, str(program)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+
+
 def test_a_condition_uses_its_lock_s_own_enter() -> None:
     """A method in Python could be interrupted between taking the lock and its return."""
     condition = Condition()

@@ -6,6 +6,7 @@ volunteer's computer; `from_source` sends the function's text, which runs under 
 
 from __future__ import annotations
 
+import codecs
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -41,6 +42,9 @@ ModuleLike = str | PathLike[str] | ModuleType
 
 _MODULES, _FILES = "modules/", "files/"
 _CODING = "# -*- coding: utf-8 -*-\n"
+
+# Every bundle needs this codec. If `submit` imported it, Python could drop a Ctrl-C that comes just then.
+codecs.lookup("utf-16-le")
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,8 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from typing import NamedTuple
 
+from pymw.system import interrupts
+
 _MASTER = {"pymw", "pymw_packager", "pymw_platforms"}
 _WORKER = {"pymw_worker", "cloudpickle", "__main__", "__mp_main__"}
 _ZIPPED = "python{}{}.zip".format(*sys.version_info[:2])  # the standard library of an embedded Python
@@ -55,13 +57,14 @@ def _is_site(folder: str) -> bool:
 @lru_cache(maxsize=256)
 def _compiled(folder: str) -> frozenset[str]:
     """Return the top-level names of packages with compiled parts that an installer put into a folder."""
-    from importlib import metadata  # noqa: PLC0415  slow to import, and most programs never ask
-
     packages = set()
-    for distribution in metadata.distributions(path=[folder]):
-        files = distribution.files or () if distribution.read_text("RECORD") else ()
-        if any(file.name.endswith(tuple(EXTENSION_SUFFIXES)) for file in files):
-            packages |= {file.parts[0].partition(".")[0] for file in files}
+    with interrupts.delayed:  # Python drops a Ctrl-C that comes when an import ends
+        from importlib import metadata  # noqa: PLC0415  slow to import, and most programs never ask
+
+        for distribution in metadata.distributions(path=[folder]):
+            files = distribution.files or () if distribution.read_text("RECORD") else ()
+            if any(file.name.endswith(tuple(EXTENSION_SUFFIXES)) for file in files):
+                packages |= {file.parts[0].partition(".")[0] for file in files}
     return frozenset(packages)
 
 

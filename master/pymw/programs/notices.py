@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pymw import errors
+from pymw.system import current_folder
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _SECRET = re.compile(
@@ -46,10 +47,7 @@ class Audience:
 
     def folder(self) -> str | None:
         """Return the folder for their tasks, which is the program's current one; None for their own."""
-        try:
-            return os.getcwd() if self.is_local else None  # noqa: PTH109  called for each task
-        except OSError:  # it was removed
-            return None
+        return current_folder.read() if self.is_local else None
 
     def say(self, message: str) -> None:
         """Warn, unless this was said before."""

@@ -300,6 +300,8 @@ def column(parts):
     """Return the pandas array for a column as _column returns it."""
     pandas = _pandas()
     if not isinstance(parts, tuple):
+        if parts.dtype.kind == "U":  # a Series would convert numpy's texts to objects
+            return pandas.array(parts, dtype=parts.dtype)
         # Otherwise pandas 3 converts objects that happen to be text.
         return pandas.Series(parts, dtype=parts.dtype).array
     kind, data = parts[:2]

@@ -287,3 +287,8 @@ def test_altered_tables_are_a_value_or_refused(data, changes):
         read_untrusted(bytes(made))
     except UntrustedResult as error:
         assert "\n" not in str(error)
+
+
+def test_an_array_of_numpys_texts_keeps_their_type():
+    found = read_untrusted(values.dumps(pd.array(["a", "bc"], dtype=np.dtype("<U2"))))
+    assert (np.asarray(found).dtype, found.tolist()) == (np.dtype("<U2"), ["a", "bc"])

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
 WINDOWS: "dict[str, LauncherKind]" = {"win32": "win-ia32", "win_amd64": "win-amd64", "win_arm64": "win-arm64"}
 COMMANDS = ("console_scripts", "gui_scripts")
+_ZIP = b"PK\x03\x04"  # how a zip begins
 
 # A runtime is in another folder on each computer, so sh finds its Python. To sh, the form feed and `#` are a
 # command that is not found; to Python, the line is a comment. The usual trick, a string, would displace the
@@ -103,7 +104,26 @@ class _Relocatable(SchemeDictionaryDestination):
                 # A comment stays in the second line: it may name the encoding.
                 content = START % self.interpreter.encode() + (b"" if rest.startswith(b"#") else b"\n") + rest
             stream = io.BytesIO(content)
+        elif scheme == "scripts":
+            stream = io.BytesIO(_undated(stream.read(), first_line))
         return super().write_to_fs(scheme, path, stream, is_executable)
+
+
+def _undated(command: bytes, first_line: bytes) -> bytes:
+    """Return a command for Windows without the time when it was made, which would give it another hash.
+
+    It consists of a launcher, the line that names its Python, and a zip with the script.
+    """
+    launcher, found, rest = command.partition(first_line + _ZIP)
+    if not found:
+        return command
+    undated = io.BytesIO()
+    with zipfile.ZipFile(io.BytesIO(_ZIP + rest)) as old, zipfile.ZipFile(undated, "w") as new:
+        for name in old.namelist():
+            member = zipfile.ZipInfo(name)
+            member.create_system = 0  # otherwise it is that of this computer
+            new.writestr(member, old.read(name))
+    return launcher + first_line + undated.getvalue()
 
 
 def trim(folder: Path) -> None:

@@ -24,7 +24,7 @@ from pymw_packager.interpreters.runtime import Prefix, write
 from pymw_packager.layers import store
 from pymw_packager.layers.store import Layer
 
-FORMAT = "2"  # changes when layers would get other contents
+FORMAT = "3"  # changes when layers would get other contents
 SMALL = 500_000  # bytes; smaller wheels share a layer, as a client downloads only two files in a second
 _DICTIONARY = 1 << 22
 # Folders below sys.prefix that are for people, compilers and notebooks.

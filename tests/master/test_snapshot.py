@@ -338,9 +338,14 @@ def test_computed_names_reach_all_variables_or_give_a_warning(names: Any, line: 
         ("def task(seen): return id(THING) in seen", "({id(THING)},)", "calls id()"),
         ("def task(sizes): return sizes['id']", "({id(THING): 1},)", None),
         ("def task(sizes): return id(sizes)", "({8: 1},)", None),
+        ("class K: f = staticmethod(lambda: 1)\ndef task(f): return f is K.f", "(K.f,)", "gets a copy"),
+        ("class K: f = property(lambda _: 1)\ndef task(f): return K", "([K.f.fget],)", "gets a copy"),
+        ("class K: __call__ = lambda _: 1\ndef task(f): return K", "(K.__call__,)", "gets a copy"),
+        ("class K: f = lambda _: 1\ndef task(f): return f is K.f", "(K.f,)", None),
+        ("class K:\n def f(_): pass\ndef task(f): return f is K.f", "(K.f, K())", None),
     ],
 )
-def test_cached_values_and_ids_as_keys_give_a_warning(
+def test_objects_whose_copies_behave_differently_give_a_warning(
     names: Any, source: str, arguments: str, words: str | None
 ) -> None:
     assert [str(words) in one for one in warnings_of(names, source, arguments)] == [True] * bool(words)

@@ -211,9 +211,17 @@ class Program:
         if self.reach.may_write and _has_arrays(pickler):
             given_arrays = arrays_in([("the arguments", call)]).items()
             self._say_of_views(arrays + self._arrays.get(owner, []) for owner, arrays in given_arrays)
+        written = pickler.memo.copy()
         if "id" in self.reach.read:
-            self._say_of_objects(obj for _, obj in pickler.memo.copy().values())
-        shared = self._group_of.keys() & pickler.memo.copy().keys() if self._group_of else set()
+            self._say_of_objects(obj for _, obj in written.values())
+        # Each worker makes these with their class or module, and only a name could lead to them there.
+        for _, obj in map(written.__getitem__, self.reach.owners & written.keys()):
+            if type(obj) is FunctionType and not references.is_named(obj):
+                self._audience.say(
+                    f"an argument is the function {obj.__qualname__}, which has no name of its own. The task "
+                    "gets a copy, for which `is` and `==` are false: define it with def"
+                )
+        shared = self._group_of.keys() & written.keys()
         groups = {id(group): group for group in map(self._group_of.__getitem__, shared)}.values()
         if not groups:
             return data

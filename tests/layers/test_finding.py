@@ -209,6 +209,8 @@ def test_what_conda_has_installed_comes_from_conda_and_the_rest_from_pip(
         ("Classifier: License :: OSI Approved :: MIT License", True),
         ("License-Expression: ZPL-2.1", True),
         ("License-Expression: BUSL-1.1", False),
+        ("License-Expression: All rights reserved", False),
+        ("License-Expression: Acme-Internal-1.0", False),
         ("License: GPLv3+", True),
         ("License: MIT\nClassifier: Private :: Do Not Upload", False),
         ("License-Expression: LicenseRef-Proprietary", False),

@@ -74,7 +74,7 @@ def is_open(package: Distribution) -> bool:
     declared = "\n".join(filter(None, [expression, *classifiers]))
     if _CLOSED.search(declared) and (not _OPEN.search(declared) or "Private ::" in declared):
         return False
-    if expression and not _RESTRICTED.search(expression):
+    if _is_spdx(expression) and not _RESTRICTED.search(expression):
         return True
     text = "\n".join(about.get_all("License") or ())
     if _OPEN.search(declared) or (_OPEN.search(text) and not _CLOSED.search(text[:100])):
@@ -85,4 +85,14 @@ def is_open(package: Distribution) -> bool:
     try:
         return any(_OPEN.search(file.read_binary()[:2000].decode("latin-1")) for file in files)
     except (OSError, KeyError):
+        return False
+
+
+def _is_spdx(expression: str) -> bool:
+    """Return whether a text has only licences that SPDX has named, and no others."""
+    from packaging import licenses  # noqa: PLC0415  its table is slow to import
+
+    try:
+        return bool(licenses.canonicalize_license_expression(expression))
+    except licenses.InvalidLicenseExpression:
         return False

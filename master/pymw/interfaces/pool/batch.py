@@ -19,7 +19,8 @@ from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.output_files import Wanted
 from pymw.interfaces.pool.shared import IDLE, SharedState
 from pymw.interfaces.pool.streams import Streams
-from pymw.interfaces.pool.surroundings import Surroundings, current_folder
+from pymw.interfaces.pool.surroundings import Surroundings
+from pymw.system import current_folder
 
 # The meanings of the first byte of a message to the master.
 FACTS, REPORTS, DONE, MISSING = b"f", b"r", b"d", b"m"
@@ -71,10 +72,10 @@ class Runner:
             with first.place():
                 args, kwargs = (initargs, {}) if call is None else first.arguments(call)
                 first.put_settings()
-                folder = current_folder()
+                folder = current_folder.read()
                 with variables.preparing(first.owners):
                     library_settings.keep_changes(partial(first.function, *args, **kwargs))
-                if current_folder() != folder:
+                if current_folder.read() != folder:
                     code.follows_folder.clear()
         except BaseException as error:
             # Like the standard library's executors.

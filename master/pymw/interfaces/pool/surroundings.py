@@ -20,6 +20,8 @@ from typing import Any
 
 from pymw_worker.task_process import library_settings
 
+from pymw.system import current_folder
+
 
 class Surroundings:
     """The state of a process before its first task, or at the last call of `note`."""
@@ -35,7 +37,7 @@ class Surroundings:
 
     def note(self) -> None:
         """Save the current state of the process for the next tasks."""
-        self._folder = current_folder()
+        self._folder = current_folder.read()
         self._umask = os.umask(0o22)
         os.umask(self._umask)
         self._path = list(sys.path)
@@ -70,7 +72,7 @@ class Surroundings:
             self._restore()
 
     def _restore(self) -> None:
-        if current_folder() != self._folder and self._folder is not None:
+        if current_folder.read() != self._folder and self._folder is not None:
             with suppress(OSError):  # it was removed
                 os.chdir(self._folder)
         os.umask(self._umask)
@@ -103,14 +105,6 @@ class Surroundings:
             if hasattr(signal, "pthread_sigmask"):
                 signal.pthread_sigmask(signal.SIG_SETMASK, ())
         self._touched.clear()
-
-
-def current_folder() -> str | None:
-    """Return the current folder, None if it was removed."""
-    try:
-        return os.getcwd()  # noqa: PTH109  called for each task
-    except OSError:
-        return None
 
 
 def _handlers() -> dict[int, Any]:

@@ -107,9 +107,8 @@ def raise_error(error: OSError) -> NoReturn:
 
 def _fullest(path: Path) -> Path:
     """Return the folder on the fullest disk: the error of a failed write does not say which one is full."""
-    nearest = [place for place in (path, *path.parents) if place.exists()][
-        :1
-    ]  # a failed step removes its own
+    # A failed step has removed its own folder.
+    nearest = [place for place in (path, *path.parents) if place.exists()][:1]
     existing = [*nearest, *filter(Path.exists, _places())]
     return min(existing, key=lambda place: shutil.disk_usage(place).free, default=path)
 

@@ -71,8 +71,10 @@ def _state(value: Any, store: Store | None) -> State:
 
 def _are_equal(one: Stored, other: Stored) -> bool:
     """Compare two copies. An unchanged object has a second one if each pickle of it makes a new array."""
+    if one is other:
+        return True
     with one.file.view(one.start, one.size) as data:
-        return one is other or other.holds(data)
+        return other.holds(data)
 
 
 class _WithoutArrays(pickle.Pickler):

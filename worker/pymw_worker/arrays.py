@@ -184,7 +184,7 @@ def make_dtype(described):
 
 
 def make_scalar(described, data, view=None):
-    """Return a number, text or record of numpy. view: "recarray" if a record's fields are attributes."""
+    """Return a number, text or record of numpy. With the view "recarray", its fields are attributes."""
     numpy = import_numpy()
     dtype = to_dtype(described)
     if not dtype.itemsize:

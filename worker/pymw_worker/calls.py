@@ -34,13 +34,17 @@ class Calls(object):
         self.__globals__ = getattr(function, "__globals__", {})  # for older workers
 
     def __call__(self, calls, seconds=None, stops=False):
-        """Make the calls. `load` describes their form.
+        """Make the calls.
 
-        seconds: after which no other call begins; None for no limit. stops: whether none begins after one
-        that raises. Returns (values, failures). values: of the calls that were made. failures: by the number
-        of a call that raised, which has the value None, the exception's type, its message, and its pickle in
-        base64 or None. Outside of a slot, where no results are compared, two more: the tracebacks, and the
-        seconds that a call took.
+        Args:
+            calls: In the form that `load` describes.
+            seconds: The time after which no other call begins; None for no limit.
+            stops: Whether no call begins after one that raises.
+
+        Returns:
+            The values of the calls that were made, and the failures. A call that raised has the value None,
+            and its number leads to the exception's type, its message, and its pickle in base64 or None.
+            Outside of a slot, where no results are compared, the tracebacks and the seconds per call follow.
         """
         function, getpid, process = self.function, os.getpid, os.getpid()
         ended = _Ended(calls, seconds)
@@ -70,10 +74,7 @@ class Calls(object):
 
 
 class _Ended(object):
-    """How the calls have ended so far.
-
-    calls, seconds: as in Calls. values, failures: of those that have ended.
-    """
+    """Collects the values and failures of the calls that have ended, as Calls returns them."""
 
     def __init__(self, calls, seconds):
         self._calls = calls

@@ -50,10 +50,13 @@ _PLATFORMS = {
 class Command(object):
     """A program that is called like a function.
 
-    words: its command line, split into arguments, with fields for those of a call; with `shell` the only one
-    is a line for the computer's shell. programs: files by BOINC's name of the platform, one of which takes
-    the place of the first word; {} if that is a program of the computer's, or a file. runnable: files in the
-    task's folder that may be run. is_text: whether its output is text, or bytes.
+    Attributes:
+        words: Its command line, split into arguments, with fields for those of a call. With `shell`, the
+            only word is a line for the computer's shell.
+        programs: The files that replace the first word, by BOINC's name of the platform; {} if that word is
+            a file, or a program that the computer has.
+        runnable: The files in the task's folder that may be run.
+        is_text: Whether its output is text rather than bytes.
     """
 
     def __init__(self, words, programs=None, runnable=(), shell=False, is_text=True):

@@ -165,8 +165,10 @@ class Unrestored(Exception):
 class _Copied(list):
     """The list to which copy.deepcopy appends each object as soon as its copy is complete.
 
-    originals: these objects, by the id of their copy. attributes: pairs of a copy and the attributes that it
-    had at that moment, for classes that may leave some out of their pickles.
+    Attributes:
+        originals: These objects, by the id of their copy.
+        attributes: Pairs of a copy and the attributes that it had at that moment, for classes that may leave
+            some out of their pickles.
     """
 
     def __init__(self, memo):

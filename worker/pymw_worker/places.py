@@ -65,7 +65,7 @@ class Places(object):
         return self.wrap
 
     def wrap(self, function, module=None):
-        """Return what calls a function with the files in place. module: in which it takes its name."""
+        """Return a function that calls this one with the files in place, and takes its name in `module`."""
         if self._is_worker:  # it has this one task, and keeps them for the arguments and for new processes
             self._depth = 0
         else:

@@ -171,9 +171,10 @@ class _OrderingPickler(_PurePickler):
 class _Survey(object):
     """Examines each object before it is written.
 
-    met_twice: mutable objects that occur more than once, by id. Unless they are given, such an object is
-    written only the first time, so that objects which contain themselves end. has_sets: whether there was a
-    set.
+    Attributes:
+        met_twice: The mutable objects that occur more than once, by id. Unless they are given, each is
+            written only the first time, so that the survey of an object that contains itself ends.
+        has_sets: Whether the value has a set.
     """
 
     def __init__(self, forms, budget, met_twice=None):

@@ -41,9 +41,11 @@ _RATES = "SELECT COUNT(*), MIN(finished) FROM newest WHERE state = 2 AND finishe
 def summary(folder: Path) -> dict[str, Any]:
     """Return a run's name, folder, tasks, finished, failed, running, waiting, earlier, last_change, in_use.
 
-    earlier: tasks of earlier versions of functions, which the other counts exclude. running: handed to an
-    interface; without a program, those that volunteers have. last_change: unix time, None if nothing has
-    happened. Raises RunError.
+    Raises RunError. These keys need a word:
+
+    * `earlier` counts the tasks of earlier versions of functions, which the other counts exclude.
+    * `running` counts the tasks that an interface has; without a program, those that volunteers have.
+    * `last_change` is a Unix time, or None if nothing has happened.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         return _summary(folder, connection)
@@ -88,8 +90,8 @@ def summaries(parent: Path) -> list[dict[str, Any]]:
 def status(folder: Path) -> dict[str, Any]:
     """Return a summary with owner, per_minute, per_minute_lately, seconds_left, functions, workers, failures.
 
-    per_minute: results while programs worked on the run; None if there are too few. seconds_left: at the
-    recent rate, None if no program is working on it. Raises RunError.
+    `per_minute` covers the time in which programs worked on the run, and is None if there are too few
+    results. `seconds_left` assumes the recent rate, and is None unless a program is working. Raises RunError.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         connection.execute("BEGIN")  # a consistent snapshot

@@ -77,7 +77,7 @@ class Selection:
         folder: Path,
         built: Mapping[str, Path] | None = None,
     ) -> None:
-        """Read pip's arguments. built: wheels of `projects`, and of packages by their names."""
+        """Read pip's arguments. `built` has the wheels of `projects`, and of packages by name."""
         self.arguments: list[str] = []
         self.requirements: list[Requirement] = []
         self.projects: list[str] = []

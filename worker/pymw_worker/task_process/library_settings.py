@@ -84,7 +84,7 @@ class Settings(object):
 
 
 class Glance(object):
-    """Tells quickly whether a setting is as it was. value: the setting's, for the caller."""
+    """Tells quickly whether a setting is unchanged, and keeps its `value` for the caller."""
 
     def __init__(self, place, value):
         self.place, self.value = place, value
@@ -299,7 +299,7 @@ def _read_registration(owner, text):
 
 
 def _register(owner, text, function):
-    """Register something, once in a process. function: its pickle; None when the function has ended."""
+    """Call a pickled registration, once in a process. `function` is None after the task has ended."""
     if function is not None and function not in _registered:
         _registered.add(function)
         pickle.loads(function)()
@@ -517,7 +517,8 @@ def _new(name):
 def _options(now, defaults, change, peek=None):
     """Return a kind for a library with many options, whose value has only those that are not the default.
 
-    now, defaults: return dictionaries of the module. change: takes the module, a name and a value.
+    `now(module)` and `defaults(module)` return the options as dictionaries, and `change(module, name, value)`
+    sets one.
     """
 
     def read_options(owner, name):
@@ -609,7 +610,7 @@ def _write_print_options(owner, name, value):
 
 
 def _write_variables(owner, name, value):
-    """Change the environment. value: None for variables to remove."""
+    """Set environment variables, and remove those whose value is None."""
     for key in value:
         if value[key] is None:
             os.environ.pop(key, None)

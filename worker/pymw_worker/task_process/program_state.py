@@ -172,7 +172,7 @@ class State(object):
                 _assign(self._find(home, path), name, value)
 
     def _find(self, home, path):
-        """Return what has a variable. path: a qualified name, then attributes and numbers of cells."""
+        """Return a variable's owner, by its qualified name followed by attributes and numbers of cells."""
         if not path:
             return namespace(home)
         found = self.named.get((home, path[0]))
@@ -207,7 +207,9 @@ class State(object):
 class _Imported(object):
     """What one of the program's modules, its classes and functions had after its import.
 
-    token: of the state that it has now. held: by variable, the mark of the group that has assigned it.
+    Attributes:
+        token: Identifies the state that it has now.
+        held: For each variable, the mark of the group that has assigned it.
     """
 
     def __init__(self, module):
@@ -391,10 +393,14 @@ def carry(variables, values):
 
 
 def moved(path, root, home, is_object, may_stay):
-    """Return a path in the folder of the program's modules, for the folder that they have here.
+    """Translate a path in the folder of the program's modules to the folder that they have here.
 
-    root: that folder in the program. home: one of the modules. may_stay: whether the program's folder is
-    used if this computer has it.
+    Args:
+        path: The path in the program.
+        root: The folder of the modules in the program.
+        home: The name of one of the modules.
+        is_object: Whether to return a pathlib.Path.
+        may_stay: Whether to keep the program's folder if this computer has it.
     """
     if not (may_stay and os.access(root, os.F_OK)):
         folder = _module(home).__file__

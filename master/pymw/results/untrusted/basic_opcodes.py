@@ -38,7 +38,7 @@ def _constant(value: Any) -> Handler:
 
 
 def _fixed(code: str) -> Handler:
-    """Make the method for an opcode that a number follows. code: its format, as in the module struct."""
+    """Return the method for an opcode that is followed by a number in this format of `struct`."""
     unpack, width = struct.Struct(code).unpack_from, struct.calcsize(code)
 
     def push(self: BasicOpcodes, position: int) -> int:

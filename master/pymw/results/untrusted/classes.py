@@ -83,7 +83,7 @@ class Classes:
     """Builds instances of the classes that the user allows, and of those that are data."""
 
     def __init__(self, allow: Iterable[type | str]) -> None:
-        """Raise TypeError for what cannot be allowed. allow: classes, and names of libraries."""
+        """Allow classes, and libraries by name. Raises TypeError for anything else."""
         self._classes: dict[Key, type] = {}
         self._libraries = set[str]()
         self._bases: dict[type, type] = {}

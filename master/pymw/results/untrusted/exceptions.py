@@ -214,7 +214,7 @@ def check_length(errors: Iterable[BaseException], budget: Budget, shown_in: Cont
 
 
 class _Part:
-    """An object with contents that a text shows. length: of the text, as far as it was looked at."""
+    """An object whose contents appear in a text, with the length of the part that is counted so far."""
 
     __slots__ = ("length", "rest", "value")
 

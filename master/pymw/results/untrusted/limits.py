@@ -12,17 +12,20 @@ from pymw.errors import UntrustedResult
 class Limits:
     """The most that one pickle may hold and cost.
 
-    bytes: of the pickle.
-    memory, memory_per_byte: bytes of memory that reading may take, at first and for each byte of the pickle.
-        Without the pickle itself.
-    depth: containers in each other. Hashing a tuple recurses in C, which nothing else bounds.
-    integer: bytes of an integer.
-    digits: of a number in decimal, which takes quadratic time to read.
-    work, work_per_byte: bytes that may be copied, hashed or compared, at first and for each byte of the
-        pickle: an object from the memo costs two bytes each time that it is used, however large it is.
-    hashing, hashing_per_key: seconds of processor time to put keys whose hashes the sender can choose into
-        dictionaries and sets, at first and for each key; honest keys take a tenth of a microsecond.
-    text, text_per_byte: characters that all exceptions together may show, at first and for each byte.
+    A limit with a rate, such as `memory` with `memory_per_byte`, grows by that for each byte of the pickle,
+    or for each key.
+
+    Attributes:
+        bytes: The size of the pickle.
+        memory: The bytes that reading may take, besides the pickle itself.
+        depth: How deeply containers may nest. Hashing a tuple recurses in C, which nothing else bounds.
+        integer: The bytes of an integer.
+        digits: The digits of a decimal number, which takes quadratic time to read.
+        work: The bytes that may be copied, hashed or compared. An object from the memo costs the sender two
+            bytes for each use, however large it is.
+        hashing: The seconds of processor time for putting keys whose hashes the sender can choose into
+            dictionaries and sets. An honest key takes a tenth of a microsecond.
+        text: The characters that all exceptions together may show.
     """
 
     bytes: int = 1 << 30

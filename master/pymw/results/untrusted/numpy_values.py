@@ -50,10 +50,10 @@ Shape = tuple[int, ...]
 
 
 class Arrays:
-    """Builds what one pickle has of numpy.
+    """Builds the numpy values in one pickle, within that pickle's budget.
 
-    budget: what the pickle may cost. objects: whether arrays of objects may come as numpy itself writes them,
-    with a list as their state; else only in the form that workers write.
+    With `objects`, an array of objects may also come as numpy itself writes it, with a list as its state.
+    Otherwise only the workers' form is accepted.
     """
 
     def __init__(self, budget: Budget, objects: bool = False) -> None:
@@ -256,7 +256,7 @@ class Arrays:
         return Unfinished(numpy.zeros(0, "b1"))
 
     def _array_from_buffer(self, data: Any, dtype: Any, shape: Any, order: Any, axes: Any = None) -> Any:
-        """An array as protocol 5 writes it. axes: their order, if that is neither C's nor Fortran's."""
+        """Build an array of protocol 5, which has `axes` if its order is neither C's nor Fortran's."""
         if order == "K" and type(axes) is tuple and all(type(axis) is int for axis in axes):
             array = self._array(data, dtype, shape)
             if sorted(axes) == list(range(array.ndim)):
@@ -364,7 +364,7 @@ def _split(state: tuple[Any, ...]) -> tuple[Any, Any]:
 
 
 def _dtype_of_texts(coerce: Any, *missing: Any) -> Any:
-    """Make numpy's dtype for texts of any length. missing: what stands for no text, if anything does."""
+    """Return numpy's dtype for texts of any length, with its marker for missing values if it has one."""
     if not {str, float, type(None)}.issuperset(map(type, missing)):
         raise refusal("numpy.dtypes.StringDType", "with such an na_object")
     options = dict(zip(["na_object"], missing, strict=False))

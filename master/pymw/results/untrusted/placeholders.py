@@ -35,7 +35,9 @@ class Placeholder:
 class Name(Placeholder):
     """The name of a class or function. Nothing is looked up in a module because of it.
 
-    key: module and name, as today's versions write them. name: both in one, as the pickle wrote them.
+    Attributes:
+        key: The module and the name, as current versions write them.
+        name: The full name, as the pickle has it.
     """
 
     __slots__ = ("key", "name")
@@ -64,8 +66,10 @@ class Arguments(tuple[Any, ...], Placeholder):
 class Unfinished(Placeholder):
     """A numpy dtype or array that a BUILD opcode may still complete.
 
-    value: what it is so far; what uses it takes this value. code: the dtype's, such as "f8"; "" for an array.
-    is_used: whether something has taken it, and so would not see what BUILD makes of it.
+    Attributes:
+        value: The object as it is so far, which is what its users get.
+        code: The dtype's code, such as "f8"; "" for an array.
+        is_used: Whether something has taken the value, and so would miss what BUILD makes of it.
     """
 
     __slots__ = ("code", "is_used", "value")
@@ -101,7 +105,9 @@ def to_tuple(items: Iterable[Any]) -> tuple[Any, ...]:
 class Refusal(UntrustedResult):
     """The error for a name that cannot be read.
 
-    how: more about what the pickle asks for. checked: whether it is about the parts, not the name itself.
+    Attributes:
+        how: More about what the pickle asks for.
+        checked: Whether the object's parts were refused, rather than its name.
     """
 
     how, checked = "", False

@@ -21,7 +21,7 @@ _SHOWN = 5  # classes in a message
 
 
 class Tolerant(StandInReader):
-    """Reads a pickle with stand-ins in place of what is refused. missing: the names of that, in order."""
+    """Reads a pickle with stand-ins for what is refused, whose names it lists in `missing`."""
 
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)

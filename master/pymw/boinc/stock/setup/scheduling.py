@@ -114,9 +114,11 @@ def _turn_on(config: XmlText, name: str) -> None:
 class Kinds(NamedTuple):
     """The rules by which a project sends results to computers of one kind.
 
-    everywhere: the level in config.xml, for all applications; 0 for none. ours: the level of PyMW's
-        application.
-    version: whether its results also come from one app version. others: the other applications' levels.
+    Attributes:
+        everywhere: The level in config.xml, for all applications; 0 for none.
+        ours: The level of PyMW's application.
+        version: Whether its results also come from one app version.
+        others: The levels of the other applications.
     """
 
     everywhere: int

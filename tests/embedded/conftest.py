@@ -165,7 +165,7 @@ def http(project: Project, packages: Packages) -> Iterator[httpx.Client]:
 
 
 @pytest.fixture
-def play(project: Project, http: httpx.Client) -> Callable[..., FakeVolunteer]:
+def new_client(project: Project, http: httpx.Client) -> Callable[..., FakeVolunteer]:
     """Creates simulated clients, each with its own identity."""
     count = itertools.count()
     return lambda **options: FakeVolunteer(http, project.volunteer_key(), f"{next(count):032x}", **options)

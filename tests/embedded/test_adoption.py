@@ -47,14 +47,14 @@ def no_news(backend: EmbeddedBackend, seconds: float) -> list[object]:
 
 def test_existing_jobs_are_adopted_in_their_present_state(
     project: Project,
-    play: Callable[..., FakeVolunteer],
+    new_client: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     names = [f"{BATCH}_{number}" for number in range(1, 5)]
     for name in names:
         submit(name, batch=BATCH)
-    client = play()
+    client = new_client()
     client.ask()
     client.finish(f"{names[0]}_0")
     client.ask(0)

@@ -26,7 +26,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.embedded.volunteering import work
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 
 
 def third() -> dict[str, object]:
@@ -57,21 +57,21 @@ def master(
 
 
 def test_results_that_differ_in_the_last_bit_agree(
-    project: Project, play: Play, master: pymw.Master, tmp_path: Path
+    project: Project, new_client: NewClient, master: pymw.Master, tmp_path: Path
 ) -> None:
     future = master.options(agreement=pymw.Close()).submit(third)
     for rounds_to in (0, 1):
-        work(project, play(), tmp_path, rounds_to)
+        work(project, new_client(), tmp_path, rounds_to)
     assert future.result(30) == {"a third": [pytest.approx(1 / 3)], "name": "x"}
     assert {line.validity for line in books.lines(project)} == {Validity.VALID}
 
 
 def test_results_that_never_agree_end_the_task_after_as_many_tries_as_asked(
-    project: Project, play: Play, master: pymw.Master, tmp_path: Path
+    project: Project, new_client: NewClient, master: pymw.Master, tmp_path: Path
 ) -> None:
     future = master.submit(third)
     for rounds_to in (0, 1, float("nan")):
-        work(project, play(), tmp_path, rounds_to)
+        work(project, new_client(), tmp_path, rounds_to)
     with pytest.raises(pymw.ResultsDisagree, match=r"computer 1 returned .*0\.3333") as caught:
         future.result(30)
     assert isinstance(caught.value, pymw.ResultLost), "which it was before"
@@ -81,13 +81,13 @@ def test_results_that_never_agree_end_the_task_after_as_many_tries_as_asked(
 
 @pytest.mark.parametrize("master", ["folder"], indirect=True)
 def test_differing_results_end_the_task_soon_without_a_third_computer(
-    project: Project, play: Play, master: pymw.Master, tmp_path: Path
+    project: Project, new_client: NewClient, master: pymw.Master, tmp_path: Path
 ) -> None:
     future = master.submit(third)
-    work(project, play(), tmp_path, 0)
+    work(project, new_client(), tmp_path, 0)
     pass_time(project, project.settings.retry_patience + 1)
     assert project.counts().failed == 0, "a second computer may come"
-    work(project, play(), tmp_path, 1)
+    work(project, new_client(), tmp_path, 1)
     pass_time(project, project.settings.retry_patience - 5)
     assert project.counts().failed == 0, "a third one may come"
     pass_time(project, project.settings.retry_patience + 1)
@@ -96,14 +96,14 @@ def test_differing_results_end_the_task_soon_without_a_third_computer(
 
 
 def test_alike_sends_replicas_to_computers_of_one_kind(
-    project: Project, play: Play, master: pymw.Master
+    project: Project, new_client: NewClient, master: pymw.Master
 ) -> None:
     master.options(agreement="alike").submit(third)
     wait_for(lambda: project.counts().results_unsent == 2, 30, "the task", str)
 
     def asks(features: str) -> FakeVolunteer:
         """A new client, since the others pause for some minutes after they were refused work."""
-        client = play()
+        client = new_client()
         client.features = features
         client.ask()
         return client
@@ -132,12 +132,12 @@ def test_intel_macs_are_alike_by_their_model(system: str, are_alike: bool) -> No
 
 
 def test_portable_sends_replicas_to_computers_with_one_app_version(
-    project: Project, play: Play, master: pymw.Master, packages: Packages
+    project: Project, new_client: NewClient, master: pymw.Master, packages: Packages
 ) -> None:
     project.add_version(packages.get("i686-pc-linux-gnu", "none"))
     master.options(agreement="portable").submit(third)
     wait_for(lambda: project.counts().results_unsent == 2, 30, "the task", str)
-    first, smaller, older = play(), play(platforms=["i686-pc-linux-gnu"]), play()
+    first, smaller, older = new_client(), new_client(platforms=["i686-pc-linux-gnu"]), new_client()
     first.features = "fpu avx fma"
     for client in (first, smaller, older):
         client.ask()
@@ -145,7 +145,7 @@ def test_portable_sends_replicas_to_computers_with_one_app_version(
 
 
 def test_a_function_of_the_program_says_which_results_agree(
-    project: Project, play: Play, master: pymw.Master, tmp_path: Path
+    project: Project, new_client: NewClient, master: pymw.Master, tmp_path: Path
 ) -> None:
     asked = []
 
@@ -155,7 +155,7 @@ def test_a_function_of_the_program_says_which_results_agree(
 
     future = master.options(agreement=agree).submit(third)
     for rounds_to in (0, 1, 0.3333333333333333):
-        work(project, play(), tmp_path, rounds_to)
+        work(project, new_client(), tmp_path, rounds_to)
     assert future.result(30)["a third"] == [math.nextafter(1 / 3, 0)]
     validities = [line.validity for line in books.lines(project)]
     assert asked and validities == [Validity.VALID, Validity.INVALID, Validity.VALID]

@@ -74,7 +74,7 @@ def test_the_master_page_names_the_scheduler_on_a_short_line(project: Project, h
 
 
 def test_a_body_that_is_too_large_is_refused_and_others_are_served(
-    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, new_client: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(request_limits, "SCHEDULER_LONGEST", 10_000_000)
     assert http.post(SCHEDULER, content=b"x" * 10_000_001).status_code == 413
@@ -86,17 +86,20 @@ def test_a_body_that_is_too_large_is_refused_and_others_are_served(
 
     with contextlib.suppress(httpx.TransportError):  # the answer may come before it has sent everything
         assert http.post(SCHEDULER, content=chunks()).status_code == 413
-    assert play().ask(0).value("hostid") == "1"
+    assert new_client().ask(0).value("hostid") == "1"
 
 
 def test_all_tasks_are_reported_that_failed_and_printed_much(
-    project: Project, http: httpx.Client, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
+    project: Project,
+    http: httpx.Client,
+    new_client: Callable[..., FakeVolunteer],
+    submit: Callable[..., object],
 ) -> None:
     """A client reports everything at once, again and again until it is acknowledged."""
     names = [f"wu{number}" for number in range(200)]
     for name in names:
         submit(name, max_error_results=0)
-    client = play(ncpus=200)
+    client = new_client(ncpus=200)
     while len(client.tasks) < len(names):
         client.ask()
     for name in list(client.tasks):
@@ -111,26 +114,28 @@ def test_all_tasks_are_reported_that_failed_and_printed_much(
 
 
 def test_a_missing_body_times_out(
-    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, new_client: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "HEAD_SECONDS", 0.5)
     with raw(http) as connection:
         connection.sendall(b"POST /pymw/cgi HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc")
-        assert play().ask(0).value("hostid") == "1"
+        assert new_client().ask(0).value("hostid") == "1"
         assert closed(connection)
 
 
 def test_a_connection_that_says_nothing_is_closed(
-    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, new_client: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "HEAD_SECONDS", 0.5)
     with raw(http) as silent, raw(http) as slow:
         slow.sendall(b"POST /pymw/cgi HT")
-        assert play().ask(0).value("hostid") == "1"
+        assert new_client().ask(0).value("hostid") == "1"
         assert closed(silent) and closed(slow)
 
 
-def test_an_endless_head_takes_no_memory(http: httpx.Client, play: Callable[..., FakeVolunteer]) -> None:
+def test_an_endless_head_takes_no_memory(
+    http: httpx.Client, new_client: Callable[..., FakeVolunteer]
+) -> None:
     with raw(http) as connection:
         connection.sendall(b"GET /pymw/ HTTP/1.1\r\nHost: x\r\nX-Long: ")
         sent = 0
@@ -140,20 +145,20 @@ def test_an_endless_head_takes_no_memory(http: httpx.Client, play: Callable[...,
     assert sent < 20_000_000  # what was on its way
     body = b"x" * 1_000_000
     assert [http.post(SCHEDULER, content=body).status_code for _ in range(3)] == [200] * 3
-    assert play().ask(0).value("hostid") == "1"
+    assert new_client().ask(0).value("hostid") == "1"
 
 
 def test_requests_that_do_not_wait_for_replies_end_the_connection(
-    http: httpx.Client, play: Callable[..., FakeVolunteer]
+    http: httpx.Client, new_client: Callable[..., FakeVolunteer]
 ) -> None:
     with raw(http) as connection:
         connection.sendall(b"GET /pymw/ HTTP/1.1\r\nHost: x\r\n\r\n" * 1000)
         assert closed(connection)
-    assert play().ask(0).value("hostid") == "1"
+    assert new_client().ask(0).value("hostid") == "1"
 
 
 def test_the_oldest_request_is_dropped_when_too_many_bytes_arrive_at_once(
-    http: httpx.Client, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
+    http: httpx.Client, new_client: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connections, "ALL_BYTES", 1_000_000)
     half = b"POST /pymw/cgi HTTP/1.1\r\nHost: x\r\nContent-Length: 900000\r\n\r\n" + b"x" * 600_000
@@ -162,7 +167,7 @@ def test_the_oldest_request_is_dropped_when_too_many_bytes_arrive_at_once(
         time.sleep(0.3)
         newer.sendall(half)
         assert closed(oldest)
-        assert play().ask(0).value("hostid") == "1"
+        assert new_client().ask(0).value("hostid") == "1"
         newer.sendall(b"x" * 300_000)
         assert newer.recv(12) == b"HTTP/1.1 200"
 
@@ -187,11 +192,11 @@ def test_an_unread_reply_times_out(
 
 
 def test_many_reports_are_recorded_once_in_several_transactions(
-    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
+    project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     for number in range(90):
         submit(f"wu{number}", max_error_results=0)
-    client = play(ncpus=90)
+    client = new_client(ncpus=90)
     while len(client.tasks) < 90:
         client.ask()
     for name in list(client.tasks):
@@ -213,12 +218,15 @@ def test_a_client_that_asks_too_often_is_told_to_wait(monkeypatch: pytest.Monkey
 
 
 def test_one_client_s_garbage_stops_no_other(
-    project: Project, http: httpx.Client, play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
+    project: Project,
+    http: httpx.Client,
+    new_client: Callable[..., FakeVolunteer],
+    submit: Callable[..., Workunit],
 ) -> None:
     submit()
     for body in (b"\0" * 1000, b"<scheduler_request>" * 1000, CAPTURED[0][:-100]):
         assert http.post(SCHEDULER, content=body).status_code == 200
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0")
     client.ask(0)

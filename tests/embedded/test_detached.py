@@ -56,11 +56,11 @@ def test_an_interrupted_program_leaves_its_jobs_and_finds_their_values_later(
     where: str,
     project: Project,
     run: Path,
-    play: Callable[..., FakeVolunteer],
+    new_client: Callable[..., FakeVolunteer],
     tmp_path: Path,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    client = play()
+    client = new_client()
     with pytest.raises(KeyboardInterrupt), pymw.Master("boinc", project.folder, run=run) as master:
         read = submit(master, project, chunksize=1)
         if where == "loop":
@@ -92,11 +92,11 @@ def compute(client: FakeVolunteer, folder: Path, tasks: int) -> None:
 
 
 def test_leaving_a_map_early_withdraws_its_jobs(
-    project: Project, run: Path, play: Callable[..., FakeVolunteer], tmp_path: Path
+    project: Project, run: Path, new_client: Callable[..., FakeVolunteer], tmp_path: Path
 ) -> None:
     with pymw.Master("boinc", project.folder, run=run) as master:
         read = submit(master, project, chunksize=1)
-        compute(play(), tmp_path, 1)
+        compute(new_client(), tmp_path, 1)
         assert next(read) == 0
         del read  # as the end of a loop does
     assert project.counts().workunits == 0

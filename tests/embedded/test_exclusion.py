@@ -20,7 +20,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer, md5
 from tests.embedded.server import wait_for
 from tests.embedded.test_project_cli import run
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., object]
 YEAR = 366 * 86_400.0
 
@@ -32,9 +32,11 @@ def account(http: httpx.Client, email: str) -> str:
     return text.partition("<authenticator>")[2].partition("<")[0]
 
 
-def test_a_banned_computer_s_tasks_go_to_another_one(project: Project, play: Play, submit: Submit) -> None:
+def test_a_banned_computer_s_tasks_go_to_another_one(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    bad, good = play(), play()
+    bad, good = new_client(), new_client()
     bad.ask()
     assert list(bad.tasks) == ["wu_0"]
     run("ban", project.folder, "--computer", bad.hostid)
@@ -72,9 +74,11 @@ def test_accounts_are_listed_banned_and_removed(project: Project, http: httpx.Cl
                 administration.remove(account=name)
 
 
-def test_a_removed_computer_comes_back_as_a_new_one(project: Project, play: Play, submit: Submit) -> None:
+def test_a_removed_computer_comes_back_as_a_new_one(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     first = client.hostid
     with Administration(project.folder) as administration:

@@ -11,7 +11,7 @@ from pymw.boinc.protocol.jobs import Workunit
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -35,10 +35,10 @@ def succeeded(project: Project, name: str = "wu") -> bool:
 
 @pytest.mark.parametrize("hostid", [1, 0], ids=["with its number", "as after a reset"])
 def test_an_impostor_can_neither_get_nor_report_another_computer_s_tasks(
-    project: Project, play: Play, submit: Submit, hostid: int
+    project: Project, new_client: NewClient, submit: Submit, hostid: int
 ) -> None:
     submit(max_error_results=0)
-    client, stranger = play(), play()
+    client, stranger = new_client(), new_client()
     for each in (client, stranger):
         each.computer, each.alone = "classroom", True
     client.ask()
@@ -54,17 +54,19 @@ def test_an_impostor_can_neither_get_nor_report_another_computer_s_tasks(
     assert succeeded(project)
 
 
-def test_computers_that_differ_in_their_cpid_only_are_two(project: Project, play: Play) -> None:
-    for client in (play(), play()):
+def test_computers_that_differ_in_their_cpid_only_are_two(project: Project, new_client: NewClient) -> None:
+    for client in (new_client(), new_client()):
         client.computer, client.alone = "classroom", True
         client.ask(0)
     assert len(project.hosts()) == 2
 
 
-def test_containers_with_the_same_cpid_are_two(project: Project, play: Play, submit: Submit) -> None:
+def test_containers_with_the_same_cpid_are_two(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     """Docker gives the first container on each computer the same network card."""
     submit()
-    first, second = play(), play()
+    first, second = new_client(), new_client()
     first.computer, second.computer, second.cpid = "3f2a", "77c1", first.cpid
     first.ask()
     second.ask()
@@ -72,10 +74,10 @@ def test_containers_with_the_same_cpid_are_two(project: Project, play: Play, sub
 
 
 def test_a_restored_folder_keeps_its_task_at_a_new_address(
-    project: Project, play: Play, submit: Submit, move: Callable[[FakeVolunteer, str], None]
+    project: Project, new_client: NewClient, submit: Submit, move: Callable[[FakeVolunteer, str], None]
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.computer, client.alone = "laptop", True
     for _ in range(5):
         client.ask()
@@ -89,11 +91,13 @@ def test_a_restored_folder_keeps_its_task_at_a_new_address(
     assert succeeded(project)
 
 
-def test_a_client_with_a_new_cpid_finishes_its_tasks(project: Project, play: Play, submit: Submit) -> None:
+def test_a_client_with_a_new_cpid_finishes_its_tasks(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     """Without a network card, a client takes a new one when another project gives it a new number."""
     submit("ends")
     submit("fails", max_error_results=0)
-    client, other = play(ncpus=2), play(ncpus=2)
+    client, other = new_client(ncpus=2), new_client(ncpus=2)
     client.ask()
     client.cpid = "f" * 32
     assert client.ask(0).names("result_abort") == []
@@ -104,8 +108,8 @@ def test_a_client_with_a_new_cpid_finishes_its_tasks(project: Project, play: Pla
     other.tasks.clear()
 
 
-def test_the_owner_is_told_of_clients_with_unknown_keys(project: Project, play: Play) -> None:
-    client = play()
+def test_the_owner_is_told_of_clients_with_unknown_keys(project: Project, new_client: NewClient) -> None:
+    client = new_client()
     client.key = "0" * 32
     client.ask()
     (problem,) = project.problems()

@@ -165,12 +165,12 @@ def test_every_estimate_can_be_sent(
 
 
 def test_later_tasks_get_the_sizes_learned_from_the_first(
-    project: Project, play: Callable[..., FakeVolunteer], tmp_path: Path
+    project: Project, new_client: Callable[..., FakeVolunteer], tmp_path: Path
 ) -> None:
     bundle = project.stage(b"code", "bundle")
     inputs = (Input(bundle, "pymw_bundle", sticky=True),)
     project.submit(Workunit(name=f"wu{at}", inputs=inputs, delay_bound=DEFAULT_DEADLINE) for at in range(3))
-    client = play()
+    client = new_client()
     reply = client.ask(1)
     assert {float(text) for text in reply.values("rsc_fpops_est")} == {UNKNOWN_FPOPS}
     path = tmp_path / "log"

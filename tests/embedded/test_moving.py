@@ -63,11 +63,11 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
 
 
 def test_a_backup_is_complete_and_no_id_is_reused_after_a_restore(
-    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
+    project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
 ) -> None:
     submit("done")
     submit("waiting")
-    client = play()
+    client = new_client()
     client.ask(1)
     client.finish("done_0")
     client.ask(0)
@@ -98,10 +98,10 @@ def test_a_backup_is_complete_and_no_id_is_reused_after_a_restore(
 
 
 def test_a_copy_does_not_wait_for_the_first_project_s_computers(
-    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
+    project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., object], tmp_path: Path
 ) -> None:
     submit()
-    first = play()
+    first = new_client()
     first.ask()
     run("backup", project.folder, tmp_path / "lab.tar")
     assert "needs its own URL" in run("restore", tmp_path / "lab.tar", tmp_path / "lab2", "--copy", status=2)

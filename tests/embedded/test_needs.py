@@ -11,7 +11,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running, why
 
 __all__ = ["running"]
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -40,10 +40,10 @@ def lent(memory: int = 90, disk: float = 1e10, used: float = 0, keep_free: float
     ],
 )
 def test_a_task_goes_where_there_is_room_for_it(
-    play: Play, submit: Submit, needed: dict[str, float], little: dict[str, float], said: str
+    new_client: NewClient, submit: Submit, needed: dict[str, float], little: dict[str, float], said: str
 ) -> None:
     submit(**needed)
-    small, large = play(), play()
+    small, large = new_client(), new_client()
     small.disk_free = large.disk_free = 1e11
     assert said in small.ask(extra=lent(**little)).text  # type: ignore[arg-type]
     assert small.tasks == {}
@@ -52,13 +52,13 @@ def test_a_task_goes_where_there_is_room_for_it(
 
 
 def test_a_task_that_fits_no_known_computer_says_what_it_needs(
-    project: Project, running: None, play: Play, submit: Submit
+    project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
     submit("memory", memory_bound=2e12)
     submit("cores", cores=64)
     submit("disk", disk_bound=1e14)
     submit("fits")
-    client = play()
+    client = new_client()
     client.disk_free = 1e11
     client.ask(0, extra=lent())
     assert why(project, "memory") == (
@@ -70,9 +70,9 @@ def test_a_task_that_fits_no_known_computer_says_what_it_needs(
     assert project.reasons(["memory"])["memory"].is_fixable
 
 
-def test_a_client_that_states_no_disk_or_memory_gets_tasks(play: Play, submit: Submit) -> None:
+def test_a_client_that_states_no_disk_or_memory_gets_tasks(new_client: NewClient, submit: Submit) -> None:
     submit(memory_bound=7e9, disk_bound=1e15)
-    client = play()
+    client = new_client()
     client.ask()
     assert list(client.tasks) == ["wu_0"]
 

@@ -93,9 +93,11 @@ def test_a_project_that_signs_refuses_an_app_version_that_trusts_no_key(
         assert project.counts().app_versions == 0
 
 
-def test_the_doctor_names_the_package_that_a_computer_lacks(project: Project, play, submit, capsys) -> None:
+def test_the_doctor_names_the_package_that_a_computer_lacks(
+    project: Project, new_client, submit, capsys
+) -> None:
     submit()
-    assert play().ask()
+    assert new_client().ask()
     with project._writing() as db:
         db.execute("UPDATE host SET errors = 2")
         db.execute("UPDATE result SET problem = ?", ("ModuleNotFoundError: No module named '_pytest'",))

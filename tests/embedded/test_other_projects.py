@@ -81,10 +81,10 @@ def volunteer(lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject) -
 
 
 def test_only_a_client_with_other_projects_gets_long_pauses(
-    play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
+    new_client: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     submit()
-    alone, shared = play().ask(0), play().ask(0, extra=SHARED)
+    alone, shared = new_client().ask(0), new_client().ask(0, extra=SHARED)
     assert (alone.value("next_rpc_delay"), alone.value("request_delay")) == ("5", "")
     assert (shared.value("next_rpc_delay"), shared.value("request_delay")) == ("75", "30")
 

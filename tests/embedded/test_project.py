@@ -25,7 +25,7 @@ from pymw.errors import ProjectConflict, ProjectError
 from tests.bench.packages import Packages
 from tests.embedded.fake_volunteer import FakeVolunteer
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -189,7 +189,7 @@ def test_an_app_version_is_added_once_and_never_changed(
 
 
 def test_a_forgotten_batch_leaves_nothing(
-    project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch
+    project: Project, new_client: NewClient, submit: Submit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(input_files, "GRACE", -1.0)
     submit("one", batch="b")
@@ -197,7 +197,7 @@ def test_a_forgotten_batch_leaves_nothing(
     other = submit("other", batch="c")
     mine = Input(project.stage(b"only of b", "data"), "data")
     project.submit([Workunit(name="three", inputs=(mine,), batch="b")])
-    client = play()
+    client = new_client()
     client.ask(1)
     client.finish("one_0")
     client.ask(0)
@@ -236,11 +236,13 @@ def test_cancelling_a_workunit_wakes_a_waiting_thread(project: Project, submit: 
     timer.join()
 
 
-def test_progress_and_counts_follow_the_workunits(project: Project, play: Play, submit: Submit) -> None:
+def test_progress_and_counts_follow_the_workunits(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     for name in ("unsent", "running", "success", "failure"):
         submit(name)
     project.cancel(["failure"])
-    client = play()
+    client = new_client()
     client.ask(lose=True)
     states = project.state_of(["unsent", "running", "success", "failure", "unknown"])
     assert {name: each.state for name, each in states.items()} == {
@@ -271,10 +273,10 @@ class TestTime:
             yield made
 
     def test_a_late_report_is_taken_and_its_replacement_is_not_needed(
-        self, project: Project, play: Play, submit: Submit
+        self, project: Project, new_client: NewClient, submit: Submit
     ) -> None:
         submit(delay_bound=0.3, rsc_fpops_est=1e8)
-        late, other = play(), play()
+        late, other = new_client(), new_client()
         late.ask()
         until = time.monotonic() + 10
         while not other.tasks and time.monotonic() < until:
@@ -289,10 +291,10 @@ class TestTime:
         assert other.ask(0).names("result_abort_if_not_started") == ["wu_1"]
 
     def test_a_retry_without_an_eligible_computer_ends_as_could_not_send(
-        self, project: Project, play: Play, submit: Submit
+        self, project: Project, new_client: NewClient, submit: Submit
     ) -> None:
         submit(delay_bound=0.5, rsc_fpops_est=1e8)
-        client = play()
+        client = new_client()
         client.ask()
         client.fail("wu_0", -185)
         client.ask()
@@ -314,20 +316,20 @@ class TestStrangers:
             yield made
 
     def test_an_account_gets_one_result_of_a_workunit(
-        self, project: Project, http: httpx.Client, play: Play, submit: Submit
+        self, project: Project, http: httpx.Client, new_client: NewClient, submit: Submit
     ) -> None:
         submit(target_nresults=2, min_quorum=2)
-        client, same = play(), play()
+        client, same = new_client(), new_client()
         assert [client.ask().names("result") for client in (client, same)] == [["wu_0"], []]
         credentials = {"email_addr": "v@example.org", "passwd_hash": "0" * 32}
         key = http.get("/pymw/create_account.php", params=credentials).text.split("authenticator>")[1][:32]
         assert FakeVolunteer(http, key, "other").ask().names("result") == ["wu_1"]
 
 
-def test_a_computer_with_too_little_memory_does_not_get_a_task(play: Play, submit: Submit) -> None:
+def test_a_computer_with_too_little_memory_does_not_get_a_task(new_client: NewClient, submit: Submit) -> None:
     submit("large", memory_bound=1e12)
     submit("small")
-    client = play()
+    client = new_client()
     client.ask()
     assert list(client.tasks) == ["small_0"]
 

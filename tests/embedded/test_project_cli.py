@@ -111,10 +111,10 @@ def test_keys_are_printed_and_the_owner_s_replaced(tmp_path: Path) -> None:
 
 
 def test_status_does_not_read_volunteers_names_as_markup(
-    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
+    project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., object]
 ) -> None:
     submit()
-    client = play(platforms=("x86_64-pc-linux-gnu",))
+    client = new_client(platforms=("x86_64-pc-linux-gnu",))
     client.ask(0, "<host_info><domain_name>late</domain_name></host_info>")
     with contextlib.closing(sqlite3.connect(project.folder / "project.sqlite")) as db, db:
         db.execute("UPDATE host SET domain_name = ?", ("[b]\x1b[2J",))

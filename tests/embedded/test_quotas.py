@@ -59,22 +59,22 @@ def test_a_quota_is_for_a_day_grows_with_successes_and_shrinks_with_errors(db: s
 
 
 def test_a_computer_that_claims_thousands_of_processors_does_not_take_everything(
-    project: Project, play: Callable[..., FakeVolunteer]
+    project: Project, new_client: Callable[..., FakeVolunteer]
 ) -> None:
     project.submit(Workunit(name=f"wu{number}", inputs=()) for number in range(2000))
-    greedy = play(ncpus=4096)
+    greedy = new_client(ncpus=4096)
     while greedy.ask(1e9).tasks():
         pass
     assert len(greedy.tasks) == 64 * 24
     assert "has reached its daily limit of tasks" in greedy.ask(1e9).text
-    assert play().ask().tasks()
+    assert new_client().ask().tasks()
 
 
 def test_a_reliable_computer_never_reaches_its_quota(
-    project: Project, play: Callable[..., FakeVolunteer]
+    project: Project, new_client: Callable[..., FakeVolunteer]
 ) -> None:
     project.submit(Workunit(name=f"wu{number}", inputs=()) for number in range(200))
-    client, seen = play(), 0
+    client, seen = new_client(), 0
     while client.ask(1e9).tasks() or client.tasks:
         for name in list(client.tasks):
             client.finish(name)

@@ -21,12 +21,12 @@ FORM = b"Content-Type: application/x-www-form-urlencoded\r\n"
 
 def test_a_request_may_come_in_pieces_and_slowly(
     http: httpx.Client,
-    play: Callable[..., FakeVolunteer],
+    new_client: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],
     project: Project,
 ) -> None:
     submit(max_nbytes=100_000)
-    client = play()
+    client = new_client()
     client.ask()
     outputs = client.tasks["wu_0"].outputs
     sent = dict(zip(outputs, [b"a" * 90_000, b"b" * 90_000], strict=True))

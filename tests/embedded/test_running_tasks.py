@@ -43,10 +43,10 @@ def heard(project: Project) -> list[TaskMessages]:
 
 
 @pytest.fixture
-def client(play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]) -> FakeVolunteer:
+def client(new_client: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]) -> FakeVolunteer:
     """A computer that has the task wu_0."""
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     assert list(client.tasks) == ["wu_0"]
     return client
@@ -70,7 +70,7 @@ def test_messages_come_in_the_order_in_which_they_were_written(
 
 
 def test_foreign_and_invalid_messages_are_dropped(
-    project: Project, client: FakeVolunteer, play: Callable[..., FakeVolunteer]
+    project: Project, client: FakeVolunteer, new_client: Callable[..., FakeVolunteer]
 ) -> None:
     other = FakeVolunteer(client.http, project.owner_key(), "f" * 32)
     for asking, extra in (
@@ -110,7 +110,7 @@ def test_a_result_replaces_its_task_s_messages(project: Project, client: FakeVol
 
 
 def test_messages_about_a_job_that_has_ended_are_dropped(
-    project: Project, play: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
+    project: Project, new_client: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)
     monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.05)
@@ -118,7 +118,7 @@ def test_messages_about_a_job_that_has_ended_are_dropped(
     interface.set_boinc_args(target_nresults=2, min_quorum=1)
     with pymw.Master(interface) as master:
         future = master.submit(len, "ab")
-        first, second = play(), play()
+        first, second = new_client(), new_client()
         eventually(lambda: first.ask().tasks())
         second.ask()
         first.finish(*first.tasks)
@@ -131,7 +131,7 @@ def test_messages_about_a_job_that_has_ended_are_dropped(
 
 def test_a_restarted_program_gets_all_messages(
     project: Project,
-    play: Callable[..., FakeVolunteer],
+    new_client: Callable[..., FakeVolunteer],
     submit: Callable[..., Workunit],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -140,7 +140,7 @@ def test_a_restarted_program_gets_all_messages(
     names = [f"{BATCH}_{number}" for number in (1, 2)]
     for name in names:
         submit(name, batch=BATCH)
-    client = play()
+    client = new_client()
     client.ask()
     client.ask(0, "".join(message(f"{name}_0", TaskMessages(0.5, records(1, 2))) for name in names))
     interface = BOINCInterface(project.folder)

@@ -15,7 +15,7 @@ from pymw.boinc.protocol.jobs import Workunit
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 WINDOWS = "windows_intelx86"
 
@@ -33,26 +33,28 @@ def given(reply: Reply) -> dict[str, tuple[str, str]]:
     return {text.value("wu_name"): (text.value("platform"), text.value("plan_class")) for text in texts}
 
 
-def test_each_task_gets_the_app_version_of_its_runtime(project: Project, play: Play, submit: Submit) -> None:
+def test_each_task_gets_the_app_version_of_its_runtime(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit("native")
     submit("wasi", runtime="wasi", target_nresults=2, min_quorum=2)
-    first = play(ncpus=4)
+    first = new_client(ncpus=4)
     assert given(first.ask()) == {"native": (PLATFORM, "")}
     add(project, f"{PLATFORM}__wasi")
     add(project, f"{WINDOWS}__wasi")
     reply = first.ask()
     assert given(reply) == {"wasi": (PLATFORM, "wasi")}
     assert reply.names("file_info")[:2] == [f"pymw_100_{PLATFORM}__wasi", f"python_100_{PLATFORM}__wasi"]
-    assert given(play(platforms=("windows_x86_64", WINDOWS)).ask()) == {"wasi": (WINDOWS, "wasi")}
+    assert given(new_client(platforms=("windows_x86_64", WINDOWS)).ask()) == {"wasi": (WINDOWS, "wasi")}
 
 
 def test_one_reply_may_have_both_kinds_and_a_lost_one_comes_again(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     add(project, f"{PLATFORM}__wasi")
     submit("native")
     submit("wasi", runtime="wasi")
-    client = play(ncpus=4)
+    client = new_client(ncpus=4)
     client.ask(0)
     expected = {"native": (PLATFORM, ""), "wasi": (PLATFORM, "wasi")}
     assert given(client.ask(lose=True)) == expected
@@ -62,11 +64,13 @@ def test_one_reply_may_have_both_kinds_and_a_lost_one_comes_again(
     assert versions == {"", "wasi"}
 
 
-def test_the_newest_version_of_each_kind_counts(project: Project, play: Play, submit: Submit) -> None:
+def test_the_newest_version_of_each_kind_counts(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     add(project, f"{PLATFORM}__wasi", 300)
     add(project, f"{PLATFORM}__wasi", 200)
     submit("wasi", runtime="wasi")
-    (version,) = map(Reply, play().ask().blocks("app_version"))
+    (version,) = map(Reply, new_client().ask().blocks("app_version"))
     assert version.value("version_num") == "300"
 
 
@@ -79,15 +83,17 @@ def test_a_project_for_browsers_names_its_page_while_none_has_joined(
         assert f"open {project.settings.url}browser/" in project.reasons(["wasi"])["wasi"].text
 
 
-def test_why_a_task_waits_for_a_wasi_app_version(project: Project, play: Play, submit: Submit) -> None:
+def test_why_a_task_waits_for_a_wasi_app_version(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit("wasi", runtime="wasi")
     submit("native")
-    play(ncpus=1).ask(0)
+    new_client(ncpus=1).ask(0)
 
     def why(name: str) -> str:
         return project.reasons([name])[name].text
 
-    with serve.only_server(Layout(project.folder)):  # as the server of `play` runs in a thread
+    with serve.only_server(Layout(project.folder)):  # as the fake clients' server runs in a thread
         none = "the project has no wasi app version: build one with pymw-package --runtime wasi"
         assert why("wasi") == none
         add(project, f"{WINDOWS}__wasi")

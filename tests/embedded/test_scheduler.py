@@ -14,7 +14,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 
 DATA = Path(__file__).parent / "data"
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -23,8 +23,8 @@ def only(project: Project) -> Success | Failure:
     return finished.outcome
 
 
-def test_a_first_contact_gets_an_identity_and_the_key_once(project: Project, play: Play) -> None:
-    client = play()
+def test_a_first_contact_gets_an_identity_and_the_key_once(project: Project, new_client: NewClient) -> None:
+    client = new_client()
     first = client.ask(0)
     assert (first.value("hostid"), len(first.blocks("code_sign_key"))) == ("1", 1)
     assert first.value("next_rpc_delay") == "5"
@@ -32,9 +32,11 @@ def test_a_first_contact_gets_an_identity_and_the_key_once(project: Project, pla
     assert (second.value("hostid"), second.blocks("code_sign_key")) == ("", [])
 
 
-def test_a_task_is_sent_reported_and_finished(project: Project, play: Play, submit: Submit) -> None:
+def test_a_task_is_sent_reported_and_finished(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    client = play()
+    client = new_client()
     reply = client.ask()
     assert [task.name for task in client.tasks.values()] == ["wu_0"]
     assert reply.value("command_line") == ""
@@ -48,9 +50,9 @@ def test_a_task_is_sent_reported_and_finished(project: Project, play: Play, subm
     assert (outcome.by.host, outcome.by.exit_status, outcome.by.elapsed) == (1, 0, 2.0)
 
 
-def test_repeated_requests_are_harmless(project: Project, play: Play, submit: Submit) -> None:
+def test_repeated_requests_are_harmless(project: Project, new_client: NewClient, submit: Submit) -> None:
     submit(target_nresults=2, min_quorum=2)
-    one, two = play(), play()
+    one, two = new_client(), new_client()
     for client in (one, two):
         client.ask()
         (name,) = client.tasks
@@ -63,21 +65,25 @@ def test_repeated_requests_are_harmless(project: Project, play: Play, submit: Su
     assert project.counts().results_over == 2
 
 
-def test_no_computer_gets_two_results_of_a_workunit(project: Project, play: Play, submit: Submit) -> None:
+def test_no_computer_gets_two_results_of_a_workunit(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit(target_nresults=3, min_quorum=2)
-    client = play(ncpus=4)
+    client = new_client(ncpus=4)
     for _ in range(3):
         client.ask()
     assert list(client.tasks) == ["wu_0"]
-    other = play()
+    other = new_client()
     other.ask()
     assert list(other.tasks) == ["wu_1"]
 
 
-def test_replicas_that_differ_are_decided_by_a_third(project: Project, play: Play, submit: Submit) -> None:
+def test_replicas_that_differ_are_decided_by_a_third(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit(target_nresults=2, min_quorum=2)
     for value in (b"right", b"wrong", b"right"):
-        client = play()
+        client = new_client()
         client.ask()
         (name,) = client.tasks
         client.finish(name, value, log=value + b" of " + client.cpid.encode())
@@ -90,11 +96,11 @@ def test_replicas_that_differ_are_decided_by_a_third(project: Project, play: Pla
 
 
 def test_a_task_s_own_errors_fail_the_workunit_and_are_reported(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit(max_error_results=1)
     for number in range(2):
-        client = play()
+        client = new_client()
         client.ask()
         client.fail(f"wu_{number}", 195)
         client.ask(0)
@@ -106,10 +112,10 @@ def test_a_task_s_own_errors_fail_the_workunit_and_are_reported(
 
 
 def test_a_computer_s_error_sends_the_task_elsewhere_under_new_names(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit(max_error_results=0)
-    one, two = play(), play()
+    one, two = new_client(), new_client()
     one.ask()
     names = set(one.tasks["wu_0"].outputs)
     one.fail("wu_0", 206)
@@ -122,10 +128,10 @@ def test_a_computer_s_error_sends_the_task_elsewhere_under_new_names(
 
 @pytest.mark.parametrize("what", ["missing", "other bytes", "refused"])
 def test_a_success_without_its_output_is_an_error(
-    project: Project, play: Play, submit: Submit, what: str
+    project: Project, new_client: NewClient, submit: Submit, what: str
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0", upload=what != "missing")
     if what == "other bytes":
@@ -134,14 +140,14 @@ def test_a_success_without_its_output_is_an_error(
         client.done = [client.done[0].replace("</md5_cksum>", "</md5_cksum>\n<error_msg>no</error_msg>", 1)]
     client.ask(0)
     assert project.finished_since(0) == []
-    other = play()
+    other = new_client()
     other.ask()
     assert list(other.tasks) == ["wu_1"]
 
 
-def test_a_lost_reply_costs_nothing(project: Project, play: Play, submit: Submit) -> None:
+def test_a_lost_reply_costs_nothing(project: Project, new_client: NewClient, submit: Submit) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask(0)
     lost = client.ask(lose=True)
     assert lost.names("result") == ["wu_0"]
@@ -154,11 +160,11 @@ def test_a_lost_reply_costs_nothing(project: Project, play: Play, submit: Submit
 
 
 def test_a_project_that_was_reset_after_the_upload_computes_again(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     """With other bytes: a log has times. The first ones are removed."""
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0", b"first")
     client.done.clear()
@@ -170,17 +176,19 @@ def test_a_project_that_was_reset_after_the_upload_computes_again(
     assert sorted(uploaded) == [b"log", b"second"]
 
 
-def test_a_lost_first_reply_makes_no_second_computer(project: Project, play: Play, submit: Submit) -> None:
+def test_a_lost_first_reply_makes_no_second_computer(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask(lose=True)
     client.ask()
     assert list(client.tasks) == ["wu_0"]
     assert len(project.hosts()) == 1
 
 
-def test_a_copied_folder_becomes_another_computer(project: Project, play: Play) -> None:
-    client = play()
+def test_a_copied_folder_becomes_another_computer(project: Project, new_client: NewClient) -> None:
+    client = new_client()
     client.ask(0)
     for _ in range(3):
         client.ask(0)
@@ -191,11 +199,11 @@ def test_a_copied_folder_becomes_another_computer(project: Project, play: Play) 
 
 
 def test_a_restored_folder_is_still_the_same_computer_with_its_tasks(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     """After a restored backup or snapshot the client counts its requests from an earlier number on."""
     submit()
-    client = play()
+    client = new_client()
     client.computer, client.alone = "lab-7", True
     for _ in range(3):
         client.ask(0)
@@ -212,10 +220,10 @@ def test_a_restored_folder_is_still_the_same_computer_with_its_tasks(
 
 
 def test_a_computer_with_a_new_id_can_report_its_earlier_tasks(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     for _ in range(3):
         client.ask()
     client.finish("wu_0")
@@ -225,10 +233,10 @@ def test_a_computer_with_a_new_id_can_report_its_earlier_tasks(
 
 
 def test_another_account_s_tasks_cannot_be_reported(
-    project: Project, http: httpx.Client, play: Play, submit: Submit
+    project: Project, http: httpx.Client, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    client, stranger = play(), play()
+    client, stranger = new_client(), new_client()
     credentials = {"email_addr": "s@example.org", "passwd_hash": "0" * 32, "user_name": "s"}
     stranger.key = Reply(http.get("/pymw/create_account.php", params=credentials).text).value("authenticator")
     client.ask()
@@ -241,10 +249,10 @@ def test_another_account_s_tasks_cannot_be_reported(
 
 @pytest.mark.parametrize("hostid", [2, 1], ids=["as itself", "as the other computer"])
 def test_another_computer_s_tasks_cannot_be_reported_with_a_shared_key(
-    project: Project, play: Play, submit: Submit, hostid: int
+    project: Project, new_client: NewClient, submit: Submit, hostid: int
 ) -> None:
     submit()
-    client, stranger = play(), play()
+    client, stranger = new_client(), new_client()
     client.computer, stranger.computer = "lab-1", "lab-2"
     client.ask()
     stranger.ask(0)
@@ -259,11 +267,11 @@ def test_another_computer_s_tasks_cannot_be_reported_with_a_shared_key(
 
 
 def test_a_running_task_continues_when_its_computer_gets_a_new_id(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     """Even if the reply with the new id is lost, and the client asks again."""
     submit()
-    client = play()
+    client = new_client()
     for _ in range(5):
         client.ask()
     client.seqno = 0
@@ -276,10 +284,10 @@ def test_a_running_task_continues_when_its_computer_gets_a_new_id(
 
 
 def test_a_volunteer_who_wants_no_new_tasks_and_resets_the_project_gets_none_back(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    first, second = play(), play()
+    first, second = new_client(), new_client()
     first.ask()
     first.tasks.clear()
     first.no_new_tasks = True
@@ -289,11 +297,11 @@ def test_a_volunteer_who_wants_no_new_tasks_and_resets_the_project_gets_none_bac
 
 
 def test_cancelled_tasks_are_aborted_and_superfluous_ones_only_before_their_start(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit("cancelled")
     submit("enough", target_nresults=2, min_quorum=1)
-    one, two = play(ncpus=2), play()
+    one, two = new_client(ncpus=2), new_client()
     one.ask()
     two.ask()
     assert (set(one.tasks), set(two.tasks)) == ({"cancelled_0", "enough_0"}, {"enough_1"})
@@ -307,17 +315,19 @@ def test_cancelled_tasks_are_aborted_and_superfluous_ones_only_before_their_star
     assert {finished.name for finished in project.finished_since(0)} == {"cancelled", "enough"}
 
 
-def test_unknown_tasks_are_aborted_and_acknowledged(project: Project, play: Play) -> None:
-    client = play()
+def test_unknown_tasks_are_aborted_and_acknowledged(project: Project, new_client: NewClient) -> None:
+    client = new_client()
     client.ask(0)
     client.tasks["stranger_0"] = Task("stranger_0", "stranger")
     assert client.ask(0).names("result_abort") == ["stranger_0"]
     assert client.ask(0).names("result_ack") == ["stranger_0"]
 
 
-def test_a_wrong_key_gets_a_message_and_nothing_else(project: Project, play: Play, submit: Submit) -> None:
+def test_a_wrong_key_gets_a_message_and_nothing_else(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.key = "0" * 32
     reply = client.ask()
     assert "Invalid or missing account key" in reply.text
@@ -325,29 +335,31 @@ def test_a_wrong_key_gets_a_message_and_nothing_else(project: Project, play: Pla
     assert project.hosts() == []
 
 
-def test_a_client_with_another_key_is_told_and_gets_no_work(play: Play, submit: Submit) -> None:
+def test_a_client_with_another_key_is_told_and_gets_no_work(new_client: NewClient, submit: Submit) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.code_sign_key = "another project's key"
     reply = client.ask()
     assert "key has changed" in reply.text
     assert (reply.names("result"), reply.blocks("code_sign_key")) == ([], [])
 
 
-def test_a_platform_without_an_application_is_told_so(project: Project, play: Play, submit: Submit) -> None:
+def test_a_platform_without_an_application_is_told_so(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    reply = play(platforms=("vax-dec-vms",)).ask()
+    reply = new_client(platforms=("vax-dec-vms",)).ask()
     assert "no application for computers of type vax-dec-vms" in reply.text
-    other = play(platforms=("windows_arm64", "x86_64-pc-linux-gnu"))
+    other = new_client(platforms=("windows_arm64", "x86_64-pc-linux-gnu"))
     assert other.ask().value("platform") == "x86_64-pc-linux-gnu"
 
 
 def test_work_is_given_for_the_time_that_is_asked_for_within_limits(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     for number in range(300):
         submit(f"wu{number:03}", rsc_fpops_est=10e9)  # ten seconds each
-    client = play()
+    client = new_client()
     assert len(client.ask(1).names("result")) == 1
     assert len(client.ask(35).names("result")) == 4
     assert len(client.ask(0).names("result")) == 0
@@ -359,9 +371,9 @@ def test_work_is_given_for_the_time_that_is_asked_for_within_limits(
     assert len(client.tasks) == 100, "max_in_progress"
 
 
-def test_unused_sticky_files_are_deleted(project: Project, play: Play, submit: Submit) -> None:
+def test_unused_sticky_files_are_deleted(project: Project, new_client: NewClient, submit: Submit) -> None:
     workunit = submit(batch="b")
-    client = play()
+    client = new_client()
     bundle = workunit.inputs[0].file
     extra = "".join(
         f"<file_info>\n<name>{name}</name>\n<status>1</status>\n</file_info>\n"
@@ -370,10 +382,12 @@ def test_unused_sticky_files_are_deleted(project: Project, play: Play, submit: S
     assert client.ask(0, extra).values("delete_file_info") == ["bundle_0"]
 
 
-def test_a_computer_with_many_errors_has_to_wait(project: Project, play: Play, submit: Submit) -> None:
+def test_a_computer_with_many_errors_has_to_wait(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     for number in range(20):
         submit(f"wu{number:02}", max_total_results=2)
-    client = play()
+    client = new_client()
     failed = 0
     for _ in range(20):
         client.ask(1)
@@ -385,10 +399,12 @@ def test_a_computer_with_many_errors_has_to_wait(project: Project, play: Play, s
     assert host.errors == failed
 
 
-def test_a_computer_that_invents_results_has_to_wait(project: Project, play: Play, submit: Submit) -> None:
+def test_a_computer_that_invents_results_has_to_wait(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     for number in range(30):  # enough for all, as each gets its share
         submit(f"wu{number:02}", target_nresults=3, min_quorum=2)
-    one, other, liar = play(), play(), play()
+    one, other, liar = new_client(), new_client(), new_client()
     for client in (one, other):
         client.ask()
     for name in list(one.tasks):
@@ -418,12 +434,14 @@ def test_the_replies_of_captured_clients_are_whole(project: Project, http: httpx
         assert reply.names("result_ack") == ["sp_small_1_0"] * ("b5" in path.name)
 
 
-def test_a_finished_workunit_wakes_a_waiting_master(project: Project, play: Play, submit: Submit) -> None:
+def test_a_finished_workunit_wakes_a_waiting_master(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
     started = time.monotonic()
     assert not project.wait_for_news(0, 0.3)
     assert time.monotonic() - started > 0.25
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0")
     client.ask(0)

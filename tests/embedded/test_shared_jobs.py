@@ -24,7 +24,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.embedded.volunteering import work_on_all
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 
 PROGRAM = """
 import sys
@@ -61,13 +61,13 @@ def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("agreement", [pymw.Close(), math.isclose], ids=["close", "function"])
 @pytest.mark.usefixtures("quick_polls")
 def test_calls_that_share_a_job_agree_one_by_one(
-    project: Project, play: Play, tmp_path: Path, agreement: Any
+    project: Project, new_client: NewClient, tmp_path: Path, agreement: Any
 ) -> None:
     interface = BOINCInterface(project.folder)
     interface.set_boinc_args(target_nresults=2, min_quorum=2, max_total_results=3)
     with pymw.Master(interface, portable=True, agreement=agreement) as master:
         master.map(part, range(1, 11))
-        clients = [(play(), 0.0), (play(), 1.0)]
+        clients = [(new_client(), 0.0), (new_client(), 1.0)]
 
         def all_done() -> bool:
             for client, rounds_to in clients:
@@ -83,12 +83,12 @@ def test_calls_that_share_a_job_agree_one_by_one(
 
 
 def test_a_program_that_was_killed_finds_its_shared_jobs_again(
-    project: Project, play: Play, tmp_path: Path
+    project: Project, new_client: NewClient, tmp_path: Path
 ) -> None:
     program = tmp_path / "program.py"
     program.write_text(PROGRAM, encoding="utf-8")
     command = [sys.executable, str(program), str(project.folder), str(tmp_path / "run")]
-    client = play()
+    client = new_client()
     with subprocess.Popen(command) as first:
         try:
             wait_for(lambda: project.counts().results_unsent, 30, "the first job", str)
@@ -105,12 +105,14 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
 
 
 @pytest.mark.usefixtures("quick_polls")
-def test_jobs_that_the_owner_cancels_are_not_retried(project: Project, play: Play, tmp_path: Path) -> None:
+def test_jobs_that_the_owner_cancels_are_not_retried(
+    project: Project, new_client: NewClient, tmp_path: Path
+) -> None:
     interface = BOINCInterface(project.folder)
     with pymw.Master(interface) as master:
         futures = master.map(math.sqrt, range(12))
         wait_for(lambda: project.counts().results_unsent, 30, "the first job", str)
-        work_on_all(project, play(), tmp_path, 0)
+        work_on_all(project, new_client(), tmp_path, 0)
         wait_for(lambda: has_job_with_the_rest(project), 30, "a job with all other calls", str)
         project.cancel(list(interface._tasks))
         wait_for(lambda: master.status()["failed"] >= 10, 30, "the end of their calls", str)

@@ -20,7 +20,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.volunteering import work
 from tests.master.interfaces.tasks import eventually
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 HOUR = 3600.0
 HOURS = 3600e9  # operations, for clients that do 1e9 a second
@@ -32,12 +32,12 @@ def ask(project: Project, client: FakeVolunteer) -> Reply:
     return client.ask()
 
 
-def test_a_task_s_stated_sizes_reach_the_client(project: Project, play: Play) -> None:
+def test_a_task_s_stated_sizes_reach_the_client(project: Project, new_client: NewClient) -> None:
     interface = BOINCInterface(project.folder)
     interface.set_boinc_args(seconds=60, memory=2e9, max_result=1000)
     with pymw.Master(interface, disk=5e9, deadline=20000, cores=1) as master:
         master.options(seconds=3600, max_result=5000).submit(abs, 1)
-        reply = ask(project, play())
+        reply = ask(project, new_client())
         master.cancel()
     assert float(reply.value("rsc_fpops_est")) == 3600 * TYPICAL_FPOPS
     assert float(reply.value("rsc_memory_bound")) == 2e9
@@ -56,11 +56,11 @@ def test_a_task_in_a_runtime_asks_for_disk_by_its_memory_and_its_files() -> None
 
 
 def test_a_task_with_several_cores_has_its_own_plan_class(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit("one")
     submit("four", cores=4)
-    small, large = play(ncpus=2), play(ncpus=8)
+    small, large = new_client(ncpus=2), new_client(ncpus=8)
     small.ask()
     assert list(small.tasks) == ["one_0"]
     submit("two", cores=2)
@@ -78,12 +78,12 @@ def test_a_task_with_several_cores_has_its_own_plan_class(
 
 
 def test_the_program_learns_run_times_if_the_project_does_not(
-    project: Project, play: Play, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    project: Project, new_client: NewClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As on a stock server, which gets the estimates with create_work."""
     monkeypatch.setattr(EmbeddedBackend, "learns", False)
     with pymw.Master(BOINCInterface(project.folder)) as master:
-        client = play()
+        client = new_client()
         first = master.submit(abs, -1)
         work(project, client, tmp_path, 0)  # the client says that it took two seconds
         assert first.result(30) == 1
@@ -93,10 +93,10 @@ def test_the_program_learns_run_times_if_the_project_does_not(
     assert float(reply.value("rsc_fpops_est")) == 2 * TYPICAL_FPOPS
 
 
-def test_errors_are_counted_as_the_task_says(project: Project, play: Play) -> None:
+def test_errors_are_counted_as_the_task_says(project: Project, new_client: NewClient) -> None:
     with pymw.Master(BOINCInterface(project.folder), max_error_results=0) as master:
         future = master.submit(abs, 1)
-        client = play()
+        client = new_client()
         ask(project, client)
         client.fail(next(iter(client.tasks)), 197)
         client.ask(0)
@@ -141,11 +141,11 @@ def test_a_computer_that_is_off_for_half_of_the_time_gets_half() -> None:
 
 
 def test_a_client_gets_what_it_can_finish_before_the_deadline(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     for number in range(300):
         submit(f"wu{number:03}", rsc_fpops_est=HOURS, delay_bound=2 * HOUR)
-    clients = {ncpus: play(ncpus=ncpus) for ncpus in (2, 4, 16)}
+    clients = {ncpus: new_client(ncpus=ncpus) for ncpus in (2, 4, 16)}
     for _ in range(3):
         for ncpus, client in clients.items():
             client.ask()
@@ -159,18 +159,20 @@ def test_a_client_gets_what_it_can_finish_before_the_deadline(
 
 
 def test_a_client_that_is_too_slow_for_a_task_gets_others(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     for number in range(100):
         submit(f"long{number}", rsc_fpops_est=3 * HOURS, delay_bound=2 * HOUR)
     submit("short", rsc_fpops_est=HOURS, delay_bound=2 * HOUR)
-    client = play()
+    client = new_client()
     client.ask()
     assert list(client.tasks) == ["short_0"]
 
 
-def test_a_short_deadline_by_itself_holds_no_task_back(project: Project, play: Play, submit: Submit) -> None:
+def test_a_short_deadline_by_itself_holds_no_task_back(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit(delay_bound=5, rsc_fpops_est=UNKNOWN_FPOPS)
-    client = play()
+    client = new_client()
     client.ask()
     assert list(client.tasks) == ["wu_0"]

@@ -64,12 +64,12 @@ def recounted(db: sqlite3.Connection) -> tallies.Tally:
 
 
 def test_running_counts_are_right_whatever_happens(
-    project: Project, play: Callable[..., FakeVolunteer], submit: Callable[..., object]
+    project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., object]
 ) -> None:
     db = database_of(project)
     for number in range(8):
         submit(f"wu_{number}", batch=f"b{number % 2}", target_nresults=1 + number % 2)
-    good, bad = play(ncpus=3), play(ncpus=3)
+    good, bad = new_client(ncpus=3), new_client(ncpus=3)
     good.ask()
     bad.ask()
     for client, end in ((good, good.finish), (bad, lambda name: bad.fail(name, 1))):

@@ -20,10 +20,10 @@ LARGE = random.Random(1).randbytes(1_000_000)
 
 
 @pytest.fixture
-def ticket(play: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]) -> tuple[str, str, int]:
+def ticket(new_client: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]) -> tuple[str, str, int]:
     """The data that a client needs to upload a file: its name, the certificate, and the size limit."""
     submit(max_nbytes=2_000_000)
-    client = play()
+    client = new_client()
     client.ask()
     name, (certificate, max_nbytes) = next(iter(client.tasks["wu_0"].outputs.items()))
     return name, certificate, max_nbytes

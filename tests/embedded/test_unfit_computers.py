@@ -16,7 +16,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running
 
 __all__ = ["running"]
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 STDERR = "2026-12-18 13:15:39 (42): no numpy\npymw unloadable: module\npymw exit status: 206"
 
@@ -37,9 +37,9 @@ def tidy(project: Project, later: float = 0) -> None:
 
 
 def test_the_task_waits_for_an_active_computer_and_the_reason_is_known(
-    project: Project, running: None, play: Play, submit: Submit
+    project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
-    unfit, fit = play(), play()
+    unfit, fit = new_client(), new_client()
     fit.ask(0)
     submit()
     give_back(unfit)
@@ -55,31 +55,38 @@ def test_the_task_waits_for_an_active_computer_and_the_reason_is_known(
 
 @pytest.mark.parametrize(("unfit", "ends"), [(3, False), (4, True)])
 def test_unfit_computers_do_not_use_up_the_attempts_unless_they_are_very_many(
-    project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch, unfit: int, ends: bool
+    project: Project,
+    new_client: NewClient,
+    submit: Submit,
+    monkeypatch: pytest.MonkeyPatch,
+    unfit: int,
+    ends: bool,
 ) -> None:
     monkeypatch.setattr(transitions, "UNFIT_EXCUSED", 3)
-    fit = play()
+    fit = new_client()
     fit.ask(0)
     submit(max_total_results=1)
     for _ in range(unfit):
-        give_back(play())
+        give_back(new_client())
     fit.ask()
     assert (bool(project.finished(["wu"])), bool(fit.tasks)) == (ends, not ends)
 
 
 def test_the_task_fails_when_the_other_computer_is_silent(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
-    play().ask(0)
+    new_client().ask(0)
     submit()
-    give_back(play())
+    give_back(new_client())
     tidy(project, 400)
     outcome = project.finished(["wu"])[0].outcome
     assert isinstance(outcome, Failure) and [each.exit_status for each in outcome.attempts] == [206]
 
 
-def test_a_faulty_program_does_not_cost_a_computer_the_next_one(play: Play, submit: Submit) -> None:
-    client = play()
+def test_a_faulty_program_does_not_cost_a_computer_the_next_one(
+    new_client: NewClient, submit: Submit
+) -> None:
+    client = new_client()
     for program in range(3):
         for number in range(20):
             submit(f"wu{program}_{number}")
@@ -91,10 +98,10 @@ def test_a_faulty_program_does_not_cost_a_computer_the_next_one(play: Play, subm
 
 @pytest.mark.parametrize("errno", [2, 8, 13])
 def test_a_client_that_cannot_start_the_launcher_does_not_fail_the_task(
-    project: Project, play: Play, submit: Submit, errno: int
+    project: Project, new_client: NewClient, submit: Submit, errno: int
 ) -> None:
     submit(max_error_results=0)
-    client = play()
+    client = new_client()
     client.ask()
     client.fail("wu_0", errno)
     assert client.ask(0) and not project.finished(["wu"])

@@ -13,7 +13,7 @@ from pymw_platforms import BROWSER
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import change
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -34,10 +34,10 @@ def silence(project: Project, client: FakeVolunteer) -> None:
 
 
 def test_an_idle_computer_gets_a_vanished_one_s_task_and_the_first_result_counts(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    gone, idle, third = play(), play(), play()
+    gone, idle, third = new_client(), new_client(), new_client()
     gone.ask()
     idle.ask()
     assert not idle.tasks, "its computer was just heard of"
@@ -56,9 +56,9 @@ def test_an_idle_computer_gets_a_vanished_one_s_task_and_the_first_result_counts
     assert gone.ask().names("result_abort_if_not_started") == ["wu_0"]
 
 
-def test_a_closed_browser_is_replaced_sooner(project: Project, play: Play, submit: Submit) -> None:
+def test_a_closed_browser_is_replaced_sooner(project: Project, new_client: NewClient, submit: Submit) -> None:
     submit()
-    gone, idle = play(), play()
+    gone, idle = new_client(), new_client()
     gone.ask()
     change(project, "UPDATE host SET last_rpc = ? WHERE id = ?", time.time() - 180, gone.hostid)
     idle.ask()
@@ -69,10 +69,10 @@ def test_a_closed_browser_is_replaced_sooner(project: Project, play: Play, submi
 
 
 def test_silence_counts_only_while_the_server_runs(
-    project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch
+    project: Project, new_client: NewClient, submit: Submit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     submit()
-    gone, idle = play(), play()
+    gone, idle = new_client(), new_client()
     gone.ask()
     silence(project, gone)
     for seconds, platform, tasks in ((100, BROWSER, []), (130, "other", []), (130, BROWSER, ["wu_1"])):
@@ -83,23 +83,25 @@ def test_silence_counts_only_while_the_server_runs(
 
 
 def test_a_computer_that_cannot_take_the_task_changes_nothing(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit(cores=2)
-    gone = play(ncpus=2)
+    gone = new_client(ncpus=2)
     gone.ask()
     silence(project, gone)
-    small = play()
+    small = new_client()
     small.ask()
     assert not small.tasks and project.counts().results_unsent == 0
-    large = play(ncpus=2)
+    large = new_client(ncpus=2)
     large.ask()
     assert list(large.tasks) == ["wu_1"]
 
 
-def test_a_vanished_member_of_a_quorum_is_replaced(project: Project, play: Play, submit: Submit) -> None:
+def test_a_vanished_member_of_a_quorum_is_replaced(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit(target_nresults=2, min_quorum=2)
-    one, gone, idle = play(), play(), play()
+    one, gone, idle = new_client(), new_client(), new_client()
     one.ask()
     gone.ask()
     one.finish("wu_0")

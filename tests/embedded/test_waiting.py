@@ -25,7 +25,7 @@ from tests.embedded.test_running_tasks import message
 
 pytestmark = pytest.mark.slow
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
@@ -58,35 +58,37 @@ def test_a_missing_server_app_version_or_computer_is_reported(project: Project, 
 
 
 def test_silent_computers_and_those_without_an_app_version_are_reported(
-    project: Project, running: None, play: Play, submit: Submit
+    project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
     assert why(project).startswith("no computer has attached to the project yet")
     assert "`boinccmd --project http://127.0.0.1:8080/pymw/ update`" in why(project)
-    play(platforms=("windows_x86_64",)).ask()
+    new_client(platforms=("windows_x86_64",)).ask()
     assert "no app version for any known computer (windows_x86_64)" in why(project)
-    play(platforms=("windows_arm64", "windows_x86_64")).ask()
+    new_client(platforms=("windows_arm64", "windows_x86_64")).ask()
     assert "any known computer (windows_arm64, windows_x86_64)" in why(project)
-    play(platforms=("i686-pc-linux-gnu", "x86_64-pc-linux-gnu")).ask(0)
+    new_client(platforms=("i686-pc-linux-gnu", "x86_64-pc-linux-gnu")).ask(0)
     assert why(project) == "a computer gets it when it has room for it"
     change(project, "UPDATE host SET last_rpc = ?", time.time() - 720)
     assert why(project).startswith("no computer has asked for 12 minutes; ")
 
 
 def test_the_reason_names_the_computer_its_deadline_and_its_silence(
-    project: Project, running: None, play: Play, submit: Submit
+    project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
     submit(delay_bound=3600)
-    play().ask()
+    new_client().ask()
     assert why(project).startswith("computer 1 has it; its deadline is ")
     assert why(project).endswith(" UTC")
     change(project, "UPDATE host SET last_rpc = ?", time.time() - 7200)
     assert "computer 1 has it and was not heard of for 2 hours; its deadline is" in why(project)
 
 
-def test_a_suspended_task_is_reported(project: Project, running: None, play: Play, submit: Submit) -> None:
+def test_a_suspended_task_is_reported(
+    project: Project, running: None, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.ask(0, message("wu_0", TaskMessages(0.5, suspended=600)))
     assert why(project).startswith("suspended by the volunteer of computer 1 since ")
@@ -95,11 +97,11 @@ def test_a_suspended_task_is_reported(project: Project, running: None, play: Pla
 
 
 def test_failures_on_all_computers_and_wrong_clocks_are_reported(
-    project: Project, running: None, play: Play, submit: Submit
+    project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
     submit("crashes")
     submit("early")
-    client = play(ncpus=2)
+    client = new_client(ncpus=2)
     client.ask()
     client.fail("crashes_0", 195, "No module named numpy")
     client.fail("early_0", 200, "")
@@ -114,17 +116,17 @@ def test_failures_on_all_computers_and_wrong_clocks_are_reported(
 
 
 def test_waiting_for_a_second_computer_is_reported(
-    project: Project, running: None, play: Play, submit: Submit
+    project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
     submit(target_nresults=2, min_quorum=2)
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0")
     client.ask(0)
     assert why(project).startswith(
         "waiting for a second computer to agree: every computer has had it; it waits for another one until "
     )
-    play().ask()
+    new_client().ask()
     assert why(project).startswith("waiting for a second computer to agree: computer 2 has it")
 
 

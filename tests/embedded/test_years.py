@@ -32,7 +32,7 @@ from pymw_worker import outcome
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import change
 
-Play = Callable[..., FakeVolunteer]
+NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 DAY = 86_400.0
 
@@ -86,9 +86,11 @@ def test_a_clock_that_is_wrong_at_the_start_removes_nothing(
     assert SystemClock(last_sign).is_trusted == is_trusted
 
 
-def test_deadlines_move_with_the_clock_and_come_back(project: Project, play: Play, submit: Submit) -> None:
+def test_deadlines_move_with_the_clock_and_come_back(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    play().ask()
+    new_client().ask()
     with closing(database.connect(Layout(project.folder).database)) as db:
         before = db.execute("SELECT deadline FROM result").fetchone()[0]
         deadlines.adjust(db, 30 * DAY)
@@ -99,16 +101,16 @@ def test_deadlines_move_with_the_clock_and_come_back(project: Project, play: Pla
 
 
 def test_a_task_returned_unstarted_under_a_wrong_clock_is_sent_again(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.fail("wu_0", 200)
     assert client.ask().tasks() == []
     change(project, "UPDATE result SET received = received - 7200")
     client.ask()
-    other = play()
+    other = new_client()
     other.ask()  # the queue's memory is each computer's own
     assert list(other.tasks) == ["wu_1"]
     with closing(database.connect(Layout(project.folder).database)) as db:
@@ -116,10 +118,10 @@ def test_a_task_returned_unstarted_under_a_wrong_clock_is_sent_again(
 
 
 def test_a_computer_that_was_off_past_a_deadline_gets_no_error(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     change(project, "UPDATE result SET deadline = ?", time.time() - DAY)
     with closing(database.connect(Layout(project.folder).database)) as db:
@@ -162,9 +164,9 @@ def test_age_counts_from_the_end_of_a_batch(project: Project, submit: Submit) ->
         assert removal.old_batches(db, settings, time.time() + 8 * DAY) == ["cancelled"]
 
 
-def test_only_orphaned_files_are_removed(project: Project, play: Play, submit: Submit) -> None:
+def test_only_orphaned_files_are_removed(project: Project, new_client: NewClient, submit: Submit) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0")
     client.ask(0)
@@ -211,7 +213,7 @@ def test_a_batch_that_is_removed_during_a_backup_is_complete_in_it(
 
 
 def test_ids_are_never_reused(
-    project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, play: Play
+    project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, new_client: NewClient
 ) -> None:
     archive = tmp_path / "lab.tar"
     backup.write(Layout(project.folder), archive)
@@ -244,10 +246,10 @@ def test_a_new_account_does_not_inherit_what_a_removed_one_has_done(project: Pro
 
 
 def test_too_many_open_files_do_not_lose_a_good_result(
-    project: Project, play: Play, submit: Submit, monkeypatch: pytest.MonkeyPatch
+    project: Project, new_client: NewClient, submit: Submit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.finish("wu_0")
     with monkeypatch.context() as patch:
@@ -286,10 +288,10 @@ def test_a_key_that_cannot_be_read_for_a_moment_is_read_at_the_next_status(
 
 
 def test_a_new_app_version_gives_refused_tasks_another_try_at_once(
-    project: Project, play: Play, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask()
     client.fail("wu_0", 206)
     assert client.ask().tasks() == []
@@ -340,9 +342,11 @@ def test_a_read_only_file_system_is_named(project: Project, monkeypatch: pytest.
         Project.open(project.folder)
 
 
-def test_a_clock_jump_does_not_block_a_computer(project: Project, play: Play, submit: Submit) -> None:
+def test_a_clock_jump_does_not_block_a_computer(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
     submit()
-    client = play()
+    client = new_client()
     client.ask(0)
     change(project, "UPDATE host SET errors = 50, last_error = ?", time.time() + 400 * DAY)
     client.ask()

@@ -18,13 +18,13 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.interfaces.boinc_jobs import Refusals
 from pymw.tasks.options import Options
 
-from tests.embedded.conftest import http, play, project, site, submit  # noqa: F401
+from tests.embedded.conftest import http, new_client, project, site, submit  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.site import OWNER, Site
 
 # ruff: noqa: F811
 
-Play, Submit = Callable[..., FakeVolunteer], Callable[..., Workunit]
+NewClient, Submit = Callable[..., FakeVolunteer], Callable[..., Workunit]
 
 
 def card(tag: str, name: str, memory: float = 4e9, asks: bool = True, more: str = "") -> str:
@@ -50,45 +50,49 @@ def sent(reply: Reply) -> dict[str, str]:
     return {result.value("wu_name"): types[result.value("plan_class")] for result in results}
 
 
-def test_processors_and_each_vendor_s_cards_get_their_own_tasks(play: Play, submit: Submit) -> None:
+def test_processors_and_each_vendor_s_cards_get_their_own_tasks(
+    new_client: NewClient, submit: Submit
+) -> None:
     submit("large", gpu="opencl", gpu_memory=6 * 10**9)
     submit("cuda", gpu="cuda")
     submit("web", gpu="webgpu")
     submit("other", gpu="opencl")
     submit("plain")
     small_vendor = card("coproc", "Mali", more="<type>Mali (G&amp;7)</type>")
-    assert sent(play().ask(0, coprocs(card("coproc_ati", "Radeon", asks=False)))) == {}
-    reply = play().ask(extra=coprocs(AMD, NVIDIA))
+    assert sent(new_client().ask(0, coprocs(card("coproc_ati", "Radeon", asks=False)))) == {}
+    reply = new_client().ask(extra=coprocs(AMD, NVIDIA))
     assert sent(reply) == {"web": "ATI", "large": "NVIDIA", "plain": ""}
     assert not [name for name in reply.values("plan_class") if "ati" in name]  # the client would want CAL
-    assert sent(play().ask()) == {}
-    assert list(sent(play().ask(0, coprocs(small_vendor, small_vendor)))) == ["other"]
-    assert sent(play().ask(0, coprocs(NVIDIA))) == {"cuda": "NVIDIA"}
+    assert sent(new_client().ask()) == {}
+    assert list(sent(new_client().ask(0, coprocs(small_vendor, small_vendor)))) == ["other"]
+    assert sent(new_client().ask(0, coprocs(NVIDIA))) == {"cuda": "NVIDIA"}
 
 
-def test_a_lost_task_is_sent_again_for_its_card_or_to_another_computer(play: Play, submit: Submit) -> None:
+def test_a_lost_task_is_sent_again_for_its_card_or_to_another_computer(
+    new_client: NewClient, submit: Submit
+) -> None:
     submit(gpu="opencl")
-    client, excluded = play(), card("coproc_ati", "Radeon", asks=False)
+    client, excluded = new_client(), card("coproc_ati", "Radeon", asks=False)
     client.ask(0)
     assert sent(client.ask(0, coprocs(AMD), lose=True)) == {"wu": "ATI"}
     assert sent(client.ask(extra=coprocs(excluded, NVIDIA))) == {}
     assert sent(client.ask(0, coprocs(NVIDIA, AMD), lose=True)) == {"wu": "ATI"}
     assert sent(client.ask()) == {}
-    assert sent(play().ask(0, coprocs(NVIDIA))) == {"wu": "NVIDIA"}
+    assert sent(new_client().ask(0, coprocs(NVIDIA))) == {"wu": "NVIDIA"}
 
 
-def test_alike_replicas_go_to_equal_cards(play: Play, submit: Submit) -> None:
+def test_alike_replicas_go_to_equal_cards(new_client: NewClient, submit: Submit) -> None:
     submit(gpu="opencl", alike=True, target_nresults=2, min_quorum=2)
-    assert [len(sent(play().ask(0, coprocs(each)))) for each in (AMD, NVIDIA, AMD)] == [1, 0, 1]
+    assert [len(sent(new_client().ask(0, coprocs(each)))) for each in (AMD, NVIDIA, AMD)] == [1, 0, 1]
 
 
 def test_the_project_says_which_card_is_missing(
-    project: Project, play: Play, submit: Submit, site: Site
+    project: Project, new_client: NewClient, submit: Submit, site: Site
 ) -> None:
     submit("large", gpu="opencl", gpu_memory=6 * 10**9)
     submit("failing", gpu="opencl")
-    play().ask()
-    client = play()
+    new_client().ask()
+    client = new_client()
     reply = client.ask(0, coprocs(card("coproc_ati", "Radeon <b>")))
     client.fail(reply.tasks()[0].name, 206, "no driver")
     client.ask(0, coprocs(card("coproc_ati", "Radeon <b>")))

@@ -26,7 +26,7 @@ from pymw_packager.interpreters import pip
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
-from tests.embedded.conftest import Lab, http, opened, play, project  # noqa: F401
+from tests.embedded.conftest import Lab, http, new_client, opened, project  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.layers import two_programs
@@ -127,7 +127,7 @@ def test_pymw_map_gives_a_command_its_packages_and_the_run_records_them(
 def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_lost(
     project: Project,  # noqa: F811
     packages: Packages,
-    play: Callable[..., FakeVolunteer],  # noqa: F811
+    new_client: Callable[..., FakeVolunteer],  # noqa: F811
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(Layout, "is_served", lambda self: True)
@@ -136,7 +136,7 @@ def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_l
     files = {name: project.stage(name.encode(), "data") for name in (LINUX, WINDOWS)}
     inputs = tuple(Input(file, name, True, (name,)) for name, file in files.items())
     project.submit([Workunit(name="windows", inputs=inputs, platforms=(WINDOWS,))])
-    linux = play()
+    linux = new_client()
     assert linux.ask().tasks() == []
     assert [target.platform for target in project.targets()] == [LINUX]
     assert f"it needs {WINDOWS}, for which its packages" in project.reasons(["windows"])["windows"].text
@@ -162,7 +162,7 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
     project: Project,  # noqa: F811
     packages: Packages,
     http: httpx.Client,  # noqa: F811
-    play: Callable[..., FakeVolunteer],  # noqa: F811
+    new_client: Callable[..., FakeVolunteer],  # noqa: F811
     index: Index,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -173,7 +173,7 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
     monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
     project.add_version(packages.get(WINDOWS, "none"))
     index.add("shared")
-    linux, windows = play(), play(platforms=[WINDOWS])
+    linux, windows = new_client(), new_client(platforms=[WINDOWS])
     linux.ask()
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
         future = master.submit(abs, -1)

@@ -15,10 +15,10 @@ from pymw.boinc.embedded.http.serve import only_server
 from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import input_files
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
 from pymw.boinc.remote import account_key
 from pymw.boinc.remote.backend import RemoteBackend
-from pymw.boinc.remote.http import Unreachable
 from pymw.cli.main import main
 from pymw.interfaces import boinc, environments
 from pymw_packager.errors import FetchError

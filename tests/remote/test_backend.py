@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import errno
 import json
+import logging
 import os
+import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -15,11 +17,11 @@ import pytest
 from pymw import errors
 from pymw.boinc.embedded.rpc.input_uploads import InputFiles
 from pymw.boinc.embedded.rpc.queries import Refusal
-from pymw.boinc.protocol.backend import FinishedJob, Job
+from pymw.boinc.protocol.backend import FinishedJob, Job, Unreachable
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.remote import submission
 from pymw.boinc.remote.backend import RemoteBackend
-from pymw.boinc.remote.http import HttpClient, Unreachable
+from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.interfaces.boinc import BOINCInterface
@@ -90,6 +92,61 @@ def test_each_task_exists_once_whichever_reply_is_lost(
         assert site.project.counts().workunits == 3
     assert lost  # once, where the second look shows that the first was enough
     assert site.project.counts().workunits == 0
+
+
+@pytest.fixture
+def outage(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], threading.Event]:
+    """Breaks the network once a request with a command has arrived, until the returned event is cleared.
+
+    The backend repeats nothing, as if its minutes for that were over.
+    """
+    monkeypatch.setattr("pymw.boinc.remote.backend._RETRY_SECONDS", 0.0)
+    monkeypatch.setattr("pymw.boinc.remote.backend._LAST_RETRY_SECONDS", 0.0)
+    monkeypatch.setattr(submission, "_PAUSE", 0.0)
+    monkeypatch.setattr(submission, "_BUSY", 0.0)
+
+    def begin(command: str) -> threading.Event:
+        down, awaited, asked = threading.Event(), [command.encode()], HttpClient.ask
+
+        def ask(self: HttpClient, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
+            if not down.is_set():
+                reply = asked(self, method, path, body, headers)
+                if not any(word in (body or b"") for word in awaited):
+                    return reply
+                awaited.clear()
+                down.set()
+            raise Unreachable("the network is down")
+
+        monkeypatch.setattr(HttpClient, "ask", ask)
+        return down
+
+    return begin
+
+
+@pytest.mark.parametrize("command", ["upload_files", "create_batch", "submit_batch"])
+def test_a_new_task_waits_for_the_end_of_a_long_outage(
+    site: Site, outage: Callable[[str], threading.Event], caplog: pytest.LogCaptureFixture, command: str
+) -> None:
+    warning = ("pymw", logging.WARNING, "the network is down; PyMW keeps trying")
+    with pymw.Master(BOINCInterface(site.url)) as master:
+        down, value = outage(command), os.urandom(8)
+        future = master.submit(same, value)
+        eventually(lambda: future.done() or caplog.record_tuples.count(warning) > 1)
+        assert down.is_set()
+        down.clear()
+        assert future.result(SOON) == value
+    assert site.project.counts().workunits == 0
+
+
+def test_the_wait_for_the_network_ends(
+    site: Site, outage: Callable[[str], threading.Event], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pymw.interfaces.boinc._OUTAGE_SECONDS", 0.3)
+    with pymw.Master(BOINCInterface(site.url)) as master:
+        down = outage("query_files")
+        with pytest.raises(Unreachable, match="the network is down"):
+            master.submit(same, 1).result(SOON)
+        down.clear()
 
 
 def test_existing_jobs_are_skipped(idle: Site, backend: RemoteBackend) -> None:

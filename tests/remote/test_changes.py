@@ -6,9 +6,10 @@ import threading
 
 import pymw
 import pytest
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import VARIABLE, AccountKey
-from pymw.boinc.remote.http import HttpClient, Unreachable
+from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface

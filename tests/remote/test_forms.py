@@ -13,10 +13,11 @@ from hypothesis import strategies as st
 from pymw.boinc.embedded.http.request_limits import Broken
 from pymw.boinc.embedded.rpc import input_uploads
 from pymw.boinc.protocol import rpc_format
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.remote import replies
-from pymw.boinc.remote.http import Reply, Unreachable, multipart
+from pymw.boinc.remote.http import Reply, multipart
 from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
 

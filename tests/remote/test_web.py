@@ -10,10 +10,11 @@ from urllib.parse import urlsplit
 import pytest
 from pymw import InterfaceError
 from pymw.boinc.embedded.project import Project
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.remote.account_key import VARIABLE, AccountKey
 from pymw.boinc.remote.backend import RemoteBackend, check_account
-from pymw.boinc.remote.http import PLAIN_HTTP, HttpClient, ReplyTooLarge, Unreachable
+from pymw.boinc.remote.http import PLAIN_HTTP, HttpClient, ReplyTooLarge
 from pymw.boinc.remote.replies import Rejected
 from pymw.cli import main as commands
 from pymw.errors import KeyFileError, ProjectError

@@ -18,7 +18,7 @@ from pymw_packager.user_path import user_path
 from pymw_worker.arguments import Live
 
 from pymw import results
-from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, NotStaged, batch_of
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, NotStaged, Unreachable, batch_of
 from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
@@ -41,6 +41,7 @@ __all__ = ["BOINCInterface", "Manager"]
 _MAX_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
 _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
 _STATUS_SECONDS = 2.0  # seconds between checks of who works on what
+_OUTAGE_SECONDS = 86_400.0  # for which new tasks wait for the network: laptops sleep and travel
 _JOBS_PER_STATUS = 500
 _DEADLINES = 3  # after this many, and a task's time limit, the master itself stops the task
 _OF_SET_BOINC_ARGS = (
@@ -215,11 +216,18 @@ class BOINCInterface(Interface):
         return options.timeout and options.timeout + _DEADLINES * deadline
 
     def start(self, tasks: list[Task]) -> None:
-        """Stage new code bundles, and submit a job for each task."""
-        if self._error is not None:
-            raise self._error
-        with self._making:
-            self._start(tasks)
+        """Stage new code bundles, and submit a job for each task; wait while the network is down."""
+        end = time.monotonic() + _OUTAGE_SECONDS
+        while self._error is None:
+            try:
+                with self._making:
+                    self._start(tasks)
+                return
+            except Unreachable as error:  # the jobs that may have arrived are cancelled
+                if time.monotonic() > end or self._closing.wait(_POLL_SECONDS):
+                    raise
+                log.warning("%s; PyMW keeps trying", error)
+        raise self._error
 
     def _start(self, tasks: list[Task]) -> None:
         tasks_by_name: dict[str, Task] = {}

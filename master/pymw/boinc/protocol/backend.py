@@ -35,6 +35,10 @@ _COPIES_OF_FILES = 2  # of the output files besides the originals, while they ar
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
 
 
+class Unreachable(ProjectError):
+    """The project does not answer now. It may have executed the request or not; callers may retry."""
+
+
 class NotStaged(ProjectError):
     """A project no longer has a staged file that new jobs need."""
 

@@ -22,14 +22,14 @@ from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import job_names, project_facts
-from pymw.boinc.protocol.backend import Comparison, DescribedBackend, FinishedJob, Job, batch_of
+from pymw.boinc.protocol.backend import Comparison, DescribedBackend, FinishedJob, Job, Unreachable, batch_of
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import account_key, rpc
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.collection import Collection, Unwritable
-from pymw.boinc.remote.http import HttpClient, ReplyTooLarge, Unreachable
+from pymw.boinc.remote.http import HttpClient, ReplyTooLarge
 from pymw.boinc.remote.job_states import (
     CANCELLED,
     DONE,

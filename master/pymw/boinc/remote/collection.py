@@ -12,12 +12,12 @@ from pathlib import Path
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.backend import Comparison, FinishedJob, Replica
+from pymw.boinc.protocol.backend import Comparison, FinishedJob, Replica, Unreachable
 from pymw.boinc.protocol.jobs import LOG_NBYTES
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.boinc.remote import replies
-from pymw.boinc.remote.http import ReplyTooLarge, Unreachable
+from pymw.boinc.remote.http import ReplyTooLarge
 from pymw.boinc.remote.job_states import CANCELLED, DONE, ERROR, JobStates
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected
 from pymw.boinc.remote.rpc import Rpc

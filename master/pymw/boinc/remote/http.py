@@ -15,6 +15,7 @@ from urllib.parse import SplitResult, urlsplit
 
 import httpx
 
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.errors import ProjectError
 
 log = logging.getLogger(__name__)
@@ -27,10 +28,6 @@ _CHUNK = 1 << 16
 _LARGEST = 16 << 20  # bytes of a reply that is read into memory
 _MOVED = (301, 308)
 _PASSING = (408, 429, 502, 503, 504)  # statuses of a server that may recover
-
-
-class Unreachable(ProjectError):
-    """The project does not answer now. It may have executed the request or not; callers may retry."""
 
 
 class ReplyTooLarge(ProjectError):

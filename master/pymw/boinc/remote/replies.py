@@ -11,8 +11,9 @@ import re
 from dataclasses import dataclass
 
 from pymw.boinc.protocol import endings
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.markup import Fields, elements
-from pymw.boinc.remote.http import Reply, Unreachable
+from pymw.boinc.remote.http import Reply
 from pymw.errors import ProjectError
 
 LARGEST_ID = 2**63

@@ -7,8 +7,8 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.remote.http import Unreachable
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError

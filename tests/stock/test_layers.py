@@ -142,6 +142,8 @@ def test_each_platform_gets_only_its_own_layers(project: StockProject, backend: 
         (variant,) = host.variants(project.home, folder.name)
         assert variant["file_refs"].count("<open_name>") == 1
         assert f"<open_name>{host.platform}<" in variant["file_refs"]
+    with_musl = Host(DEBIAN.platform, "Alpine Linux v3.19 [6.6.1-0-lts]")
+    assert with_musl.variants(project.home, folder.name) == DEBIAN.variants(project.home, folder.name)
     assert not Host("x86_64-pc-freebsd", "14.1-RELEASE").variants(project.home, folder.name)
 
 

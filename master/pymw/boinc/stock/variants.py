@@ -25,10 +25,10 @@ FOLDER = "buda_apps"
 PREFIX = f"{APP}_layers_"
 # The scheduler appends a variant to a workunit's XML without checking that both fit into its 64 kB.
 _LONGEST = 40_000
-# Plan classes can't ask for a system's name, only for its version: "Debian 12 [6.1.0|libc 2.36]",
-# "Core x64 Edition, (10.00.22631.00)", or "23.1.0" on a Mac.
+# Plan classes can't ask for a system's name, only for its version: "Debian 12 [6.1.0|libc 2.36]", with
+# musl "Alpine Linux v3.19 [6.6.1-0-lts]", "Core x64 Edition, (10.00.22631.00)", or "23.1.0" on a Mac.
 _SYSTEMS = {
-    "linux": "[|[]libc [0-9]",
+    "linux": "[|[](libc )?[0-9]+[.][0-9]",
     "windows": "[(][0-9]{2}([.][0-9]+){3}[)]",
     "darwin": "^[0-9]+[.][0-9]+[.][0-9]+$",
 }

@@ -1,5 +1,6 @@
 """People find a program's tasks in a project by the program's name, or its run's."""
 
+import string
 import sys
 from pathlib import Path
 
@@ -21,7 +22,18 @@ BATCH = "pymw_0123456789ab"
 def test_any_name_makes_a_batch_that_files_can_be_named_after(label: str) -> None:
     batch = job_names.labelled(label, BATCH)
     assert job_names.is_name(batch) and len(batch) < 64
-    assert batch == BATCH or job_names.is_name(job_names.label_of(f"{batch}_1"))
+    assert batch == BATCH or "_" not in job_names.label_of(f"{batch}_1")
+
+
+@pytest.mark.parametrize("label", ["Моделирование-2", "蛋白质折叠", "Größe", "भौतिकी", "προσομοίωση"])
+def test_a_label_keeps_the_letters_of_any_alphabet(label: str) -> None:
+    assert job_names.label_of(job_names.labelled(f"{label}!", BATCH)) == label
+    assert (label * 20).startswith(job_names.label_of(job_names.labelled(label * 20, BATCH)))
+
+
+@given(st.text(string.ascii_letters + string.digits + "-", max_size=180))
+def test_any_encoded_label_is_shown_as_printable_text(code: str) -> None:
+    assert job_names.label_of(f"pymw_xn--{code}_0123456789ab").isprintable()
 
 
 def test_letters_with_accents_stay_in_a_label() -> None:

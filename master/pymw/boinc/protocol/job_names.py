@@ -7,6 +7,7 @@ import os
 import re
 import sys
 import unicodedata
+from contextlib import suppress
 from pathlib import Path, PureWindowsPath
 from typing import Any
 
@@ -25,6 +26,7 @@ CARD_APP = "pymw_gpu"
 VENDORS = {NVIDIA: "nvidia", AMD: "amd", INTEL: "intel_gpu", APPLE: "apple_gpu"}
 _PREFIX = "pymw_"
 _LONGEST = 40
+_ENCODED = "xn--"  # marks Punycode (RFC 3492)
 _KERNELS = ("ipykernel_launcher", "colab_kernel_launcher")  # programs that run notebooks
 _LABELLED = re.compile(r"pymw_([A-Za-z0-9-]+)_[0-9a-f]{12}(?:_[0-9]+)?")
 
@@ -86,12 +88,24 @@ def _notebook() -> str:
 
 def labelled(label: str, batch: str) -> str:
     """Put a label into the name of a batch, pymw_0123456789ab. All but letters and digits become "-"."""
-    unaccented = re.sub(r"[\u0300-\u036f]", "", unicodedata.normalize("NFKD", label))
-    word = re.sub(r"[^A-Za-z0-9]+", "-", unaccented)[:_LONGEST].strip("-")
+    word = _words(re.sub(r"[\u0300-\u036f]", "", unicodedata.normalize("NFKD", label)))
+    if not word.isascii():  # BOINC's names are ASCII, so other alphabets are written as in domain names
+        word = _words(unicodedata.normalize("NFKC", label))
+        forms = (_ENCODED + word[:end].encode("punycode").decode() for end in range(len(word), 0, -1))
+        word = next((form for form in forms if len(form) <= _LONGEST), "")
     return f"{_PREFIX}{word}_{batch.removeprefix(_PREFIX)}" if word else batch
+
+
+def _words(text: str) -> str:
+    """Return the beginning of a text, with "-" in place of all but letters, their marks and digits."""
+    spaced = "".join(char if unicodedata.category(char)[0] in "LMN" else " " for char in text)
+    return "-".join(spaced.split())[:_LONGEST].strip("-")
 
 
 def label_of(batch: str) -> str:
     """Return the label of a batch; its name if it has none."""
     match = _LABELLED.fullmatch(batch)
+    if match and match[1].startswith(_ENCODED):
+        with suppress(UnicodeError):  # any account that may submit chooses the name
+            return _words(match[1].removeprefix(_ENCODED).encode().decode("punycode")) or batch
     return match[1] if match else batch

@@ -143,6 +143,32 @@ def test_a_registration_that_may_not_have_run_gives_a_warning(
     assert ["codecs.register has run" in str(one.message) for one in said] == [True] * is_said
 
 
+@pytest.mark.parametrize(
+    ("text", "function", "is_said"),
+    [
+        ("def main():\n if fast: sqlite3.register_adapter(bool, str)", "sqlite3.connect", True),
+        ("class A:\n def f(self): sqlite3.register_adapter(bool, str)", "sqlite3.connect", True),
+        ("def main(): sqlite3.register_adapter(bool, str)", "json.dumps", False),
+        ("def main(): sqlite3.register_adapter(bool, str)", "sqlite3.register_adapter", False),
+        ("def main(): atexit.register(print); csv.register_dialect('a')", "atexit, csv", False),
+    ],
+)
+def test_a_registration_in_a_function_gives_a_warning_if_the_task_may_miss_it(
+    monkeypatch: pytest.MonkeyPatch, text: str, function: str, is_said: bool
+) -> None:
+    monkeypatch.setattr(in_text, "unrepeated", [])
+    monkeypatch.setattr(values, "_made_by_workers", set())
+    program = ModuleType("__main__")
+    monkeypatch.setitem(sys.modules, "__main__", program)
+    text = f"import atexit, csv, json, sqlite3\n{text}\ndef task(): return {function}"
+    exec(text, vars(program))
+    places(text, monkeypatch)
+    with warnings.catch_warnings(record=True) as said:
+        warnings.simplefilter("always")
+        values.Packed((), Audience(), Reach(program.task))
+    assert ["lack what sqlite3.register_adapter" in str(one.message) for one in said] == [True] * is_said
+
+
 def test_a_cell_of_a_notebook_uses_what_earlier_ones_have_imported(
     package: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:

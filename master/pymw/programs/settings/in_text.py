@@ -27,7 +27,7 @@ from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, is_owned_by, top_of
 from pymw.programs.own_modules.source_imports import last_name
 from pymw.programs.settings import statements
-from pymw.programs.settings.statements import Registration
+from pymw.programs.settings.statements import Registration, Unrepeated
 
 Dotted = tuple[str, ...]  # a module and the path to one of its objects: ("matplotlib", "rcParams", "update")
 Place = tuple[str, ...]
@@ -56,6 +56,7 @@ _PATCH = ("mock", "patch"), ("unittest.mock", "patch")
 _ACCESSORS = ("DataFrame", "Index", "Series")
 _places: dict[tuple[Any, ...], tuple[Place, ...]] = {}  # the last result of `places`, by `progress`
 _waiting: list[int] = []  # the lines of registrations in __main__ that have not run yet
+unrepeated: list[tuple[str, Unrepeated]] = []  # as of the last `places`, with the modules that have them
 
 
 def progress() -> tuple[Any, ...]:
@@ -96,7 +97,7 @@ class Statements(NamedTuple):
         assigned: The targets of its assignments; for `rcParams["font.size"]` the last step is "[]".
         called: Functions that it calls without using their value, or whose names begin with "set", each with
             its first argument if that is a string.
-        registrations: Those outside of its functions.
+        registrations: Those outside of its functions. unrepeated: the others.
         imports: The names that are imported here or before, and their meanings.
         read: The names that it reads. stores: for each name, the last line that assigns it.
     """
@@ -104,6 +105,7 @@ class Statements(NamedTuple):
     assigned: frozenset[Dotted]
     called: frozenset[tuple[Dotted, str | None]]
     registrations: tuple[Registration, ...]
+    unrepeated: tuple[Unrepeated, ...]
     imports: Imports
     read: frozenset[str]
     stores: dict[str, int]
@@ -140,6 +142,7 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
         frozenset(assigned - {()}),
         frozenset(one for one in called if one[0]),
         tuple(statements.found_in(tree.body, lambda node: _path(node, meanings))),
+        tuple(statements.found_in_functions(tree, lambda node: _path(node, meanings))),
         tuple(meanings.items()),
         frozenset(node.id for node in names if isinstance(node.ctx, ast.Load)),
         {node.id: node.lineno for node in names if isinstance(node.ctx, ast.Store)},
@@ -196,9 +199,19 @@ def places() -> tuple[Place, ...]:
             found.update(dict.fromkeys(_set_in(made)))
             if not is_by_value(module) and _is_only_imported(module, of_main):
                 found["builtins", module, statements.IMPORT.format(module), statements.KIND] = None
+        unrepeated[:] = [
+            (module, one) for module, made in of_all for one in made.unrepeated if not _is_read(one.called)
+        ]
         _places.clear()
         known = _places[progress()] = tuple(found)
     return *known, *_other_accessors([place[2] for place in known if place[-1] == statements.KIND])
+
+
+def _is_read(called: Dotted) -> bool:
+    """Return whether what a function registers is sent as a value."""
+    if not _is_foreign(called[0]) or (top_of(called[0]) == "pandas" and called[-1].endswith("_accessor")):
+        return True
+    return _is_installed(called[0]) and any(_set_by_call(called, None))
 
 
 def _is_only_imported(module: str, of_main: list[Statements]) -> bool:

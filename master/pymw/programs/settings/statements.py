@@ -25,7 +25,8 @@ from pymw.programs.own_modules import imported, module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Owner, is_owned_by, top_of
 
 KIND = "registration"
-_REGISTERS = re.compile("[Rr]egist|^add(_|[A-Z])")
+_ADDS = re.compile("^add(_|[A-Z])")
+_REGISTERS = re.compile(f"[Rr]egist|{_ADDS.pattern}")
 # These change other modules: tqdm.pandas() gives tables the method progress_apply.
 _CHANGES_OTHERS = re.compile("^install|^inject|^pandas$")
 # The standard library keeps some of its settings in C, such as the class of new loggers.
@@ -88,6 +89,31 @@ def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registrati
             is_usual = not any(isinstance(block, _UNUSUAL) for block in around)
             text, line = as_function(single), statement.end_lineno or 0
             yield Registration(path, text, is_for_others, line, frozenset(names), is_sure, is_usual)
+
+
+class Unrepeated(NamedTuple):
+    """A registration inside a function: nothing shows whether it has run, or with which values.
+
+    Attributes:
+        called: The path of the function that it calls.
+        is_imported: Whether its module calls that function, so that each import registers it.
+    """
+
+    called: tuple[str, ...]
+    is_imported: bool
+
+
+def found_in_functions(tree: ast.Module, path_of: PathOf) -> Iterator[Unrepeated]:
+    """Yield the registrations in a module's functions."""
+    outer = [called for one, _ in with_blocks(tree.body) for called, _ in _calls(one)]
+    names = {source_imports.last_name(_function(called)) for called in outer}
+    for function in ast.walk(tree):
+        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+            for statement, _ in with_blocks(function.body):
+                for path in (path_of(_function(called)) for called, _ in _calls(statement)):
+                    # Not `add…` here: in functions, these mostly change their arguments.
+                    if len(path) > 1 and "regist" in path[-1].lower() and _is_repeated(path):
+                        yield Unrepeated(path, function.name in names)
 
 
 def _plug_ins(statements: list[ast.stmt]) -> Iterator[Registration]:

@@ -47,6 +47,7 @@ class _Look(NamedTuple):
 
 
 _last = [_Look((), (), [], [], [])]
+_made_by_workers: set[in_text.Dotted] = set()  # registrations that a task or an initializer makes itself
 
 
 def current() -> Settings:
@@ -142,6 +143,18 @@ class Packed:
             for sent in self._sent(place, value):
                 by_module.setdefault(place[0], []).append((place, sent, _is_default(place, value)))
         self.pickles = [(module, self._dumps(module, found)) for module, found in by_module.items()]
+        self._say_of_unrepeated(reach)
+
+    def _say_of_unrepeated(self, reach: Reach) -> None:
+        """Warn of registrations in the task's libraries that neither the task nor its imports make."""
+        for module, (called, is_imported) in in_text.unrepeated:
+            _made_by_workers.update([called] if called[-1] in reach.names else [])
+            is_made = called in _made_by_workers or (is_imported and module in reach.modules)
+            if not is_made and top_of(called[0]) in map(top_of, reach.libraries):
+                self._audience.say(
+                    f"tasks lack what {'.'.join(called)} registers inside a function of {module}: call it "
+                    "outside of functions, or in the function that the task calls"
+                )
 
     def _sent(self, place: Place, value: Any) -> list[Any]:
         """Return the part of a setting that tasks get; [] for none."""

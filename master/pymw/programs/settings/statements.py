@@ -80,6 +80,8 @@ def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registrati
             if not (is_wanted or path == ALIAS):
                 continue
             is_for_others |= single is statement and not getattr(called, "args", ())
+            if _ADDS.search(path[-1]) and single is statement and isinstance(called, ast.Call):
+                single = _on_copies(called, path_of)  # noqa: PLW2901
             repeated = [block for block in around if isinstance(block, ast.If | ast.For)]
             for block in map(copy.copy, reversed(repeated)):
                 block.body, single = [single], block  # noqa: PLW2901
@@ -89,6 +91,24 @@ def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registrati
             is_usual = not any(isinstance(block, _UNUSUAL) for block in around)
             text, line = as_function(single), statement.end_lineno or 0
             yield Registration(path, text, is_for_others, line, frozenset(names), is_sure, is_usual)
+
+
+def _on_copies(call: ast.Call, path_of: PathOf) -> ast.stmt:
+    """Return a call that gets copies of what the program's modules and classes have.
+
+    It may add to an argument, as `networkx.add_path(model.graph, nodes)` does, and tasks get that argument
+    with the addition already. Global variables of the statement's own module are copied with it.
+    """
+
+    def given(one: ast.expr) -> ast.expr:
+        paths = [path_of(node) for node in ast.walk(one) if isinstance(node, ast.Name)]
+        is_foreign = all(path and not module_origin.is_own(path[0]) for path in paths)
+        if is_foreign or isinstance(one, ast.Name | ast.Starred):
+            return one
+        return ast.Call(ast.Name("__import__('copy').deepcopy"), [one], [])
+
+    keywords = [ast.keyword(one.arg, given(one.value)) for one in call.keywords]
+    return ast.Expr(ast.Call(call.func, [*map(given, call.args)], keywords))
 
 
 class Unrepeated(NamedTuple):

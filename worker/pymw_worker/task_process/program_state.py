@@ -29,7 +29,7 @@ try:
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 1
+VERSION = 2
 CALLED = ("", (), "")  # stands for the function among the variables
 _NOTHING = object()
 
@@ -250,9 +250,9 @@ def _assign(owner, name, value):
             delattr(owner, name)
     elif name == "cache_clear()":
         owner.cache_clear()
-    elif name == "register()":  # of functools.singledispatch
-        for kind, function in value:
-            owner.register(kind, function)
+    elif name == "register()":  # of functools.singledispatch, or an abstract class
+        for arguments in value:
+            owner.register(*arguments)
     elif isinstance(owner, type):
         type.__setattr__(owner, name, value)
     else:

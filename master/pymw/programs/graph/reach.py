@@ -6,6 +6,7 @@ if it computes names. Of the program's other modules they are all variables, how
 
 from __future__ import annotations
 
+import abc
 import sys
 import types
 from abc import ABCMeta
@@ -371,6 +372,10 @@ class Reach:
                 if not (attribute.startswith("_") and attribute.endswith("_")):  # such as _value_
                     visit = partial(self._of_member, (home, (name, key), attribute), value)
                     self._members.append((attribute, visit))
+        if isinstance(obj, ABCMeta):
+            self.watch.result(abc.get_cache_token)  # each registration changes it
+            if not is_by_value(home) and (registered := _registered_with(obj)):
+                self._variable((home, (name,), "register()"), tuple((one,) for one in registered))
         others = [*obj.__bases__, type(obj)]
         self._queue += [partial(self._named, other) for other in others if references.is_named(other)]
         if is_by_value(home):
@@ -506,6 +511,14 @@ def _has_module(package: str, name: str) -> bool:
         with suppress(Exception):
             getattr(sys.modules[package], name)
     return bool(sys.modules.get(f"{package}.{name}"))
+
+
+def _registered_with(base: ABCMeta) -> list[type]:
+    """Return the classes that `base.register` has made its subclasses. Python has no public way to ask."""
+    found = [one() for one in abc._get_dump(base)[0]]  # type: ignore[attr-defined]
+    return sorted(
+        (one for one in found if one is not None), key=lambda one: (one.__module__, one.__qualname__)
+    )
 
 
 def _is_nameless(value: Any) -> bool:

@@ -63,6 +63,14 @@ def test_what_a_program_registers_in_libraries_is_there_and_nothing_else_runs_ag
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
+def test_what_the_program_s_objects_were_given_is_there_once(tmp_path: Path, interface: str) -> None:
+    (tmp_path / "model.py").write_text(
+        "import abc, argparse\nclass Shape(abc.ABC): pass\nparser = argparse.ArgumentParser()\n"
+    )
+    run(tmp_path, "additions.py", interface)
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
 def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
     tmp_path: Path, interface: str
 ) -> None:

@@ -12,6 +12,7 @@ from enum import Enum
 from pathlib import PurePath
 from types import CellType, FunctionType, ModuleType
 from typing import Any
+from weakref import WeakKeyDictionary, WeakSet, WeakValueDictionary
 
 from pymw_worker.task_process import program_state
 
@@ -27,6 +28,7 @@ from pymw.programs.settings import handles
 Variable = tuple[str, tuple[str | int, ...], str]  # as in pymw_worker.task_process.program_state
 _ATTRIBUTES = ("__qualname__", "__module__", "__doc__")
 _CONTAINERS = (list, dict, set, tuple)
+_WEAK: dict[type, type] = {WeakKeyDictionary: dict, WeakValueDictionary: dict, WeakSet: list}
 
 
 def home_of(function: FunctionType) -> str | None:
@@ -115,6 +117,9 @@ class Pickler(pickling.Complete):
             raise TypeError(f"a {kind.__name__} stays on this computer")
         if kind is CellType:  # unlike cloudpickle, keep variables shared that several functions use
             return _cell(self.cell_contents(obj))
+        if kind in _WEAK:  # in the program, variables that are not sent may keep its contents alive
+            held = _WEAK[kind](obj)
+            return kind, (held,), {"_pymw_held": held}
         if issubclass(kind, ModuleType) and is_reference(obj):
             self.module_objects.add(obj.__name__)
             if not is_by_value(obj.__name__):

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from types import ModuleType
 
 import pymw_platforms
 import pytest
@@ -31,6 +32,26 @@ class Python:
 
     path: Path
     version: tuple[int, int]
+
+
+@pytest.fixture
+def tmp_path(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Path]:
+    """The test's folder, which is emptied unless it fails: those of all tests would take over 6 GB.
+
+    pytest's own policy for this would give the path to a later test, which caches take for the same files.
+    """
+    failures, modules = request.session.testsfailed, set(sys.modules)
+    yield tmp_path
+    for name in sys.modules.copy().keys() - modules:
+        if (file := _file_of(sys.modules.get(name))) and tmp_path in Path(file).parents:
+            del sys.modules[name]  # or the next test that imports this name would get it, without its file
+    if request.session.testsfailed == failures:
+        shutil.rmtree(tmp_path, ignore_errors=True)
+        tmp_path.mkdir(exist_ok=True)
+
+
+def _file_of(module: object) -> str | None:
+    return vars(module).get("__file__") if type(module) is ModuleType else None
 
 
 @pytest.fixture(scope="session")

@@ -195,6 +195,10 @@ def test_a_program_whose_streams_are_none(tmp_path):
     assert (tmp_path / "ended").exists()
 
 
+@pytest.mark.only_if(
+    not (3, 13) <= sys.version_info < (3, 13, 5),
+    reason="in a deleted folder, early releases of 3.13 raise SystemError for a module's missing attribute",
+)
 def test_a_program_whose_current_folder_was_deleted(tmp_path):
     (tmp_path / "gone").mkdir()
     source = "os.rmdir(os.getcwd())\n" + USES.replace('"ended"', "sys.argv[0] + '.ended'")

@@ -1,6 +1,7 @@
 """A task in another folder finds and leaves files by its program's paths, or one hint says how it would."""
 
 import logging
+import os
 import re
 import shutil
 import subprocess
@@ -86,6 +87,9 @@ def test_absolute_paths_work_on_a_computer_that_lacks_them(home):
     def task(file):
         shown = subprocess.check_output(["cat", file], text=True)
         (folder.parent / "figures" / "new.png").write_text("new")
+        with os.scandir(folder / "raw") as entries:
+            assert [(entry.path, entry.is_file()) for entry in entries] == [(str(file), True)]
+        assert Path(shutil.copytree(folder, "copy"), "raw", "1.csv").exists()
         return file, shown, [str(path) for path in folder.rglob("*.csv")]
 
     with pymw.Master("generic", files=[folder], outputs="figures/", in_place=True) as master:
@@ -96,6 +100,16 @@ def test_absolute_paths_work_on_a_computer_that_lacks_them(home):
         future = many.submit(task, file)
         assert future.result(60) == (file, "data/raw/1.csv", [str(file)])
         assert future.files == {"figures/new.png": home / "figures" / "new.png"}
+
+
+def test_outputs_arrive_after_the_folder_where_workers_began_is_removed(home):
+    with pymw.Master(max_workers=1) as master:
+        master.submit(int).result(60)
+        shutil.rmtree(home)
+        home.mkdir()
+        os.chdir(home)
+        master.options(outputs="new.txt", in_place=True).submit(write, "new.txt", "new").result(60)
+    assert (home / "new.txt").read_text() == "new"
 
 
 def test_outputs_arrive_in_place_unless_two_differ_or_a_link_is_in_the_way(master, home):

@@ -23,6 +23,7 @@ _NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
 _LISTING = ("listdir", "scandir")
 _LOOKING = _LISTING + ("stat", "chdir")
 _OF_OS = _LOOKING + tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
+_OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
 # Where these functions are looked up: some modules and classes keep their own references.
 _HOLDERS = (
     ("builtins", "", ("open",)),
@@ -90,9 +91,9 @@ class Places(object):
         if self._depth > 1:  # a function that was sent as source calls itself by its name
             return
         if not self._folder:
-            folder = os.getcwd()
-            if not self._is_worker and (not self._known or _slashed(folder) in self._homes):
-                return  # this is the program's own folder
+            folder = _quietly(os.getcwd)
+            if not folder or (not self._is_worker and (not self._known or _slashed(folder) in self._homes)):
+                return  # this is the program's own folder, or was until the program removed it
             self._folder = folder
             for name, path in self._links:
                 self._link(os.path.join(folder, name), os.path.join(folder, path))
@@ -234,7 +235,7 @@ class _Redirected(object):
             return self._function(*args, **kwargs)
         places, is_listing = _active[0], self._name in _LISTING
         count = self._name in ("rename", "replace") and 2 or 1
-        args = tuple([places.find(path) for path in args[:count]]) + args[count:]
+        given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
         path = (args or (is_listing and ".",))[0]
         try:
             result = self._function(*args, **kwargs)
@@ -244,6 +245,8 @@ class _Redirected(object):
             raise
         if is_listing:
             places.note(path, True)
+        if self._name == "scandir" and given and given[0] is not path:
+            return _Entries(result, given[0])
         return result
 
     def _reads(self, args, kwargs):
@@ -262,6 +265,39 @@ class _Redirected(object):
 
     def __reduce__(self):
         return eval, ("__import__(%r).%s" % (self._module, self._name),)
+
+
+class _Entries(object):
+    """What os.scandir finds in a folder's place, under the folder's path. pathlib uses these since 3.13."""
+
+    def __init__(self, entries, folder):
+        self._entries, self._folder = entries, folder
+
+    def __iter__(self):
+        return self
+
+    __enter__ = __iter__
+
+    def __next__(self):
+        return _Entry(self._entries.__next__(), self._folder)
+
+    def close(self, *error):
+        self._entries.close()
+
+    __exit__ = close
+
+
+class _Entry(object):
+    """An os.DirEntry with another path."""
+
+    def __init__(self, entry, folder):
+        self._entry, self.path = entry, os.path.join(folder, entry.name)
+
+    def __fspath__(self):
+        return self.path
+
+    def __getattr__(self, name):
+        return getattr(self._entry, name)
 
 
 def _starting(initialize):

@@ -15,11 +15,11 @@ PROBE = Path(__file__).with_name("probe.py")
 # Modules that the library has on every system and that work on another one only, or need a terminal.
 ELSEWHERE = {
     "linux": r"asyncio\.windows_.*|encodings\.(mbcs|oem)|multiprocessing\.popen_spawn_win32|ctypes\.wintypes"
-    r"|distutils\.(_msvccompiler|msvc9compiler)|msilib.*|_osx_support|_pyrepl\.windows.*",
-    "windows": r"asyncio\.unix_events|crypt|multiprocessing\.popen_(fork|forkserver|spawn_posix)|pty|tty"
-    r"|_pyrepl.*",
+    r"|distutils\.(_msvccompiler|msvc9compiler)|msilib.*|_osx_support",
+    "windows": r"asyncio\.unix_events|crypt|multiprocessing\.popen_(fork|forkserver|spawn_posix)|pty|tty",
 }
-OMITTED = r"curses(\..*)?|dbm\.(gnu|ndbm)"
+# These, or what they need, are left out on every system.
+OMITTED = r"curses(\..*)?|dbm\.(gnu|ndbm)|_ios_support|_pyrepl.*"
 
 Run = Callable[[Sequence[str]], "subprocess.CompletedProcess[str]"]
 

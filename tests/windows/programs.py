@@ -2,6 +2,7 @@
 
 import multiprocessing
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -35,6 +36,23 @@ def interfaces() -> None:
             with master:
                 future = master.submit(add, 1, 2)
                 print(name, future.result(), ascii(future.stdout.strip()))
+
+
+def look(folder: Path) -> list[bool]:
+    """Ask for a folder and its file."""
+    return [os.path.isdir(folder), os.path.isfile(folder / "a.txt")]  # noqa: PTH112, PTH113
+
+
+def files() -> None:
+    """A task finds a folder by the program's absolute path, which its computer lacks."""
+    folder = Path("sent").resolve()
+    folder.mkdir()
+    (folder / "a.txt").touch()
+    with pymw.Master("generic", 1, files=[folder]) as master:
+        many = master.for_many_calls()  # which reads the files once
+        many.submit(look, folder).result()
+        shutil.rmtree(folder)
+        print(many.submit(look, folder).result())
 
 
 def endings() -> None:

@@ -46,6 +46,10 @@ def test_programs_use_all_cores_and_commands_show_their_runs(computer: Scientist
     assert json.loads((computer.folder / "λ.jsonl").read_text(encoding="utf-8"))["value"] == 3
 
 
+def test_windows_own_checks_of_paths_find_the_files_of_a_task(computer: Scientist) -> None:
+    assert computer.run("python", "programs.py", "files").strip() == "[True, True]"
+
+
 def test_an_executor_keeps_its_promises(computer: Scientist) -> None:
     assert computer.run("python", "programs.py", "executor").splitlines() == [
         "shared: 4950 begun",

@@ -33,7 +33,8 @@ _HOLDERS = (
     ("tarfile", "", ("bltn_open",)),
     ("os", "", _OF_OS),
     ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
-    ("glob", "_StringGlobber", ("scandir", "lstat")),  # since Python 3.13
+    ("glob", "_StringGlobber", ("scandir", "lstat", "lexists")),  # since Python 3.13
+    ("ntpath", "", ("exists", "lexists", "isdir", "isfile")),  # on Windows they don't call os.stat
 )
 
 _active = []  # the Places of the running task

@@ -1,7 +1,7 @@
 """No frequent query reads a whole table, however many workunits there are."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -27,7 +27,7 @@ SMALL = ("tally", "app_version", "app_file", "host", "account", "(subquery-1)", 
 
 
 @pytest.fixture
-def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str]]:
+def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., list[str]]]:
     """Record the statements that the database executes."""
     monkeypatch.setattr("secrets.randbits", lambda bits: 1)  # part of the names of output files
     db = database.connect(empty_project(tmp_path))
@@ -62,7 +62,8 @@ def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[...,
             for row in db.execute(f"EXPLAIN QUERY PLAN {text}").fetchall()
         ]
 
-    return plans
+    with closing(db):
+        yield plans
 
 
 def test_no_hot_query_reads_a_whole_table(statements: Callable[..., list[str]]) -> None:

@@ -124,3 +124,4 @@ def test_counts_of_batches_follow_each_change_and_older_projects_get_them(projec
         db.execute(f"DROP {kind} {name}")
     schema.complete(db)
     assert agrees() and db.execute("SELECT count(*) FROM batch_tally").fetchone()[0] == 6
+    db.close()

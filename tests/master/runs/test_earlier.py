@@ -4,6 +4,7 @@ import os
 import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -27,5 +28,5 @@ def test_tasks_that_an_earlier_version_has_finished_are_not_run_again(tmp_path: 
         timeout=120,
     )
     assert done.stdout == "[2, 2, 3, 19.635, (4, 8, 1), 11, 10, 10, 3.142, True]\n0\n", done.stderr
-    with sqlite3.connect(run / "run.sqlite") as database:
+    with closing(sqlite3.connect(run / "run.sqlite")) as database:
         assert database.execute("SELECT count(*), sum(attempts) FROM tasks").fetchone() == (10, 10)

@@ -71,6 +71,16 @@ def test_the_doctor_says_what_is_missing_and_what_to_type(
     assert commands.main(["doctor", str(project.folder / "nothing")]) == 2
 
 
+def test_without_arguments_the_doctor_tries_this_computer(
+    project: Project, boinc_client: None, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(project.folder.parent)
+    assert commands.main(["doctor"]) == 0
+    said = capsys.readouterr().out
+    assert "tasks run here" in said and "a BOINC client is installed" in said
+    assert f"`pymw doctor {project.folder.name}`" in said
+
+
 def test_a_program_adds_the_app_versions_of_its_custom_app_dir(
     project: Project, packages: Packages, tmp_path: Path
 ) -> None:

@@ -95,6 +95,28 @@ def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path,
     assert on("windows_x86_64", file) == {"fitter==2.0", "tint==1.0"}
 
 
+@pytest.mark.parametrize(
+    ("source", "address"),
+    [
+        ('git = "https://git.example/a?rev=v1#0a1b"', "git+https://git.example/a@0a1b"),
+        (
+            'git = "https://git.example/a?subdirectory=b&rev=v1#0a"',
+            "git+https://git.example/a@0a#subdirectory=b",
+        ),
+        ('url = "https://lab.example/a.zip", subdirectory = "b"', "https://lab.example/a.zip#subdirectory=b"),
+        ('path = "wheels/a.whl"', "FOLDER/wheels/a.whl"),
+        ('directory = "my code"', "FOLDER/my%20code"),
+    ],
+)
+def test_uv_s_other_sources_become_addresses(index: Index, tmp_path: Path, source: str, address: str) -> None:
+    (tmp_path / "uv.lock").write_text(
+        'manifest = { requirements = [{ name = "a" }] }\n'
+        f'[[package]]\nname = "a"\nversion = "1"\nsource = {{ {source} }}\n'
+    )
+    lines = stated.as_requirements(tmp_path / "uv.lock").read_text().splitlines()
+    assert f"a @ {address.replace('FOLDER', tmp_path.resolve().as_uri())}" in lines
+
+
 def test_a_project_may_have_its_dependencies_in_another_file_or_none(index: Index, tmp_path: Path) -> None:
     file, dynamic = tmp_path / "pyproject.toml", 'tool.setuptools.dynamic.dependencies.file = ["my needs.in"]'
     (tmp_path / "my needs.in").write_text("fitter==2.0\n")

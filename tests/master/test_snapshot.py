@@ -341,6 +341,8 @@ def test_computed_names_reach_all_variables_or_give_a_warning(names: Any, line: 
         ("class K: f = staticmethod(lambda: 1)\ndef task(f): return f is K.f", "(K.f,)", "gets a copy"),
         ("class K: f = property(lambda _: 1)\ndef task(f): return K", "([K.f.fget],)", "gets a copy"),
         ("class K: __call__ = lambda _: 1\ndef task(f): return K", "(K.__call__,)", "gets a copy"),
+        ("ALL = [[1], bytes(200_000)]\ndef task(row): return row is ALL[0]", "(ALL[0],)", "too large"),
+        ("ALL = [[1], bytes(2000)]\ndef task(row): return row is ALL[0]", "(ALL[0],)", None),
         ("class K: f = lambda _: 1\ndef task(f): return f is K.f", "(K.f,)", None),
         ("class K:\n def f(_): pass\ndef task(f): return f is K.f", "(K.f, K())", None),
     ],

@@ -148,15 +148,18 @@ def test_a_registration_that_may_not_have_run_gives_a_warning(
     [
         ("def main():\n if fast: sqlite3.register_adapter(bool, str)", "sqlite3.connect", True),
         ("class A:\n def f(self): sqlite3.register_adapter(bool, str)", "sqlite3.connect", True),
+        ("if False: done = [sqlite3.register_adapter(kind, str) for kind in ()]", "sqlite3.connect", True),
+        ("if False: sqlite3.register_adapter(bool, str)", "sqlite3.connect", False),
         ("def main(): sqlite3.register_adapter(bool, str)", "json.dumps", False),
         ("def main(): sqlite3.register_adapter(bool, str)", "sqlite3.register_adapter", False),
         ("def main(): atexit.register(print); csv.register_dialect('a')", "atexit, csv", False),
     ],
 )
-def test_a_registration_in_a_function_gives_a_warning_if_the_task_may_miss_it(
+def test_a_registration_that_is_not_repeated_gives_a_warning_if_the_task_may_miss_it(
     monkeypatch: pytest.MonkeyPatch, text: str, function: str, is_said: bool
 ) -> None:
     monkeypatch.setattr(in_text, "unrepeated", [])
+    monkeypatch.setattr(in_text, "_line", lambda: float("inf"))
     monkeypatch.setattr(values, "_made_by_workers", set())
     program = ModuleType("__main__")
     monkeypatch.setitem(sys.modules, "__main__", program)
@@ -167,6 +170,21 @@ def test_a_registration_in_a_function_gives_a_warning_if_the_task_may_miss_it(
         warnings.simplefilter("always")
         values.Packed((), Audience(), Reach(program.task))
     assert ["lack what sqlite3.register_adapter" in str(one.message) for one in said] == [True] * is_said
+
+
+def test_a_registration_in_a_loop_that_is_running_gives_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = "import codecs\nfor find in finders:\n before()\n codecs.register(find)\n after()\nend()"
+    for line, is_repeated, is_said in ((1, False, False), (3, True, True), (5, True, True), (6, True, False)):
+        monkeypatch.setattr(in_text, "_line", lambda line=line: line)
+        with warnings.catch_warnings(record=True) as said:
+            warnings.simplefilter("always")
+            assert (len(places(text, monkeypatch)), len(said)) == (is_repeated, is_said), line
+
+
+def test_of_equal_registrations_the_last_one_counts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(in_text, "_line", lambda: float("inf"))
+    places("import codecs\ncodecs.register(a)\ncodecs.register(b)\ncodecs.register(a)", monkeypatch)
+    assert [place[2][-3:] for place in in_text.places()] == ["(b)", "(a)"]
 
 
 def test_a_cell_of_a_notebook_uses_what_earlier_ones_have_imported(

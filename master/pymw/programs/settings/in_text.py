@@ -97,7 +97,7 @@ class Statements(NamedTuple):
         assigned: The targets of its assignments; for `rcParams["font.size"]` the last step is "[]".
         called: Functions that it calls without using their value, or whose names begin with "set", each with
             its first argument if that is a string.
-        registrations: Those outside of its functions. unrepeated: the others.
+        registrations: Those that tasks repeat. unrepeated: the others.
         imports: The names that are imported here or before, and their meanings.
         read: The names that it reads. stores: for each name, the last line that assigns it.
     """
@@ -142,7 +142,7 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
         frozenset(assigned - {()}),
         frozenset(one for one in called if one[0]),
         tuple(statements.found_in(tree.body, lambda node: _path(node, meanings))),
-        tuple(statements.found_in_functions(tree, lambda node: _path(node, meanings))),
+        tuple(statements.unrepeated_in(tree, lambda node: _path(node, meanings))),
         tuple(meanings.items()),
         frozenset(node.id for node in names if isinstance(node.ctx, ast.Load)),
         {node.id: node.lineno for node in names if isinstance(node.ctx, ast.Store)},
@@ -195,7 +195,8 @@ def places() -> tuple[Place, ...]:
         _waiting.clear()
         of_all.sort(key=lambda one: one[0] == "__main__")  # it has imported the others
         for module, made in of_all:
-            found.update(dict.fromkeys(_registered(made, module, bool(of_main) and made is of_main[-1])))
+            for place in _registered(made, module, bool(of_main) and made is of_main[-1]):
+                found[place] = found.pop(place, None)  # of equal statements, the last one counts
             found.update(dict.fromkeys(_set_in(made)))
             if not is_by_value(module) and _is_only_imported(module, of_main):
                 found["builtins", module, statements.IMPORT.format(module), statements.KIND] = None
@@ -239,14 +240,15 @@ def _other_accessors(repeated: list[str]) -> Iterator[Place]:
 def _registered(made: Statements, module: str, is_running: bool) -> Iterator[Place]:
     """Yield the registrations of a text; in one that is running, only those before the current line."""
     line = _line() if is_running else float("inf")
-    for called, text, is_for_others, end, names, is_sure, is_usual in made.registrations:
+    for called, text, is_for_others, end, names, is_sure, is_usual, loop in made.registrations:
         if called != statements.ALIAS and not _is_foreign(called[0]):
             continue
-        if line <= end:
-            _waiting.append(end)
+        is_looping = loop.start <= line < loop.stop
+        if line <= end and not is_looping:
+            _waiting.append(loop.start if loop else end)
             continue
         place = "builtins" if is_for_others else top_of(called[0]), module, text, statements.KIND
-        if not is_sure and is_by_value(module):
+        if (is_looping or not is_sure) and is_by_value(module):
             errors.warn(
                 f"PyMW cannot tell whether {statements.describe(place)} has run, so tasks may differ: move "
                 "it out of its block, or into the function that the task calls"

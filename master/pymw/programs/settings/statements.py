@@ -20,7 +20,7 @@ from pathlib import Path
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from pymw.programs import syntax
+from pymw.programs import notices, syntax
 from pymw.programs.own_modules import imported, module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Owner, is_owned_by, top_of
 
@@ -50,7 +50,7 @@ class Registration(NamedTuple):
         called: The path of the function that it calls.
         text: A function that does the same.
         is_for_others: Whether tasks may use it without importing its module, as `register_heif_opener()`.
-        line: Its last line.
+        line: Its last line. loop: the lines of the outermost loop around it.
         names: The variables that it, and the conditions around it, read.
         is_sure: Whether `text` does it exactly if the program has done it.
         is_usual: Whether it has probably run, which a statement under `except` has not.
@@ -63,6 +63,7 @@ class Registration(NamedTuple):
     names: frozenset[str]
     is_sure: bool
     is_usual: bool
+    loop: range = range(0)
 
 
 Blocks = tuple[Any, ...]
@@ -90,7 +91,10 @@ def found_in(statements: list[ast.stmt], path_of: PathOf) -> Iterator[Registrati
             is_sure = all(_is_sure(block, statement, path[0], path_of) for block in around)
             is_usual = not any(isinstance(block, _UNUSUAL) for block in around)
             text, line = as_function(single), statement.end_lineno or 0
-            yield Registration(path, text, is_for_others, line, frozenset(names), is_sure, is_usual)
+            loops = [range(one.lineno, (one.end_lineno or 0) + 1) for one in around if type(one) is ast.For]
+            yield Registration(
+                path, text, is_for_others, line, frozenset(names), is_sure, is_usual, *loops[:1]
+            )
 
 
 def _on_copies(call: ast.Call, path_of: PathOf) -> ast.stmt:
@@ -112,28 +116,29 @@ def _on_copies(call: ast.Call, path_of: PathOf) -> ast.stmt:
 
 
 class Unrepeated(NamedTuple):
-    """A registration inside a function: nothing shows whether it has run, or with which values.
+    """A registration in a function or an expression: nothing shows whether it has run, or with which values.
 
     Attributes:
         called: The path of the function that it calls.
-        is_imported: Whether its module calls that function, so that each import registers it.
+        is_imported: Whether each import of its module makes it, directly or by calling its function.
     """
 
     called: tuple[str, ...]
     is_imported: bool
 
 
-def found_in_functions(tree: ast.Module, path_of: PathOf) -> Iterator[Unrepeated]:
-    """Yield the registrations in a module's functions."""
-    outer = [called for one, _ in with_blocks(tree.body) for called, _ in _calls(one)]
-    names = {source_imports.last_name(_function(called)) for called in outer}
-    for function in ast.walk(tree):
-        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
-            for statement, _ in with_blocks(function.body):
-                for path in (path_of(_function(called)) for called, _ in _calls(statement)):
-                    # Not `add…` here: in functions, these mostly change their arguments.
-                    if len(path) > 1 and "regist" in path[-1].lower() and _is_repeated(path):
-                        yield Unrepeated(path, function.name in names)
+def unrepeated_in(tree: ast.Module, path_of: PathOf) -> Iterator[Unrepeated]:
+    """Yield the calls of libraries' `register` functions that `found_in` does not."""
+    outer = [_function(called) for one, _ in with_blocks(tree.body) for called, _ in _calls(one)]
+    names, skipped = {*map(source_imports.last_name, outer)}, {*outer}
+    nodes: list[tuple[ast.AST, bool]] = [(tree, True)]
+    for node, is_imported in nodes:  # the list grows meanwhile
+        is_inner = node.name in names if isinstance(node, ast.FunctionDef) else is_imported
+        nodes += [(child, is_inner) for child in ast.iter_child_nodes(node)]
+        called = [node.func] if isinstance(node, ast.Call) else getattr(node, "decorator_list", [])
+        for path in [path_of(one) for one in called if one not in skipped]:
+            if len(path) > 1 and "register" in notices.words(path[-1]) and _is_repeated(path):
+                yield Unrepeated(path, is_imported)
 
 
 def _plug_ins(statements: list[ast.stmt]) -> Iterator[Registration]:
@@ -184,7 +189,9 @@ def with_blocks(statements: list[Any], around: Blocks = ()) -> Iterator[tuple[as
             yield from with_blocks(one.body, (*around, *test))
             yield from with_blocks(one.orelse, (*around, ast.If(ast.UnaryOp(ast.Not(), one.test), [], [])))
         elif isinstance(one, ast.For):
-            yield from with_blocks(one.body, (*around, ast.For(one.target, one.iter, [], [])))
+            yield from with_blocks(
+                one.body, (*around, ast.copy_location(ast.For(one.target, one.iter, [], []), one))
+            )
         elif isinstance(one, ast.Try):
             yield from with_blocks([*one.body, *one.orelse], (*around, one))
             yield from with_blocks([*one.handlers, *one.finalbody], around)

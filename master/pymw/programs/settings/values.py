@@ -152,8 +152,8 @@ class Packed:
             is_made = called in _made_by_workers or (is_imported and module in reach.modules)
             if not is_made and top_of(called[0]) in map(top_of, reach.libraries):
                 self._audience.say(
-                    f"tasks lack what {'.'.join(called)} registers inside a function of {module}: call it "
-                    "outside of functions, or in the function that the task calls"
+                    f"tasks lack what {'.'.join(called)} registers in {module}: make that call a statement "
+                    "outside of functions, or move it into the function that the task calls"
                 )
 
     def _sent(self, place: Place, value: Any) -> list[Any]:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import os
+import queue
 import signal
 import subprocess
 import sys
 import threading
 import time
+from collections import deque
 from pathlib import Path
 from types import BuiltinMethodType
+from typing import Any
 
 import pymw
 import pytest
@@ -108,6 +111,32 @@ def test_a_condition_uses_its_lock_s_own_enter() -> None:
     condition = Condition()
     assert isinstance(condition.__enter__, BuiltinMethodType)
     assert isinstance(condition.__exit__, BuiltinMethodType)
+
+
+def test_a_condition_wakes_its_waiter_after_an_interrupted_notification() -> None:
+    class Interrupted(deque[Any]):
+        def remove(self, waiter: Any) -> None:
+            self.remove = super().remove
+            raise KeyboardInterrupt
+
+    condition, turns = Condition(), queue.SimpleQueue()
+    condition._waiters = Interrupted()
+
+    def wait_twice() -> None:
+        with condition:
+            for _ in range(2):
+                turns.put(None)
+                was_woken = condition.wait(30)
+        turns.put(was_woken)
+
+    threading.Thread(target=wait_twice).start()
+    turns.get(timeout=60)
+    with condition, pytest.raises(KeyboardInterrupt):
+        condition.notify()
+    turns.get(timeout=60)
+    with condition:
+        condition.notify()
+    assert turns.get(timeout=60)
 
 
 @pytest.mark.parametrize("error", [SystemExit, KeyboardInterrupt])

@@ -107,6 +107,14 @@ class Condition(threading.Condition):
     __enter__ = property(attrgetter("_lock.__enter__"))
     __exit__ = property(attrgetter("_lock.__exit__"))
 
+    def notify(self, n: int = 1) -> None:
+        """Wake all waiters, whatever `n` is.
+
+        Ctrl-C may come after a waiter was woken and before it is taken off the list. The next call would
+        then wake that entry again, and not the thread that waits by now.
+        """
+        super().notify(sys.maxsize)
+
 
 def import_module(name: str) -> ModuleType:
     """Import a module and return it, without Ctrl-C: Python drops one that arrives when an import ends."""

@@ -33,6 +33,8 @@ class Counts:
 base = sqlite3.connect(BASE)
 base.row_factory = sqlite3.Row
 cursor = base.cursor()
+behind = sqlite3.connect(BASE)  # no task names this one
+front = behind.cursor()
 context = ssl.create_default_context()
 context.check_hostname = False
 threads = ThreadPoolExecutor(2)
@@ -47,6 +49,7 @@ def look():
     return [
         base.execute("select n from numbers").fetchone()["n"],
         cursor.execute("select n from numbers").fetchone()["n"],
+        front.execute("select n from numbers").fetchone(),
         context.check_hostname,
         list(threads.map(abs, [-1])),
         squares(3),

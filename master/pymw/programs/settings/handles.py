@@ -91,6 +91,8 @@ def _add(values: dict[str, Any], name: str) -> None:
     Models of SQLAlchemy refer to each other by their names.
     """
     names, module = [name], str(values.get("__name__"))
+    if getattr(sys.modules.get(module), name, None) is values[name]:
+        values = vars(sys.modules[module])  # not the few that the statement of another handle has
     if isinstance(values[name], type) and values[name].__module__ == module:
         names = [
             name

@@ -87,7 +87,9 @@ def test_everything_that_something_is_linked_to_travels_once(
         libraries = {path.name for path in (runtime.folder / "lib").rglob("lib*.so*")}
         needed = {name for link in links.values() for name in link.needed} - {loader}
         for_wheels = (
-            {*parts.EXPECTED["linux"], "libstdc++.so.6"} if platform.bits == 64 else {"libgcc_s.so.1"}
+            {*parts.EXPECTED["linux"], "libstdc++.so.6", "libgomp.so.1"}
+            if platform.bits == 64
+            else {"libgcc_s.so.1"}
         )
         assert libraries == needed | for_wheels
         assert not [path for path in runtime.folder.rglob("*") if path.is_symlink()]

@@ -9,11 +9,11 @@ from pathlib import Path
 from pymw_platforms import Platform
 
 from pymw_packager.interpreters import contents, library, requirements, runtime
-from pymw_packager.interpreters.conda.parts import Parts
+from pymw_packager.interpreters.conda.parts import OPENMP, Parts
 
-# Wheels with compiled parts expect it of the system. Windows may lack it, and on Linux the system's own may
-# need a newer C library than ours.
-CPP = ("libstdc++.so.6", "msvcp140.dll")
+# The libraries of C++ and OpenMP, which wheels such as LightGBM's expect of the system. That may lack them,
+# and on Linux its own may need a newer C library than ours.
+OF_COMPILERS = ("libstdc++.so.6", OPENMP, "msvcp140.dll", "vcomp140.dll")
 
 
 def assemble(
@@ -52,5 +52,5 @@ def assemble(
     runtime.mark_library(tree, platform.system, minor)
     prefix = runtime.prefix(tree, platform, minor)
     requirements.install(platform, parts.version, pip_arguments, prefix, progress, glibc=parts.glibc)
-    parts.install_libraries(tree, () if lean else CPP)
+    parts.install_libraries(tree, () if lean else OF_COMPILERS)
     return parts.version

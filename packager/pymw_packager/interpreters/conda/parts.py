@@ -41,6 +41,7 @@ EXPECTED = {
     "windows": ("python3.dll", "vcruntime140_1.dll"),
     "macos": (),
 }
+OPENMP = "libgomp.so.1"
 # This glibc needs an x86-64-v2 processor. On older ones our `python` uses the system's (python_loader.zig),
 # so ours must not be in `lib`, where every file's RPATH leads.
 GLIBC_FOLDERS = {"x86_64-pc-linux-gnu": "lib/x86-64-v2"}
@@ -73,6 +74,8 @@ class Parts:
                 self._parts[kind][name] = archive.read(path)
         self.modules = self._parts["modules"]
         self._libraries = self._parts["libraries"] | self._parts["glibc"]
+        if OPENMP + ".0.0" in self._libraries:  # conda has this link in a package of its own
+            self._libraries[OPENMP] = self._libraries[OPENMP + ".0.0"]
 
     def install(self, tree: Path, *, lean: bool = False) -> None:
         """Write the interpreter and extension modules into a runtime; `install_libraries` completes it."""

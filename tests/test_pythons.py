@@ -46,7 +46,7 @@ def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_
         require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
         runtime = parts.python(LINUX, version, print)
         copy = Path(shutil.copytree(runtime.folder, tmp_path / "python"))
-        parts.Parts(LINUX, version, print).install_libraries(copy, assembly.CPP)  # for numpy
+        parts.Parts(LINUX, version, print).install_libraries(copy, assembly.OF_COMPILERS)  # for numpy
         base = copy / runtime.executable
     uv, python = tools.program("uv"), tmp_path / "env" / "bin" / "python"
     install = ["pip", "install", "--python", python, "--constraint", "requirements.lock", "-e", ".", *TOOLS]

@@ -40,7 +40,8 @@ ALIAS = "sys", "modules", "[]"  # as in sys.modules["old_name"] = module
 IMPORT = "def again():\n    import {}"
 _UNUSUAL = (ast.ExceptHandler, ast.While, ast.Match)
 _MOST_FILES = 60  # of a plug-in; the unused import of a larger package is more likely a leftover
-_IS_MAIN = "__name__ == '__main__'"
+# Python 3.14 imports a module at the first `unparse`. Within a submit, that import could drop a Ctrl-C.
+_IS_MAIN = ast.unparse(syntax.parse("__name__ == '__main__'"))
 
 
 class Registration(NamedTuple):

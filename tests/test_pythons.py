@@ -51,7 +51,9 @@ def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_
     uv, python = tools.program("uv"), tmp_path / "env" / "bin" / "python"
     install = ["pip", "install", "--python", python, "--constraint", "requirements.lock", "-e", ".", *TOOLS]
     folders = [f"--basetemp={tmp_path / 'tmp'}", f"--override-ini=cache_dir={tmp_path / 'cache'}"]
-    pytest_there = [python, "-m", "pytest", "-q", "--tb=short", *folders]
+    # Under Python 3.14 Hypothesis miscounts the references to its own generator.
+    ignored = "-Wignore:It looks like `register_random` was passed"
+    pytest_there = [python, "-m", "pytest", "-q", "--tb=short", ignored, *folders]
     # Some tests are rightly skipped in other versions.
     variables = {name: value for name, value in os.environ.items() if name != "CI"}
     for command in (

@@ -93,7 +93,8 @@ def wine(suite: str, architecture: str) -> Chroot:
     require(can_be_root(), "root, or a sudo that asks for no password, and private mounts")
     if architecture == "i386":
         return whole(suite, architecture)
-    system = debian(suite, architecture, "wine", "wine64", "dash", "coreutils")
+    # libc-bin has the locale C.UTF-8, without which Wine finds no file with other letters than ASCII's.
+    system = debian(suite, architecture, "wine", "wine64", "dash", "coreutils", "libc-bin")
     with locked(system.path):
         if not (system.path / ".pymw_windows").exists():
             _install_wine(system)

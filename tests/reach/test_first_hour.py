@@ -21,6 +21,8 @@ pytestmark = [*only_soaking("installs and packages everything from nothing"), py
 CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"  # made while Debian's package is configured
 SYSTEM = ("bash", "coreutils", "sed", "grep", "findutils", "tar")
 PACKAGES = (*SYSTEM, "git", "python3-venv", "boinc-client")
+# By factory settings a client pauses while other programs, such as other tests, keep the processors busy.
+ALSO_WHEN_BUSY = "<global_preferences>\n<suspend_cpu_usage>0</suspend_cpu_usage>\n</global_preferences>\n"
 ENTER = "set -eo pipefail; . pymw-env/bin/activate; "
 INSTALL, PROGRAM, PROJECT, PROGRAM_ON_VOLUNTEERS = (
     next(block.text for block in blocks_of(ROOT / "README.md") if beginning in block.text)
@@ -89,6 +91,7 @@ def test_every_step_of_readme_works_in_a_fresh_system(system: Chroot) -> None:
             )
             gui = free_port()
             (home / "client").mkdir()
+            (home / "client" / "global_prefs_override.xml").write_text(ALSO_WHEN_BUSY, encoding="utf-8")
             with running(f"cd client && boinc --gui_rpc_port {gui}"):
                 wait_for((home / "client" / "gui_rpc_auth.cfg").exists, 60, "the client", str)
                 wait_for(lambda: answers(gui), 60, "the client", str)

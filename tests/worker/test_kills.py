@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import random
+import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -78,3 +80,19 @@ def test_quit_at_any_moment_is_obeyed_and_loses_nothing(jobs: Jobs, held: Held) 
         job.close()
     assert ended == quits
     held("quits at random moments", quits)
+
+
+KILLED_WHILE_STARTING = """
+import os, sys
+from pymw_worker.posix import process
+process.Tree = lambda *_: os.kill(os.getpid(), 9)
+process.spawn(["sleep", "60"], sys.argv[1], os.environ)
+"""
+
+
+def test_a_task_ends_with_a_worker_that_is_killed_while_it_starts_the_task(tmp_path: Path) -> None:
+    slot = tmp_path / "slot"
+    slot.mkdir()
+    killed = subprocess.run([sys.executable, "-c", KILLED_WHILE_STARTING, slot], check=False)
+    assert killed.returncode == -9
+    wait_for(lambda: not processes_in(slot), 30, "the task's process to end")

@@ -37,6 +37,12 @@ def spawn(command, folder, environment, listens=False):
 
     adopt_orphans()
     guard = Guard()
+
+    def begin():
+        os.setsid()
+        # The worker does the same, but may be killed first. The guard waits until this child closes the pipe.
+        guard.set_victims([-os.getpid()])
+
     try:
         process = subprocess.Popen(
             command,
@@ -46,7 +52,7 @@ def spawn(command, folder, environment, listens=False):
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             close_fds=True,
-            preexec_fn=os.setsid,
+            preexec_fn=begin,
         )
     except EnvironmentError:
         guard.dismiss()

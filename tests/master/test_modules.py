@@ -282,7 +282,7 @@ def test_unsendable_files_of_a_package_are_skipped(tmp_path: Path, monkeypatch: 
     names = [
         "aux.py",
         "a:b.txt",
-        "x.",
+        *["x."] * (sys.platform != "win32"),  # Windows would drop the dot
         "y" * 200,
         "Data.csv",
         "data.csv",

@@ -9,6 +9,7 @@ from __future__ import annotations
 import faulthandler
 import os
 import random
+import re
 import signal
 import sys
 import tempfile
@@ -20,6 +21,8 @@ from pymw import Master
 
 MOMENTS = 1.2  # seconds in which the signal comes
 INTERFACES = ("multicore", "generic")
+# To its end: Python would also drop a Ctrl-C that came while it writes this.
+DROPPED = re.compile(rb"Exception ignored in: <function Weak.*KeyboardInterrupt:? ?\n", re.DOTALL)
 TIMEOUT = 60.0  # seconds for a program to stop: its machine may be busy
 
 
@@ -127,7 +130,7 @@ def stops(child: int, log: int) -> bool:
     """
     end, was_dropped = time.monotonic() + TIMEOUT, False
     while time.monotonic() < end:
-        if not was_dropped and b"Exception ignored in: <function Weak" in written(log):
+        if not was_dropped and DROPPED.search(written(log)):
             was_dropped = True
             os.kill(child, signal.SIGINT)
         ended, status = os.waitpid(child, os.WNOHANG)

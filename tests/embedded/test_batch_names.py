@@ -22,7 +22,8 @@ BATCH = "pymw_0123456789ab"
 def test_any_name_makes_a_batch_that_files_can_be_named_after(label: str) -> None:
     batch = job_names.labelled(label, BATCH)
     assert job_names.is_name(batch) and len(batch) < 64
-    assert batch == BATCH or "_" not in job_names.label_of(f"{batch}_1")
+    shown = job_names.label_of(f"{batch}_1")
+    assert batch == BATCH or ("_" not in shown and (job_names.is_name(shown) or not shown.isascii()))
 
 
 @pytest.mark.parametrize("label", ["Моделирование-2", "蛋白质折叠", "Größe", "भौतिकी", "προσομοίωση"])

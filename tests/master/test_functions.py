@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os.path as osp
+import re
 import sys
 from collections.abc import Callable
 from math import sqrt
@@ -180,7 +181,10 @@ def test_the_same_source_is_the_same_bundle() -> None:
         ),
         (lambda: code_bundle.from_source(square, modules=["no_such.py"]), "no_such.py cannot be read"),
         (lambda: code_bundle.from_source(square, modules=[Path(__file__).parent]), "it has no __init__.py"),
-        (lambda: code_bundle.from_source(square, files=["/no/such/file"]), "no.such.file cannot be read"),
+        (
+            lambda: code_bundle.from_source(square, files=["/no/such/file"]),
+            re.escape(f"{Path('/no/such/file')} cannot be read"),
+        ),
         (lambda: code_bundle.from_source(square, files={"../x": __file__}), "not a plain relative path"),
         (lambda: code_bundle.pickled((i for i in [1]).__next__), "cannot be pickled"),
         (lambda: code_bundle.from_source(square).arguments("t", (lambda: 1,)), "argument 1 of square"),

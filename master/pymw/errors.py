@@ -213,9 +213,12 @@ class RemoteTraceback(Exception):
         return f"\n{visible(self.text.rstrip())}"
 
 
+_OUR_PACKAGES = ("pymw", "pymw_packager")
+
+
 def warn(message: str) -> None:
     """Warn about the program's use of pymw, at the line that caused it; once for each line."""
     level, frame = 1, sys._getframe()
-    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] == "pymw":
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] in _OUR_PACKAGES:
         level, frame = level + 1, frame.f_back
     warnings.warn(message, UserWarning, level)

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from pymw_packager import command
 from pymw_packager.user_path import user_path
+from pymw_packager.warn_once import WarnOnce
 
 from pymw.cli import table_file
 from pymw.errors import ArgumentError
@@ -59,7 +60,8 @@ def lines(name: str, pieces: Iterator[bytes], encoding: str = "") -> Iterator[st
     first = next(pieces, b"")
     if encoding or not table_file.is_plain(first):
         first, encoding = table_file.decoded(Path(name), first + b"".join(pieces), encoding)[0].encode(), ""
-    rest, has_told = b"", False
+    rest = b""
+    warnings = WarnOnce()
     for piece in itertools.chain([first], pieces, [b"\n"]):
         *complete, rest = re.split(b"[\r\n]", rest + piece)
         for line in complete:
@@ -67,8 +69,7 @@ def lines(name: str, pieces: Iterator[bytes], encoding: str = "") -> Iterator[st
             text = line.decode("utf-8", "surrogateescape").removeprefix("\ufeff")
             if re.search("[\udc80-\udcff]", text) and not os.path.lexists(text):
                 text = line.decode("cp1252", "surrogateescape")
-                if not has_told:
-                    has_told = True
-                    command.complain("pymw", table_file.GUESSED.format(f"{line!r} in {name}"))
+                guessed = table_file.GUESSED.format(f"{line!r} in {name}")
+                warnings.warn(guessed, topic="encoding", show=partial(command.complain, "pymw"))
             if text.strip():
                 yield text

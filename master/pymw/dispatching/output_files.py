@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import filecmp
 import itertools
-import logging
 import os
 import re
 import shutil
@@ -21,6 +20,7 @@ from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary, ref
 
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker import outcome, outputs
 
 from pymw import terminal
@@ -38,8 +38,6 @@ FOLDER = "pymw_files"
 _PLACES = "attempts"
 
 Task = Future[Any]
-
-log = logging.getLogger("pymw")
 
 
 class OutputFiles:
@@ -63,7 +61,7 @@ class OutputFiles:
         self._place_names = itertools.count(1)
         self._temporary: TemporaryFolder | None = None
         self._has_made_folder = False
-        self._warned: set[tuple[str, str]] = set()  # function, and the option that it lacks
+        self._warnings = WarnOnce()  # by function, and the option that it lacks
         self._homes: WeakKeyDictionary[Task, Path] = WeakKeyDictionary()  # of tasks with in_place
         self._writers: dict[Path, ref[Task]] = {}  # of the files that are in place
         self._writing = threading.Lock()
@@ -194,15 +192,17 @@ class OutputFiles:
         """Warn once for each function whose tasks write files that the program has not asked for."""
         if end.status not in (ending.VALUE, ending.EXCEPTION):  # no option would bring them back
             return
-        if self._is_first(task, "outputs"):
-            names = end.facts["left"].split("\n")[:100]
-            log.warning(
-                "%s wrote %s to its current folder. Such files are lost with interfaces that give each task "
-                "a separate folder (generic, boinc): to get them, set %s",
-                task.work.name,
-                terminal.in_a_line(names[0]),
-                file_hints.outputs_line(names, task.options, _is_from_shell(task)),
-            )
+        topic = task.work.name, "outputs"
+        if self._warnings.has_warned(topic):
+            return
+        names = end.facts["left"].split("\n")[:100]
+        remedy = file_hints.outputs_line(names, task.options, _is_from_shell(task))
+        self._warnings.warn(
+            f"{task.work.name} wrote {terminal.in_a_line(names[0])} to its current folder. Such files are "
+            "lost with interfaces that give each task a separate folder (generic, boinc): to get them, set "
+            f"{remedy}",
+            topic,
+        )
 
     def explain(self, task: Task, end: Ending, error: BaseException | None, may_be_here: bool) -> None:
         """Say which option a task lacks that has missed files: in its exception, or in one warning.
@@ -219,16 +219,11 @@ class OutputFiles:
         missed = file_hints.take_missed(end)
         # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
         raised = error if end.status == ending.EXCEPTION or isinstance(error, LoadError) else None
-        if raised is not None or (missed and (task.work.name, "files") not in self._warned):
+        topic = task.work.name, "files"
+        if raised is not None or (missed and not self._warnings.has_warned(topic)):
             hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task))
-            if hint and self._is_first(task, "files"):
-                log.warning("%s has looked for files in vain. %s", task.work.name, hint)
-
-    def _is_first(self, task: Task, option: str) -> bool:
-        with self._lock:
-            is_first = (task.work.name, option) not in self._warned
-            self._warned.add((task.work.name, option))
-        return is_first
+            if hint:
+                self._warnings.warn(f"{task.work.name} has looked for files in vain. {hint}", topic)
 
     def remove(self, function: str, number: int) -> None:
         """Remove the folder of a task that a killed program left in its run. Raises OSError."""

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pymw_packager.layers.plan import Plan
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker import manifest, signatures
 from pymw_worker.arguments import Live
 from pymw_worker.bundle import SOURCE
@@ -44,7 +45,7 @@ class Refusals:
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
         self._accepted = set[str]()  # digests of code bundles
-        self._warned = set[str]()  # of these versions of Python
+        self._warnings = WarnOnce()
 
     def of(
         self,
@@ -134,9 +135,8 @@ class Refusals:
         if lack is not None and lack.certain:
             return VersionMismatch(lack.text)
         self._accepted.add(bundle.digest)
-        if lack is not None and bundle.python not in self._warned:
-            self._warned.add(bundle.python)
-            log.warning("%s", lack.text)
+        if lack is not None:
+            self._warnings.warn(lack.text, topic=bundle.python)
         return None
 
 

@@ -16,6 +16,7 @@ from typing import Any
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle
 
 from pymw.errors import InterfaceError
@@ -40,7 +41,7 @@ class Environments:
     def __init__(self, targets: Callable[[], Sequence[Target]], remedy: str) -> None:
         self._targets = targets
         self._remedy = remedy
-        self._said: set[str] = set()
+        self._warnings = WarnOnce()
         self._known: Sequence[Target] | None = None
         self._next_look = 0.0
         self._imports: dict[str, frozenset[str]] = {}  # by the digest of a bundle
@@ -60,7 +61,7 @@ class Environments:
         if key not in self._plans:
             from pymw_packager.layers.planner import Planner
 
-            planner = Planner(HERE, self._remedy, self._said)
+            planner = Planner(HERE, self._remedy, self._warnings)
             try:
                 self._plans[key] = planner.plan(*key, self._known)
                 self._is_hindered |= planner.was_hindered

@@ -4,19 +4,17 @@
 
 from __future__ import annotations
 
-import logging
 import re
 import sys
 import time
 from collections.abc import Iterable
 from typing import Any
 
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker import states, tables
 
 from pymw import results
 from pymw.errors import UntrustedResult
-
-log = logging.getLogger("pymw")
 
 # What comparisons leave out, by the beginning of a class's full name: attributes, and places in a state. Most
 # are caches, which a library fills when it is first asked.
@@ -125,7 +123,7 @@ class VolunteerCheck:
 
     def __init__(self, allow: Iterable[type | str]) -> None:
         self._read = results.untrusted_reader(allow)
-        self._warned = set[str]()
+        self._warnings = WarnOnce()
         self._began, self._seconds = time.monotonic(), 0.0
 
     def check(self, data: bytes, value: Any) -> None:
@@ -136,9 +134,9 @@ class VolunteerCheck:
         began = time.thread_time()
         warning = self._warning(data, value)
         self._seconds += time.thread_time() - began
-        if warning and (kind := re.sub(r"\d+", "", warning)) not in self._warned:
-            self._warned.add(kind)
-            log.warning("On volunteers' computers %s", warning)
+        if warning:
+            without_numbers = re.sub(r"\d+", "", warning)
+            self._warnings.warn(f"On volunteers' computers {warning}", topic=without_numbers)
 
     def _warning(self, data: bytes, value: Any) -> str:
         try:

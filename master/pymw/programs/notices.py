@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from pymw_packager.warn_once import WarnOnce
+
 from pymw import errors
 from pymw.system import current_folder
 
@@ -38,7 +40,7 @@ class Audience:
     gets_environment: bool = False
     environment: dict[str, str] = field(default_factory=lambda: dict(os.environ))
     changed: set[str] = field(default_factory=set)
-    _said: set[str] = field(default_factory=set)
+    _warnings: WarnOnce = field(default_factory=WarnOnce)
 
     @property
     def is_private(self) -> bool:
@@ -51,9 +53,8 @@ class Audience:
 
     def say(self, message: str) -> None:
         """Warn, unless this was said before."""
-        if message not in self._said and not self.is_program:
-            errors.warn(message)
-            self._said.add(message)
+        if not self.is_program:
+            self._warnings.warn(message, show=errors.warn)
 
     def say_withheld(self, name: str) -> None:
         """Say that a value is not sent."""

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import json
-import logging
+
+from pymw_packager.warn_once import WarnOnce
 
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import earlier_keys
 from pymw.runs.store import Store
 from pymw.tasks.options import Options
-
-log = logging.getLogger("pymw")
 
 
 class FunctionKeys:
@@ -20,7 +19,7 @@ class FunctionKeys:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._compared: set[str] = set()  # names of functions
-        self._said: set[str] = set()
+        self._warnings = WarnOnce()
         if not store.setting("earlier functions"):  # the number of the last one that 1.0.0 or older has added
             store.set("earlier functions", str(max(store.functions.values(), default=0)))
         self._last_earlier = int(store.setting("earlier functions"))
@@ -49,7 +48,7 @@ class FunctionKeys:
         key, python = (source and self._store.by_source(source)) or (None, bundle.python)
         if python == bundle.python:
             return None
-        self._say(f"using results from Python {python}: start a new run to compute them again")
+        self._warnings.warn(f"using results from Python {python}: start a new run to compute them again")
         return key
 
     def _of_earlier_release(self, key: bytes, bundle: CodeBundle, options: Options) -> bytes | None:
@@ -72,14 +71,14 @@ class FunctionKeys:
         entry, now = bundle.entry, fingerprint.of_variables(bundle.program)
         before = self._replace(f"variables of {entry!a}", now)
         if is_new and (changed := [one for one in now if before.get(one, now[one]) != now[one]]):
-            self._say(
+            self._warnings.warn(
                 f"computing {entry} again, because {', '.join(changed)} has changed: if a variable "
                 "has another value at each start, move it into the program's own file"
             )
         now = fingerprint.of_settings(bundle.settings)
         before = self._replace(f"settings of {entry!a}", now)
         if is_new and (changed := sorted(one for one in {*now, *before} if before.get(one) != now.get(one))):
-            self._say(
+            self._warnings.warn(
                 f"computing {entry} again, because the setting {', '.join(changed)} has changed, or is newly "
                 "made in one of the program's modules"
             )
@@ -90,8 +89,3 @@ class FunctionKeys:
         if text != stored:
             self._store.set(name, text)
         return dict(json.loads(stored or text))
-
-    def _say(self, message: str) -> None:
-        if message not in self._said:
-            self._said.add(message)
-            log.warning("%s", message)

@@ -3,10 +3,9 @@
 # A task that needs no layers should not wait for the modules that make them.
 # ruff: noqa: PLC0415
 
-import logging
 import shlex
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,10 +18,9 @@ from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Wanted
 from pymw_packager.progress import PlainProgress
+from pymw_packager.warn_once import WarnOnce
 
 _OLDEST = (3, 8)  # Python that can unpack layers
-
-log = logging.getLogger("pymw")
 
 
 class Planner:
@@ -31,13 +29,13 @@ class Planner:
     Args:
         here: the program's minor version of Python.
         remedy: the command that builds packages into the project's app versions.
-        said: the messages that were printed already; new ones are added.
+        warnings: knows the messages that earlier plans have shown.
     """
 
-    def __init__(self, here: str, remedy: str, said: set[str]) -> None:
+    def __init__(self, here: str, remedy: str, warnings: WarnOnce) -> None:
         self._here = here
         self._remedy = remedy
-        self._said = said
+        self._warnings = warnings
         self._build_line = ""
         self.was_hindered = False  # by the network or the disk: a later plan may be better
 
@@ -65,7 +63,7 @@ class Planner:
         platforms, lacking = {}, {}
         self._build_line = self._line_to_build(wanted, self._minor(pythons), targets)
         for name, file in sorted(wanted.edited.items()):
-            self._warn(
+            self._warnings.warn(
                 f"{file} has changed since {name} was installed, but tasks get the original. "
                 f'To send yours, set packages=["{name}"]'
             )
@@ -89,10 +87,10 @@ class Planner:
                 self._go_without(wanted, target, lacking[target.platform])
             elif target.platform not in plan.platforms:
                 why = lacking.get(target.platform, f"its app version lacks Python {pythons}")
-                self._warn(f"{target.platform} gets no such tasks: {why}")
+                self._warnings.warn(f"{target.platform} gets no such tasks: {why}")
         self._compare(plan)
         if downloads := [_download(name, each) for name, each in plan.platforms.items() if each.all_layers]:
-            self._once(self._say, f"each computer downloads once: {'; '.join(downloads)}")
+            self._warnings.warn(f"each computer downloads once: {'; '.join(downloads)}", show=self._say)
         return plan if lacking or any(each.is_made for each in plan.platforms.values()) else Plan()
 
     def _compare(self, plan: Plan) -> None:
@@ -100,7 +98,9 @@ class Planner:
         made = [each.versions for each in plan.platforms.values() if each.is_made]
         for name in sorted({name for versions in made for name in versions}):
             if len(found := sorted({versions[name] for versions in made if name in versions})) > 1:
-                self._warn(f"{name} is {' or '.join(found)}, depending on the platform: name one version")
+                self._warnings.warn(
+                    f"{name} is {' or '.join(found)}, depending on the platform: name one version"
+                )
 
     def _environment(self, wanted: Wanted, pythons: str, target: Target, is_asked: bool) -> Environment:
         """Return the environment of a platform. Raises NoWheelError if its tasks would be sure to fail."""
@@ -125,7 +125,7 @@ class Planner:
                 if not isinstance(error, NoWheelError):
                     self.was_hindered |= isinstance(error, FetchError | StorageError)
                 if wanted.instead:
-                    self._once(self._say, f"{str(error).rstrip('.')}; trying another way")
+                    self._warnings.warn(f"{str(error).rstrip('.')}; trying another way", show=self._say)
                     return self._environment(wanted.instead(), pythons, target, is_asked)
                 if isinstance(error, NoWheelError) and not wanted.roots <= target.packages.keys():
                     raise
@@ -149,7 +149,7 @@ class Planner:
         for name, why in {**wanted.withheld, **made.withheld}.items():
             if built_in.get(name) != wanted.versions.get(name, ""):
                 has = f"tasks get the app version's {built_in[name]}" if name in built_in else "tasks lack it"
-                self._warn(
+                self._warnings.warn(
                     f"{name} is not sent, because {why}, and volunteers can read what they get: {has}. "
                     f'To send it, set packages=["{name}"]'
                 )
@@ -164,7 +164,7 @@ class Planner:
         text = f"no layers for {target.platform}: {why}"
         if differences:
             text += f". {'; '.join(differences)}{self._build_line}"
-        self._warn(text)
+        self._warnings.warn(text)
 
     def _line_to_build(self, wanted: Wanted, minor: str, targets: Sequence[Target]) -> str:
         """Return the sentence with the command that builds the packages in; "" if there is none."""
@@ -188,14 +188,6 @@ class Planner:
 
     def _say(self, text: str) -> None:
         PlainProgress().say(f"pymw: {text}")
-
-    def _warn(self, text: str) -> None:
-        self._once(lambda line: log.warning("%s", line), text)
-
-    def _once(self, say: Callable[[str], None], text: str) -> None:
-        if text not in self._said:
-            self._said.add(text)
-            say(text)
 
 
 def _wanted(modules: Collection[str], packages: Sequence[str], environment: str | bool | None) -> Wanted:

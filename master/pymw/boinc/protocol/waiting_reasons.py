@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
 from pymw_packager.names import BROWSER_PAGE
+from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import BROWSER
 from pymw_worker.gpu.cards import TITLES
 
@@ -29,8 +29,6 @@ _LONGEST_PROBLEM = 200  # characters
 _CHECK_PERIOD = 10.0  # seconds between checks, and until the first: a server may still be starting
 _CHECKED_JOBS = 100  # jobs that are checked
 _FRESH = 2.0  # seconds for which a reason is reused, so that a program may ask for each of its tasks
-
-log = logging.getLogger("pymw")
 
 
 @dataclass(frozen=True, slots=True)
@@ -284,7 +282,7 @@ class Delays:
     def __init__(self, ask: Callable[[Sequence[str]], dict[str, Reason]]) -> None:
         """Use `ask` to get the project's reasons for jobs by name."""
         self._ask = ask
-        self._warned = set[str]()
+        self._warnings = WarnOnce()
         self._next = time.monotonic() + _CHECK_PERIOD
         self._known: dict[str, Reason] = {}
         self._until = 0.0
@@ -301,9 +299,7 @@ class Delays:
             fixable = [reason for reason in reasons.values() if reason.is_fixable]
             self.summary = summary(fixable, len(names) if len(fixable) == len(reasons) else 0)
             for reason in fixable:
-                if reason.kind not in self._warned:
-                    self._warned.add(reason.kind)
-                    log.warning("tasks are waiting: %s", reason.text)
+                self._warnings.warn(f"tasks are waiting: {reason.text}", topic=reason.kind)
 
     def of(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why these jobs are waiting, as far as the project knows."""

@@ -17,6 +17,7 @@ from typing import Any
 
 from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
+from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import project_facts, templates, waiting_reasons
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
@@ -69,7 +70,7 @@ class ServerBackend(DescribedBackend):
         self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
         self._message_files: dict[str, MessageFiles] = {}  # by batch
         self._next_check = time.monotonic() + _CHECK
-        self._has_warned = False  # about disagreeing results
+        self._warnings = WarnOnce()
         self._jobs: dict[str, set[str]] = {}  # this program's jobs in the project, by batch
         self._away_since: float | None = None
 
@@ -309,14 +310,12 @@ class ServerBackend(DescribedBackend):
     def _end_disagreement(self, batch: str) -> None:
         """End jobs whose results disagree if no other computer will decide it; BOINC would wait forever."""
         waiting = self._table.disagreeing(batch, _WARNING)
-        if waiting and not self._has_warned:
-            self._has_warned = True
-            log.warning(
-                "the results of %d jobs differ, such as those of %s, and no other computer has come: "
-                "they end as ResultsDisagree %g minutes after all computers of the last day have had them",
-                len(waiting),
-                min(waiting),
-                _DISAGREEMENT_SECONDS / 60,
+        if waiting:
+            self._warnings.warn(
+                f"the results of {len(waiting)} jobs differ, such as those of {min(waiting)}, and no other "
+                f"computer has come: they end as ResultsDisagree {_DISAGREEMENT_SECONDS / 60:g} minutes "
+                "after all computers of the last day have had them",
+                topic="disagreement",
             )
         if any(waiting.values()):
             late = self._table.disagreeing(batch, _DISAGREEMENT_SECONDS)

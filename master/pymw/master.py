@@ -123,6 +123,7 @@ class Master(concurrent.futures.Executor):
             counts["submitted"] += sum(mapping.tasks_to_come() for mapping in list(self._maps))
             return counts
 
+        self._dispatcher.leave_stages_to_progress_bar()
         return progress_display.start(state, self._dispatcher.delay)
 
     def _make_dispatcher(self, match: Match | None) -> Dispatcher:

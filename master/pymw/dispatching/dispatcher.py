@@ -28,7 +28,8 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -36,6 +37,7 @@ from pymw import results
 from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.dispatching.output_files import FOLDER, OutputFiles
+from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.errors import InterfaceError, UntrustedResult
 from pymw.future import Owner, Reports
@@ -55,7 +57,8 @@ _END_TIMEOUT = 5.0  # seconds for the thread to end: the interface may be slow t
 _MATCH_PAUSE = 1.0  # seconds until a scheduler that found no match is called again
 _MAX_HANDED_OVER = 100_000  # tasks in one call of the interface
 _SAMPLE = 100  # tasks that are checked for why they have not ended
-_QUEUED = "all workers are busy with other tasks"
+_QUEUED = Reason("queued", "all workers are busy with other tasks")
+_RUNNING = Reason("running", "a worker has it")
 # Another attempt would end in the same way.
 _HOPELESS = (ending.UNLOADABLE, ending.UNRETURNABLE, ending.UNREAD)
 
@@ -93,6 +96,7 @@ class Dispatcher(Owner):
         self.keeps_running = False
         self._thread = threading.Thread(target=self._work, name="pymw dispatcher", daemon=True)
         interface.task_counts = self.counts
+        interface.preparation.display = partial(StageDisplay, interface.preparation.reason)
         interface.open(self)
         try:
             self._thread.start()
@@ -142,8 +146,10 @@ class Dispatcher(Owner):
             return {"waiting": len(self._queue), "running": len(self._running), **self.counts}
 
     def delay(self) -> str:
-        """Return the fixable reasons why tasks are waiting, as of the interface's last check."""
-        return self._interface.delay()
+        """Return the interface's long step, and the fixable reasons why tasks are waiting."""
+        stage = self.preparing()
+        lines = [stage.text if stage else "", self._interface.delay()]
+        return "\n".join(filter(None, lines))
 
     def why_all(self) -> str:
         """Return why tasks have not ended: one line for each kind of reason."""
@@ -151,11 +157,26 @@ class Dispatcher(Owner):
             queued, running = len(self._queue), len(self._running)
             sample = list(itertools.islice(self._running, _SAMPLE))
         found = self._interface.reasons(sample)
-        other = {task: Reason("running", "a worker has it") for task in sample if task.running()}
-        lines = [waiting_reasons.summary((other | found).values(), running)] if other | found else []
+        in_line = self._in_line()
+        reasons = [found.get(task) or (_RUNNING if task.running() else in_line) for task in sample]
+        if all(reason == in_line for reason in reasons):
+            return waiting_reasons.summary([in_line], running + queued) if running + queued else ""
+        lines = [waiting_reasons.summary(reasons, running)]
         if queued:
-            lines.append(waiting_reasons.summary([Reason("queued", _QUEUED)], queued))
+            lines.append(waiting_reasons.summary([in_line], queued))
         return "\n".join(lines)
+
+    def preparing(self) -> Reason | None:
+        """Return the long step that the interface is in; None if there is none."""
+        return self._interface.preparation.reason()
+
+    def leave_stages_to_progress_bar(self) -> None:
+        """Stop showing long steps separately, because the program's progress bar includes them."""
+        self._interface.preparation.display = nullcontext
+
+    def _in_line(self) -> Reason:
+        """Return the reason of tasks that no worker has, and of which the interface knows nothing."""
+        return self.preparing() or _QUEUED
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait until all tasks are settled; return False if the timeout ends first."""
@@ -250,8 +271,10 @@ class Dispatcher(Owner):
         with self._lock:
             is_running = task in self._running
         if not is_running:
-            return _QUEUED
+            return self._in_line().text
         reason = self._interface.reasons([task]).get(task)
+        if reason is None and not task.running():
+            reason = self.preparing()
         return reason.text if reason else ""
 
     def output(self, task: Task) -> tuple[str, str]:

@@ -11,6 +11,7 @@ from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.future import Future
 from pymw.interfaces.original.methods import OriginalMethods
+from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.shared_arguments import SharedArguments
 from pymw.programs.large_data.stored_data import Store
@@ -209,6 +210,11 @@ class Interface(OriginalMethods, ABC):
     def progress(self, task: Task) -> float:
         """Return how much of a running task is done, from 0 to 1; 0 if unknown."""
         return 0.0
+
+    @cached_property
+    def preparation(self) -> Preparation:
+        """Where it states long steps that come before a worker has a task, such as an upload."""
+        return Preparation()
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         """Return why these tasks have not ended, as far as that is known."""

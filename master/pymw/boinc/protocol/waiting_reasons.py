@@ -39,11 +39,13 @@ class Reason:
         kind: one word, the same for all reasons of this kind.
         text: for people; it continues the words "the task waits: ".
         is_fixable: whether the user or the project's owner should fix it.
+        fraction: how much of this step is done, from 0 to 1; None if that is not measured.
     """
 
     kind: str
     text: str
     is_fixable: bool = False
+    fraction: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -47,6 +47,7 @@ class Packer(Interface):
         self._to_keep = to_keep
         self.must_start_early = interface.must_start_early
         self.origin = interface.origin
+        self.preparation = interface.preparation
         self.has_runtimes = interface.has_runtimes
         # A map may be garbage-collected by a thread that holds the lock, and then cancels its calls.
         self._lock = threading.RLock()

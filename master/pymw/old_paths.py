@@ -26,6 +26,8 @@ MOVED = {
     "pymw.stock": "pymw.boinc.stock",  # like comparison
     "pymw.programs.changes.import_hook": "pymw.programs.own_modules.import_hook",
     "pymw.programs.task_keys": "pymw.tasks.task_keys",
+    "pymw.system.locks": "pymw_packager.locks",
+    "pymw.system.temporary_folder": "pymw_packager.temporary_folder",
 }
 _OF_PROGRAMS = {  # by their folder in pymw.programs, which had them at its top
     "bundles": "data_files older_workers oldest_python runtime_limits several_calls source_text task_folder",

@@ -36,6 +36,7 @@ from pymw_packager.launcher_config import MODULES, PYTHON_MIN, LauncherConfig, P
 from pymw_packager.names import APP, VERSION_XML, content_name, folder_name
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe as Recipe  # noqa: PLC0414  released here
+from pymw_packager.temporary_folder import work_folder
 from pymw_packager.version_xml import VersionXml
 from pymw_packager.wasi import facts
 from pymw_packager.wasi import runtime as wasi_runtime
@@ -174,7 +175,7 @@ def _work_folder(destination: Path) -> Iterator[Path]:
     home = destination.parents[1]
     with error_context(home, "written"), no_empty_folders(home):
         home.mkdir(parents=True, exist_ok=True)
-        with cache.work_folder(home) as folder:
+        with work_folder(home) as folder:
             yield folder
 
 

@@ -1,27 +1,22 @@
-"""Keeps files in the user's cache: downloads by name and hash, built files by the hash of their inputs.
+"""The user's cache: downloads by name and hash, built files by the hash of their inputs, and layers.
 
-Files are written under a temporary name and renamed, and their hash is checked at each use: two simultaneous
-builds, a killed build and a damaged disk do no harm.
+Each kind of file has a folder. All are written by `new_file` and renamed, and their hash is checked by `use`:
+two simultaneous builds, a killed build and a damaged disk do no harm.
 """
 
 import glob
 import hashlib
 import os
-import platform
 import shutil
-import sys
-import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-import platformdirs
-
+from pymw_packager import hashing
 from pymw_packager.errors import FetchError
-from pymw_packager.files import sha256_of
-
-if sys.platform != "win32":
-    import fcntl
+from pymw_packager.files import cache_root, sha256_of
+from pymw_packager.locks import locked
+from pymw_packager.temporary_folder import work_folder
 
 BUILT = "wasi"  # the folder of all built files, named after its first use
 MOST_KEPT = 3
@@ -29,7 +24,7 @@ MOST_KEPT = 3
 
 def root() -> Path:
     """Return PyMW's folder in the user's cache."""
-    return Path(platformdirs.user_cache_dir("pymw", appauthor=False))
+    return cache_root()
 
 
 def folder(kind: str) -> Path:
@@ -39,12 +34,32 @@ def folder(kind: str) -> Path:
     return path
 
 
+@contextmanager
+def new_file(place: Path) -> Iterator[Path]:
+    """Yield a path to be written, and then renamed into a folder of the cache. Raises OSError."""
+    place.mkdir(parents=True, exist_ok=True)
+    with work_folder(place) as work:
+        yield work / "file"
+
+
+def use(file: Path, sha256: str) -> bool:
+    """Return whether a cached file has this hash, and mark it as just used. A damaged one is removed."""
+    try:
+        if hashing.sha256(file) != sha256:
+            file.unlink()
+            return False
+    except OSError:
+        return False
+    with suppress(OSError):  # the cache is read-only
+        os.utime(file)
+    return True
+
+
 def find(kind: str, name: str, sha256: str | None = None) -> Path | None:
     """Return the cached file ``name``, with this hash if one is given, or None; remove a damaged one."""
     for file in sorted(folder(kind).glob(f"{sha256 or '*'}/{glob.escape(name)}")):
-        if sha256_of(file) == file.parent.name:
+        if use(file, file.parent.name):
             return file
-        file.unlink(missing_ok=True)
     return None
 
 
@@ -59,13 +74,9 @@ def keep(file: Path, kind: str, sha256: str) -> Path:
         raise FetchError(f"{file.name} has SHA-256 {actual} instead of {sha256}; try again.")
     path = folder(kind) / sha256 / file.name
     path.parent.mkdir(parents=True, exist_ok=True)
-    handle, temporary = tempfile.mkstemp(prefix=f".{file.name}.", dir=path.parent)
-    os.close(handle)
-    try:
-        shutil.copyfile(file, temporary)
-        Path(temporary).replace(path)
-    finally:
-        Path(temporary).unlink(missing_ok=True)
+    with new_file(folder(kind)) as copy:
+        shutil.copyfile(file, copy)
+        copy.replace(path)
     return path
 
 
@@ -96,7 +107,7 @@ def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
     kind = f"{BUILT}/{key}"
     if kept := find(kind, name):
         return kept
-    with locked(folder(kind)), work_folder(Path(tempfile.gettempdir()), "pymw-build-") as work:
+    with locked(folder(kind)), work_folder() as work:
         if kept := find(kind, name):
             return kept
         file = work / name
@@ -120,47 +131,3 @@ def forget_older(name: str, newest: Path) -> None:
         files = sorted(folder(BUILT).glob(f"*/*/{glob.escape(name)}"), key=lambda file: -file.stat().st_mtime)
         for file in files[MOST_KEPT:]:
             shutil.rmtree(file.parents[1])
-
-
-@contextmanager
-def locked(place: Path) -> Iterator[None]:
-    """Wait until no other process writes into a folder, so that two builds at once share the work.
-
-    On Windows, and on file systems without locks, both do all of it.
-    """
-    if sys.platform == "win32":
-        yield
-        return
-    handle = os.open(place, os.O_RDONLY)
-    try:
-        with suppress(OSError):
-            fcntl.flock(handle, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(handle)
-
-
-@contextmanager
-def work_folder(parent: Path, prefix: str = ".") -> Iterator[Path]:
-    """Yield a temporary folder in `parent`, after removing those that killed builds have left there."""
-    # Locks need not work across computers that share a folder, so each computer removes only its own.
-    prefix += f"{digest([platform.node()])[:8]}-"
-    for other in parent.glob(f"{prefix}*.tmp"):
-        with suppress(OSError):  # it is in use, gone, or another user's
-            _remove_if_left(other)
-    temporary = tempfile.TemporaryDirectory(".tmp", prefix, parent, ignore_cleanup_errors=True)
-    with temporary as work, locked(Path(work)):
-        yield Path(work)
-
-
-def _remove_if_left(work: Path) -> None:
-    if sys.platform == "win32":  # without locks, it may be in use
-        return
-    handle = os.open(work, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        # An empty one may be new, and about to be locked.
-        if os.fstat(handle).st_uid == os.getuid() and any(work.iterdir()):
-            shutil.rmtree(work)
-    finally:
-        os.close(handle)

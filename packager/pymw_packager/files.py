@@ -3,7 +3,6 @@
 import codecs
 import contextlib
 import errno
-import hashlib
 import os
 import shutil
 import tempfile
@@ -13,10 +12,15 @@ from typing import NoReturn
 
 import platformdirs
 
+from pymw_packager import hashing
 from pymw_packager.errors import FormatError, StorageError
 
-CHUNK = 1 << 20
 _QUOTES = str.maketrans(dict.fromkeys("“”„‟«»", '"') | dict.fromkeys("‘’‚‛", "'"))
+
+
+def cache_root() -> Path:
+    """Return PyMW's folder in the user's cache."""
+    return Path(platformdirs.user_cache_dir("pymw", appauthor=False))
 
 
 def sha256_of(path: Path) -> str:
@@ -25,11 +29,8 @@ def sha256_of(path: Path) -> str:
     Raises:
         StorageError: the file cannot be read.
     """
-    digest = hashlib.sha256()
-    with error_context(path, "read"), path.open("rb") as file:
-        while chunk := file.read(CHUNK):
-            digest.update(chunk)
-    return digest.hexdigest()
+    with error_context(path, "read"):
+        return hashing.sha256(path)
 
 
 def read_text(path: Path) -> str:
@@ -115,7 +116,7 @@ def _fullest(path: Path) -> Path:
 
 def _places() -> tuple[Path, Path]:
     """Return the folders that a build writes to besides its output: for temporary files, and the cache."""
-    return Path(tempfile.gettempdir()), platformdirs.user_cache_path("pymw", appauthor=False)
+    return Path(tempfile.gettempdir()), cache_root()
 
 
 def _remedy(path: Path, number: int) -> str:

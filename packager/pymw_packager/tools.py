@@ -21,7 +21,9 @@ from pymw_packager import cache, downloads
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
 from pymw_packager.interpreters import pip
+from pymw_packager.locks import locked
 from pymw_packager.progress import PlainProgress
+from pymw_packager.temporary_folder import work_folder
 
 PINS = Path(__file__).with_name("tool_pins")
 
@@ -96,7 +98,7 @@ def _distribution(tool: str, say: Say | None) -> importlib.metadata.Distribution
     with error_context(cache.root(), "written"):
         place = cache.folder("tools") / f"{tool}-{version(tool)}-{key[:12]}"
         if not place.is_dir():
-            with cache.locked(place.parent):
+            with locked(place.parent):
                 _install(tool, place, say or PlainProgress().say)
     for cached in importlib.metadata.distributions(name=tool, path=[str(place)]):
         return cached
@@ -107,7 +109,7 @@ def _install(tool: str, place: Path, say: Say) -> None:
     if place.is_dir():  # another build has had the lock
         return
     say(f"installing {tool} {version(tool)} into {place.parent}, once")
-    with cache.work_folder(place.parent) as work:
+    with work_folder(place.parent) as work:
         target = work / "new"
         exactly = ["--require-hashes", "--no-deps", "--only-binary=:all:", "--ignore-requires-python"]
         try:

@@ -2,9 +2,7 @@
 
 from pathlib import Path
 
-import platformdirs
-
-from pymw_packager import tools
+from pymw_packager import cache, tools
 
 # Compiler flags for programs of each system.
 SYSTEM_FLAGS = {
@@ -27,4 +25,4 @@ def zig_program() -> str:
 
 def zig_cache() -> Path:
     """Return the folder where zig keeps compiled C libraries, which saves seconds for each program."""
-    return platformdirs.user_cache_path("pymw") / "zig"
+    return cache.root() / "zig"

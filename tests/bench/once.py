@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import pytest
-from pymw.system import locks
+from pymw_packager import locks
 
 T = TypeVar("T")
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import platformdirs
 import pytest
-from pymw.system import locks
+from pymw_packager import locks
 
 ROOT = Path(__file__).parent.parent.parent
 

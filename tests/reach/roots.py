@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from pymw_packager.cache import locked
+from pymw_packager.locks import locked
 
 from tests.bench.chroot import ENVIRONMENT, Chroot, can_be_root
 from tests.bench.require import require

@@ -11,10 +11,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from pymw_packager.temporary_folder import TemporaryFolder
+
 from pymw import terminal
 from pymw.errors import CommandFailed
 from pymw.future import Future
-from pymw.system.temporary_folder import TemporaryFolder
 
 _IN_MEMORY = 8192  # bytes; more output waits in a file
 

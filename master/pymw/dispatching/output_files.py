@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary, ref
 
+from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import outcome, outputs
 
@@ -30,7 +31,6 @@ from pymw.future import Future
 from pymw.programs.bundles.task_folder import is_hidden
 from pymw.programs.command import Command
 from pymw.system import files
-from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 

@@ -14,6 +14,8 @@ from concurrent.futures import BrokenExecutor, Executor
 from typing import Any
 from weakref import WeakValueDictionary
 
+from pymw_packager.temporary_folder import TemporaryFolder
+
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
 from pymw.interfaces import cores
@@ -22,7 +24,6 @@ from pymw.interfaces.pool import call as pool_call
 from pymw.interfaces.pool import here, output_files
 from pymw.interfaces.pool.code import Missing
 from pymw.interfaces.pool.live import Files, TaskFeedback
-from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
 

@@ -18,6 +18,7 @@ from typing import Any
 from pymw_packager import launcher_config, payload, worker_archive
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.targets import of_this_computer
+from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.user_path import user_path
 from pymw_worker import names
 from pymw_worker.arguments import Live
@@ -31,7 +32,6 @@ from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
-from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options

@@ -14,10 +14,11 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
+from pymw_packager import locks
 from pymw_packager.user_path import user_path
 
 from pymw.errors import RunError
-from pymw.system import files, locks
+from pymw.system import files
 
 DATABASE, LOCK, OWNER = "run.sqlite", "lock", "owner.json"
 PARENT, PARENT_VARIABLE = "pymw_runs", "PYMW_RUNS"

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import hashlib
 import os
 import re
 import secrets
@@ -15,7 +14,6 @@ import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import NamedTuple
 
 from pymw_packager.files import decoded
 
@@ -138,34 +136,6 @@ def write(
         new.keep(mode, owner, sync)
     finally:
         new.discard()
-
-
-def pieces(data: bytes | Path) -> Iterator[bytes]:
-    """Yield these bytes, or this file's content in pieces. Raises OSError."""
-    if isinstance(data, bytes):
-        yield data
-        return
-    with data.open("rb") as file:
-        while piece := file.read(1 << 20):
-            yield piece
-
-
-class Hashes(NamedTuple):
-    """A file's size, and its hashes as hexadecimal digits. BOINC checks the MD5; we trust the SHA-256."""
-
-    nbytes: int
-    md5: str
-    sha256: str
-
-
-def hashes(data: bytes | Path) -> Hashes:
-    """Return the size and hashes of these bytes, or of this file. Raises OSError."""
-    md5, sha256, nbytes = hashlib.md5(usedforsecurity=False), hashlib.sha256(), 0
-    for piece in pieces(data):
-        md5.update(piece)
-        sha256.update(piece)
-        nbytes += len(piece)
-    return Hashes(nbytes, md5.hexdigest(), sha256.hexdigest())
 
 
 def write_durably(path: Path, data: bytes, mode: int) -> None:

@@ -16,6 +16,7 @@ from pathlib import Path
 from pymw_packager import cache, downloads, subprocesses
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.files import sha256_of
+from pymw_packager.locks import locked
 
 FRESH = 3600  # seconds for which indexes are considered up to date
 
@@ -96,7 +97,7 @@ class Apt:
             FetchError: they cannot be fetched, and never were: without some, packages would seem missing.
         """
         stamp = self._state / "stamp"
-        with cache.locked(self._state):  # apt refuses to run beside another update
+        with locked(self._state):  # apt refuses to run beside another update
             if stamp.exists() and 0 <= time.time() - stamp.stat().st_mtime < FRESH:
                 return
             try:

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -13,7 +12,6 @@ from typing import Any, NamedTuple
 from pymw_worker.layers import listing
 
 from pymw_packager import cache
-from pymw_packager.errors import StorageError
 from pymw_packager.files import error_context, sha256_of
 
 KEPT_SECONDS = 14 * 86_400
@@ -38,11 +36,7 @@ class Layer(NamedTuple):
 
     def use(self) -> bool:
         """Return whether the cache has it undamaged; then it stays for two more weeks."""
-        try:
-            os.utime(self.path)
-            return sha256_of(self.path) == self.sha256
-        except (OSError, StorageError):
-            return False
+        return cache.use(self.path, self.sha256)
 
 
 def folder() -> Path:
@@ -53,10 +47,8 @@ def folder() -> Path:
 @contextmanager
 def new_file() -> Iterator[Path]:
     """Yield a path in the cache, to be written and renamed. Raises StorageError."""
-    with error_context(folder(), "written"):
-        folder().mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(".tmp", "new", folder()) as work:
-            yield Path(work, "file")
+    with error_context(folder(), "written"), cache.new_file(folder()) as file:
+        yield file
 
 
 def keep(file: Path, unpacked: int) -> Layer:

@@ -24,6 +24,7 @@ from pymw_packager.interpreters import runtime
 from pymw_packager.names import content_name
 from pymw_packager.payload import Payload
 from pymw_packager.progress import Progress
+from pymw_packager.temporary_folder import work_folder
 from pymw_packager.wasi import built, library, licences, native
 from pymw_packager.wasi.facts import LIBRARY, PROGRAM
 
@@ -56,7 +57,7 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
     place = cache.folder(f"{cache.BUILT}/runtimes") / cache.digest(digests)
     if place.is_dir() and [sha256_of(place / file.name) for file in files] == digests:
         return place
-    with cache.work_folder(place.parent) as work:
+    with work_folder(place.parent) as work:
         new = Path(work, "runtime")
         new.mkdir()
         for file in files:

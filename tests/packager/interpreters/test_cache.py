@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from pymw_packager import cache
 from pymw_packager.errors import FetchError
+from pymw_packager.temporary_folder import work_folder
 
 CONTENT = b"a wheel" * 1000
 SHA256 = hashlib.sha256(CONTENT).hexdigest()
@@ -57,8 +58,8 @@ def test_builds_at_once_keep_one_whole_file(fetched: Path) -> None:
 
 KILLED = """
 import os, pathlib, sys
-from pymw_packager import cache
-with cache.work_folder(pathlib.Path(sys.argv[1])) as work:
+from pymw_packager.temporary_folder import work_folder
+with work_folder(pathlib.Path(sys.argv[1])) as work:
     (work / "half").touch()
     os._exit(0)
 """
@@ -67,12 +68,12 @@ with cache.work_folder(pathlib.Path(sys.argv[1])) as work:
 def test_the_work_folder_of_a_killed_build_is_removed_but_not_that_of_a_running_one(tmp_path: Path) -> None:
     parent = tmp_path / "apps"
     (parent / ".other.tmp" / "files").mkdir(parents=True)
-    with cache.work_folder(parent) as running:
+    with work_folder(parent) as running:
         (running / "half").touch()
         subprocess.run([sys.executable, "-c", KILLED, parent], check=True, timeout=600)
-        assert len(list(parent.glob("*/half"))) == 2
-        with cache.work_folder(parent):
-            assert list(parent.glob("*/half")) == [running / "half"]
+        assert len(list(parent.glob("*/*/half"))) == 2
+        with work_folder(parent):
+            assert list(parent.glob("*/*/half")) == [running / "half"]
     assert list(parent.iterdir()) == [parent / ".other.tmp"]
 
 

@@ -20,6 +20,7 @@ from typing import Any
 
 from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
+from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.protocol.backend import Comparison, DescribedBackend, FinishedJob, Job, Unreachable, batch_of
@@ -43,7 +44,6 @@ from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
 from pymw.errors import ProjectError, PyMWError
-from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import agreement as agreements
 
 log = logging.getLogger(__name__)

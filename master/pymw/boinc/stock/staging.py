@@ -14,6 +14,7 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from pymw_packager import hashing
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol.backend import Job
@@ -40,7 +41,7 @@ class Staging:
 
     def bundle(self, data: bytes | Path, batch: str) -> StagedFile:
         """Stage a code bundle for a batch, or a data file: its content or its path."""
-        nbytes, md5, sha256 = files.hashes(data)
+        nbytes, md5, sha256 = hashing.hashes(data)
         name = f"{APP}_bundle_{sha256[:_DIGITS]}"
         path = self._home.in_download(name)
         with self._folder.locked(), error_context(path, "written"):
@@ -50,7 +51,7 @@ class Staging:
             (self._folder.create(batch).folder / BUNDLES / name).touch()
             if not path.is_file() or path.stat().st_size != nbytes:
                 self._make_folder(path.parent, sync=True)
-                files.write(path, files.pieces(data), files.PUBLIC)
+                files.write(path, hashing.pieces(data), files.PUBLIC)
                 files.sync_folder(path.parent)
         return StagedFile(name, self._home.url_of(name), nbytes, md5)
 

@@ -27,13 +27,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from pymw_packager import locks
 from pymw_worker import reports
 
 from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.backend import FinishedJob, Replica, batch_of
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.errors import ProjectError
-from pymw.system import files, locks
+from pymw.system import files
 from pymw.system.files import error_context
 
 JOURNAL, BUNDLES, LOCK = "ended.jsonl", "bundles", ".lock"

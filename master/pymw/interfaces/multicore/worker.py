@@ -9,6 +9,7 @@ import pickle
 from collections.abc import Mapping
 from typing import Any
 
+from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_worker import bundle, container
 
 from pymw.errors import InterfaceError
@@ -17,7 +18,6 @@ from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.pool import output_files
 from pymw.interfaces.pool.shared import NO_LIMIT
 from pymw.programs.code_bundle import CodeBundle
-from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks.ending import Ending
 from pymw.tasks.pace import Pace
 

@@ -17,6 +17,8 @@ from dataclasses import replace
 from itertools import count
 from typing import Any
 
+from pymw_packager.temporary_folder import TemporaryFolder
+
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
 from pymw.interfaces.multicore.launching import Settings
@@ -25,7 +27,6 @@ from pymw.interfaces.multicore.worker import BATCH, SHORT, TINY, Entry, TaskTime
 from pymw.interfaces.pool import batch as pool_batch
 from pymw.interfaces.pool import call as pool_call
 from pymw.interfaces.pool import shared
-from pymw.system.temporary_folder import TemporaryFolder
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 

@@ -29,7 +29,7 @@ from pymw.interfaces.pool.variables import Owner
 from pymw.programs.bundles.data_files import PATHS
 
 if TYPE_CHECKING:
-    from pymw.system.temporary_folder import TemporaryFolder
+    from pymw_packager.temporary_folder import TemporaryFolder
 
 _KEPT = 200  # loaded functions that a process keeps
 _KEPT_BYTES = 1 << 25  # of their bundles; the loaded objects take about the same again
@@ -309,7 +309,7 @@ def _place(scratch: str | None) -> str:
     if scratch is not None:
         return scratch
     if not _scratch:
-        from pymw.system.temporary_folder import TemporaryFolder  # noqa: PLC0415  few processes need one
+        from pymw_packager.temporary_folder import TemporaryFolder  # noqa: PLC0415  few processes need one
 
         _scratch.append(TemporaryFolder())
         atexit.register(_scratch[0].remove)

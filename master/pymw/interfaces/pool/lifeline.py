@@ -12,9 +12,8 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 
+from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_worker.posix import short_path
-
-from pymw.system.temporary_folder import TemporaryFolder
 
 _PAUSE = 0.5  # seconds between checks whether to stop
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import hashlib
 import os
 import stat
 import time
@@ -12,6 +11,7 @@ from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
 
+from pymw_packager import hashing
 from pymw_worker import bundle
 
 from pymw.errors import FunctionError
@@ -117,8 +117,4 @@ def sha256(path: Path) -> str:
 
 @functools.lru_cache(maxsize=1000)
 def _sha256(path: Path, stamp: object) -> str:
-    digest = hashlib.sha256()
-    with path.open("rb") as file:
-        while piece := file.read(1 << 20):
-            digest.update(piece)
-    return digest.hexdigest()
+    return hashing.sha256(path)

@@ -21,6 +21,7 @@ from pymw_packager.files import error_context
 from pymw_packager.interpreters import contents, runtime
 from pymw_packager.interpreters.conda import channel
 from pymw_packager.interpreters.runtime import Runtime
+from pymw_packager.temporary_folder import work_folder
 
 _STDLIB = r"(?:Lib|lib/python3\.\d+)"
 # Where packages have each kind of part, with its name as the group.
@@ -133,7 +134,7 @@ def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtim
     folder = cache.folder("pythons") / f"{platform.name}-{version}-{_key(pins)[:12]}"
     if not folder.is_dir():
         parts = Parts(platform, minor, say)
-        with error_context(folder, "written"), cache.work_folder(folder.parent) as work:
+        with error_context(folder, "written"), work_folder(folder.parent) as work:
             tree = work / "new"
             tree.mkdir()
             parts.install(tree)

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
 
+from pymw_packager import hashing
 from pymw_worker import log as logs
 from pymw_worker import manifest, outcome
 
@@ -287,7 +288,7 @@ class Upload:
 
 def digest_of(path: Path) -> Digest:
     """Return the size and the hashes of a file. Raises OSError."""
-    nbytes, md5, sha256 = files.hashes(path)
+    nbytes, md5, sha256 = hashing.hashes(path)
     with path.open("rb") as file:
         head = file.read(_FACTS)
     memory = int(match[1]) if (match := _MEMORY.match(head)) else 0

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import launcher_config, names, task_keys, version_xml
+from pymw_packager import hashing, launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets as described
 from pymw_platforms import PlatformError
@@ -252,11 +252,11 @@ def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
     """Copy a file to where clients get it, and sign it."""
     target = layout.download(source.name)
     try:
-        size, md5, sha256 = files.hashes(source)
-        is_other = target.exists() and files.hashes(target).sha256 != sha256
+        size, md5, sha256 = hashing.hashes(source)
+        is_other = target.exists() and hashing.hashes(target).sha256 != sha256
         # Under a name with this hash, other bytes can only be a damaged copy.
         if not target.exists() or (is_other and sha256[:16] in source.name):
-            files.write(target, files.pieces(source), source.stat().st_mode & 0o700)  # keeps it executable
+            files.write(target, hashing.pieces(source), source.stat().st_mode & 0o700)  # keeps it executable
         elif is_other:
             raise ProjectConflict(
                 f"the project has another file {source.name} already, and BOINC never accepts two files "

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from pymw_packager import hashing
+
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol import jobs
 from pymw.errors import ProjectError
@@ -38,11 +40,11 @@ def store(layout: Layout, data: bytes | Path, kind: str) -> Staged:
     if not re.fullmatch(r"[a-z][a-z_]{0,31}", kind):
         raise ProjectError(f"{kind!r} is not a kind of file: it has at most 32 lower-case letters and _")
     with files.error_context(layout.folder, "staged"):
-        nbytes, md5, sha256 = files.hashes(data)
+        nbytes, md5, sha256 = hashing.hashes(data)
         staged = Staged(f"{kind}_{sha256[:_DIGITS]}", nbytes, md5)
         path = layout.download(staged.name)
         if not path.is_file() or path.stat().st_size != nbytes:
-            files.write(path, files.pieces(data))
+            files.write(path, hashing.pieces(data))
     return staged
 
 

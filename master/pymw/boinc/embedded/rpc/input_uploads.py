@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from pymw_packager import hashing
+
 from pymw.boinc.embedded.http.disk import Disk
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
 from pymw.boinc.embedded.http.writer import Writer
@@ -160,7 +162,7 @@ class InputFiles:
 def _keep(new: NewFile, path: Path, staged: Staged) -> None:
     """Give an upload its final name, unless that name has other content. Raises Refusal, OSError."""
     if path.is_file():
-        existing = files.hashes(path)
+        existing = hashing.hashes(path)
         if (existing.nbytes, existing.md5) != (staged.nbytes, staged.md5):
             raise Refusal(f"file immutability violation for {staged.name}")
         return

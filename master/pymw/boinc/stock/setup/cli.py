@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from pymw_packager import command, progress, recipes
+from pymw_packager import command, locks, progress, recipes
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import WASI
@@ -25,7 +25,6 @@ from pymw.boinc.stock.setup.installation import read_installation
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, Plan, make_plan
 from pymw.boinc.stock.setup.steps import Setup, Step, read_xml
 from pymw.errors import ProjectError, PyMWError
-from pymw.system import locks
 
 _PROGRAM = "pymw_setup"
 

@@ -1,4 +1,4 @@
-"""Temporary folders of masters. If a program was killed, this user's next one removes its folders.
+"""Temporary folders of masters and builds. If a program was killed, this user's next one removes its folders.
 
     TMPDIR/pymw-COMPUTER-RANDOM     marked as in use by `locks`, which the system releases with the process
     FOLDER/.pymw-COMPUTER-RANDOM    the same, if it must be on the same disk as another folder
@@ -12,16 +12,17 @@ import contextlib
 import functools
 import os
 import platform
-import shutil
 import subprocess
 import sys
 import tempfile
 import zlib
+from collections.abc import Iterator
 from pathlib import Path
 
 from pymw_worker.posix import short_path
+from pymw_worker.supervisor import workspace
 
-from pymw.system import locks
+from pymw_packager import locks
 
 # Removes a folder when its stdin ends, which happens when the program that started it is gone.
 _JANITOR = "import sys,shutil;sys.stdin.read();shutil.rmtree(sys.argv[1],True)"
@@ -45,10 +46,7 @@ class TemporaryFolder:
     def path(self) -> Path:
         """Return its path, and create it on first use. Raises OSError."""
         if self._path is None:
-            start = _prefix() if self._where is None else f".{_prefix()}"
-            folder = tempfile.gettempdir() if self._where is None else str(self._where)
-            _remove_left(folder, start)
-            self._path = Path(tempfile.mkdtemp(prefix=start, dir=folder))
+            self._path = _new_folder(self._where)
             with contextlib.suppress(OSError):  # a file system without locks: only `remove` removes it
                 self._mark = locks.hold(self._path)
             if self._at_once:
@@ -65,7 +63,8 @@ class TemporaryFolder:
         """Remove it with all its contents; may be called twice."""
         self.forget()
         if self._path is not None:
-            shutil.rmtree(self._path, ignore_errors=True)
+            with contextlib.suppress(OSError):  # a file is still open: the next program removes the rest
+                workspace.remove(str(self._path))
             self._path = None
         if self._janitor is not None:
             self._janitor.wait()
@@ -81,17 +80,45 @@ class TemporaryFolder:
                 self._janitor.stdin.close()
 
 
-def _prefix() -> str:
-    """Return the beginning of the names of this computer's folders."""
-    return f"pymw-{zlib.crc32(platform.node().encode()):08x}-"
+@contextlib.contextmanager
+def work_folder(parent: Path | None = None) -> Iterator[Path]:
+    """Yield an empty folder, and remove it afterwards. Raises OSError.
+
+    Args:
+        parent: a folder on the disk where it must be; None for the system's temporary folder.
+    """
+    temporary = TemporaryFolder(parent)
+    try:
+        work = temporary.path / "w"  # beside the mark of `locks`; short, for Windows' limit on paths
+        work.mkdir()
+        yield work
+    finally:
+        temporary.remove()
+
+
+def _new_folder(parent: Path | None) -> Path:
+    """Remove what killed programs have left in a folder, and make a new folder there."""
+    prefix = f"pymw-{zlib.crc32(platform.node().encode()):08x}-"
+    if parent is None:
+        parent = Path(tempfile.gettempdir())
+        _clean_system_folder(parent, prefix)
+    else:
+        prefix = f".{prefix}"
+        _remove_left(parent, prefix)
+    return Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
 
 
 @functools.cache
-def _remove_left(where: str, start: str) -> None:
-    """Remove this user's folders of killed programs, and broken short links, once in a process."""
-    for folder in Path(where).glob(f"{start}*"):
-        with contextlib.suppress(OSError):  # it belongs to another user, or is gone already
-            if locks.is_left(folder):
-                shutil.rmtree(folder, ignore_errors=True)
+def _clean_system_folder(parent: Path, prefix: str) -> None:
+    """Remove folders and broken short links, only once in a process: this folder can have many files."""
+    _remove_left(parent, prefix)
     if sys.platform != "win32":
         short_path.remove_broken()
+
+
+def _remove_left(parent: Path, prefix: str) -> None:
+    """Remove this user's folders of killed programs."""
+    for folder in parent.glob(f"{prefix}*"):
+        with contextlib.suppress(OSError):  # it belongs to another user, or is gone already
+            if locks.is_left(folder):
+                workspace.remove(str(folder))

@@ -5,13 +5,18 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
-if sys.platform != "win32":
+if sys.platform == "win32":
+    import msvcrt
+else:
     import fcntl
 
 # A file in the folder, so that it is not empty. On Windows it is open while in use, and renamed afterwards.
 _IN_USE, _LEFT = "in_use", "left"
+_POLL_SECONDS = 0.1
 
 
 def lock(handle: int, *, wait: bool = True) -> bool:
@@ -25,6 +30,35 @@ def lock(handle: int, *, wait: bool = True) -> bool:
     except BlockingIOError:
         return False
     return True
+
+
+@contextlib.contextmanager
+def locked(folder: Path) -> Iterator[None]:
+    """Wait until no other process or thread has locked a folder, so that two builds at once share the work.
+
+    On a file system without locks, both do all of it. Raises OSError if the folder is missing.
+    """
+    if sys.platform == "win32":
+        handle = os.open(folder / ".lock", os.O_CREAT | os.O_RDWR)
+    else:
+        handle = os.open(folder, os.O_RDONLY)
+    try:
+        with contextlib.suppress(OSError):
+            _wait_for(handle)
+        yield
+    finally:
+        os.close(handle)
+
+
+def _wait_for(handle: int) -> None:
+    if sys.platform == "win32":
+        while True:  # until the holder is done, or dead
+            with contextlib.suppress(PermissionError):
+                msvcrt.locking(handle, msvcrt.LK_NBLCK, 1)
+                return
+            time.sleep(_POLL_SECONDS)
+    else:
+        lock(handle)
 
 
 def hold(folder: Path) -> int:

@@ -37,7 +37,7 @@ programs
 tasks
 system
 errors
-terminal old_paths
+terminal durations old_paths
 """
 # What other Pythons' standard libraries have. Copies of cloudpickle travel with the worker.
 WORKER_MAY_IMPORT = {

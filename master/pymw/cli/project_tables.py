@@ -9,8 +9,8 @@ from pymw.boinc.embedded.records.bans import AccountSummary
 from pymw.boinc.embedded.records.job_queries import Counts, HostSummary
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol import waiting_reasons
-from pymw.boinc.protocol.waiting_reasons import span
 from pymw.cli.tables import print_table
+from pymw.durations import ago
 from pymw.terminal import in_a_line
 
 _COLUMNS = ("computer", "account", "platform", "processors", "client", "tasks", "credit", "errors", "seen")
@@ -45,7 +45,7 @@ def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary
             str(host.in_progress),
             f"{host.credit:.2f}",
             str(host.errors),
-            f"{span(time.time() - host.last_rpc)} ago",
+            ago(host.last_rpc, time.time()),
         ]
         for host in hosts
     ]

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from pymw.cli.tables import print_table
+from pymw.durations import ago, duration
 from pymw.terminal import in_a_line, visible
 
-_MINUTE, _HOUR, _DAY = 60, 3600, 86400
 _COUNTS = ("tasks", "finished", "failed", "running", "waiting")
 _NUMBERS = {*_COUNTS, "unfinished", "each", "in all"}
 _EXAMPLE = 300  # characters of a failure's message
@@ -60,7 +60,7 @@ def _speed(facts: dict[str, Any]) -> str:
     ]
     speed = f"Results per minute: {', '.join(rates) or 'not known yet'}."
     if facts["seconds_left"]:
-        speed += f" About {_duration(facts['seconds_left'])} left."
+        speed += f" About {duration(facts['seconds_left'])} left."
     return speed
 
 
@@ -68,7 +68,7 @@ def _print_parts(title: str, parts: Sequence[dict[str, Any]]) -> None:
     rows = []
     for part in parts:
         counts = [f"{part[name]:,}" for name in ("finished", "failed", "unfinished")]
-        times = [_duration(part["seconds_each"]), _duration(part["seconds"])]
+        times = [_seconds(part["seconds_each"]), _seconds(part["seconds"])]
         rows.append([part[title], *counts, *times, _ago(part["last_result"])])
     print_table([title, "finished", "failed", "unfinished", "each", "in all", "last result"], rows, _NUMBERS)
 
@@ -78,18 +78,8 @@ def _line(text: str) -> None:
 
 
 def _ago(moment: float | None) -> str:
-    if moment is None:
-        return "never"
-    return f"{_duration(max(0.0, time.time() - moment))} ago"
+    return "never" if moment is None else ago(moment, max(moment, time.time()))
 
 
-def _duration(seconds: float | None) -> str:
-    if seconds is None:
-        return "–"
-    if seconds < 1:
-        return f"{1000 * seconds:.0f} ms"
-    if seconds < 2 * _MINUTE:
-        return f"{seconds:.1f} s" if seconds < 10 else f"{seconds:.0f} s"
-    if seconds < 2 * _HOUR:
-        return f"{seconds / _MINUTE:.0f} min"
-    return f"{seconds / _HOUR:.0f} h" if seconds < 2 * _DAY else f"{seconds / _DAY:.0f} days"
+def _seconds(seconds: float | None) -> str:
+    return "–" if seconds is None else duration(seconds)

@@ -6,11 +6,12 @@
             advance(len(block))
 
 Meanwhile `future.state`, `master.why()` and the progress bar give this as the reason of every task that has
-no other: "waiting: uploading: numpy.zip, 12 of 80 MB, 20 seconds left".
+no other: "waiting: uploading: numpy.zip, 12 of 80 MB, 20 s left".
 """
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -19,7 +20,8 @@ from dataclasses import dataclass, field
 
 from pymw_packager.progress import Progress
 
-from pymw.boinc.protocol.waiting_reasons import Reason, span
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.durations import duration
 
 _MEGABYTE = 1e6
 _SECONDS_TO_MEASURE = 1.0  # before that, the rate of a transfer says little about its end
@@ -58,7 +60,7 @@ class _Transfer:
         elapsed = time.monotonic() - self.began
         if 0 < done < self.total and elapsed >= _SECONDS_TO_MEASURE:
             seconds_left = elapsed * (self.total - done) / done
-            text += f", {span(seconds_left)} left"
+            text += f", {duration(math.ceil(seconds_left))} left"
         return text
 
 

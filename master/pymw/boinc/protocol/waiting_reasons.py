@@ -12,12 +12,12 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import BROWSER
 from pymw_worker.gpu.cards import TITLES
 
+from pymw.durations import duration
 from pymw.errors import PyMWError
 from pymw.terminal import in_a_line
 
 DAY = 86_400.0
 NATIVE = "native"
-_UNITS = ((DAY, "days"), (3600.0, "hours"), (60.0, "minutes"))
 _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
@@ -155,8 +155,8 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
         yield Reason("version", text, True)
     if not project.stopped and now - project.last_request > project.silence:
         text = (
-            f"no computer has asked for {span(now - project.last_request)}; one that has missed the server "
-            f"{_waits(project.url)}"
+            f"no computer has asked for {duration(now - project.last_request)}; one that has missed the "
+            f"server {_waits(project.url)}"
         )
         yield Reason("silence", text, True)
     if project.next_try is not None and project.next_try > now:
@@ -191,7 +191,7 @@ def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Re
     holder = max(holders, key=lambda each: each.last_request)
     name, deadline = f"computer {holder.computer}", moment(holder.deadline, now)
     if now - holder.last_request > project.silence:
-        silence = span(now - holder.last_request)
+        silence = duration(now - holder.last_request)
         text = f"{name} has it and was not heard of for {silence}; its deadline is {deadline}"
         return Reason("vanished", text, True)
     if holder.suspended is not None:
@@ -258,14 +258,6 @@ def with_card(reason: Reason, needed: tuple[str, int] | None) -> Reason:
         "their cards are busy, excluded, or suspended, as they are by default while the computer is in use"
     )
     return Reason("card", text)
-
-
-def span(seconds: float) -> str:
-    """Return a time span in its largest unit."""
-    for size, unit in _UNITS:
-        if seconds >= 2 * size:
-            return f"{seconds / size:.0f} {unit}"
-    return f"{max(0.0, seconds):.0f} seconds"
 
 
 def moment(then: float, now: float) -> str:

@@ -15,6 +15,7 @@ from pymw.boinc.embedded.scheduling.cards import from_text
 from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
 from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from pymw.durations import duration
 
 SHORTENED = "…"
 
@@ -50,7 +51,6 @@ _VALIDITIES = {
     Validity.INCONCLUSIVE: "not decided: results differ",
 }
 _INVISIBLE = ("Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp")  # categories of Unicode
-_UNITS = ((86_400.0, "d"), (3600.0, "h"), (60.0, "min"), (0.0, "s"))
 
 
 def line(text: str, longest: int = 60) -> str:
@@ -143,16 +143,8 @@ def sizes(least_and_most: tuple[int, int]) -> str:
 
 
 def span(seconds: float) -> str:
-    """Return a time span in its largest unit."""
-    for size, unit in _UNITS:
-        if seconds >= 2 * size:
-            return f"{seconds / (size or 1):.0f}\N{NO-BREAK SPACE}{unit}"
-    return "0\N{NO-BREAK SPACE}s"
-
-
-def ago(then: float, now: float) -> str:
-    """Format a time relative to now, in the past or the future."""
-    return f"{span(now - then)} ago" if now >= then else f"in {span(then - now)}"
+    """Return a length of time that a browser does not break between two lines."""
+    return duration(seconds).replace(" ", "\N{NO-BREAK SPACE}")
 
 
 def utc(then: float) -> str:

@@ -11,6 +11,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
 from pymw.boinc.embedded.web import display
+from pymw.durations import ago
 
 _FOLDER = Path(__file__).parent / "templates"
 STATIC = {"style.css": "text/css", "icon.svg": "image/svg+xml"}
@@ -62,6 +63,7 @@ class Renderer:
             path=settings.path,
             static=f"{settings.path}static/" if static is None else static,
             display=display,
+            ago=ago,
             style=hashlib.sha256((_FOLDER / "style.css").read_bytes()).hexdigest()[:12],
         )
         self.path = settings.path

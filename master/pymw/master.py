@@ -12,11 +12,12 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, ParamSpec, TypeVar
 
 from pymw_packager.user_path import user_path
+from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.dispatching.output_files import FOLDER, OutputFiles
-from pymw.errors import FunctionError
+from pymw.errors import FunctionError, warn
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.maps.chunking import CallSource, Chunking
@@ -29,6 +30,7 @@ from pymw.programs.own_modules import by_value, import_hook
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
 from pymw.tasks import checks
+from pymw.tasks.declarations import Support
 from pymw.tasks.options import Options, TaskOptions
 
 if TYPE_CHECKING:
@@ -109,6 +111,7 @@ class Master(concurrent.futures.Executor):
         audience = Audience(is_local, run is not None, self._interface.in_process)
         audience.gets_environment = not self._interface.on_volunteers
         self._functions = UserFunctions(audience=audience)
+        self._warnings = WarnOnce()
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
@@ -176,23 +179,20 @@ class Master(concurrent.futures.Executor):
                 keyed = tuple(map(str, args)), {name: str(value) for name, value in kwargs.items()}
             args, kwargs, large = fn.sendable(args, kwargs)
             options = options.changed(files=(*options.files, *large.items())) if large else options
-        if options.outputs and self._interface.in_process:
-            raise FunctionError(
-                "the option outputs needs a separate folder for each task, which threads of this program "
-                "cannot have: use another interface"
-            )
-        if options.runtime and not self._interface.has_runtimes:
-            raise FunctionError(
-                f'runtime="{options.runtime}" is for volunteers and for the interface "generic": leave it '
-                "out here, where tasks run in the program's own Python"
-            )
-        if options.gpu and not self._interface.has_cards:
-            raise FunctionError('the option gpu is for the interfaces "boinc", "multicore" and "generic"')
+        self._check_support(options)
         work = self._functions.get(fn, options)
         bundle, call = self._interface.prepare(work, args, kwargs)
         task = self._task_class(work, bundle, call, options, self._dispatcher)
         self._dispatcher.identify(task, *keyed or (args, kwargs))
         return task
+
+    def _check_support(self, options: Options) -> None:
+        """Raise FunctionError if the interface refuses one of the options; warn once of those it ignores."""
+        kind = self._interface.kind
+        if refusals := options.complaints(kind, Support.REFUSES):
+            raise FunctionError(refusals[0])
+        for warning in options.complaints(kind, Support.WARNS):
+            self._warnings.warn(warning, show=warn)
 
     def _add(self, task: Future[Any]) -> None:
         self._dispatcher.add(task)
@@ -326,9 +326,7 @@ class Master(concurrent.futures.Executor):
 
     def _may_chunk(self) -> bool:
         """Return whether a task may hold several calls: not if each has its own limits, or is saved."""
-        return self._run is None and not (
-            self._options.timeout or self._options.retries or self._options.portable or self._options.outputs
-        )
+        return self._run is None and self._options.may_share_task
 
     def as_completed(
         self, futures: Iterable[Future[T]], timeout: float | None = None

@@ -17,13 +17,28 @@ from pymw.interfaces.grid_simulator import GridSimulatorInterface
 from pymw.interfaces.mpi import MPIInterface
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.original.mapreduce import PyMW_MapReduce
-from pymw.tasks.options import Options, TaskOptions
+from pymw.tasks.declarations import Changes, Sharing, Support
+from pymw.tasks.options import DECLARATIONS, Options, TaskOptions
 
 from tests.master.inline import Inline
 
 
 def test_editors_and_type_checkers_know_every_option() -> None:
     assert [field.name for field in dataclasses.fields(Options)] == list(TaskOptions.__annotations__)
+
+
+def test_an_option_that_changes_a_value_is_part_of_the_key(monkeypatch):
+    assert Options(memory=1e9, timeout=5).value_key == ()
+    assert Options(outputs=["a.csv", "plots"]).value_key == (b"a.csv", b"plots"), "as in stored runs"
+    changing = dataclasses.replace(DECLARATIONS["memory"], changes=Changes.VALUE, elsewhere=Support.REFUSES)
+    monkeypatch.setitem(DECLARATIONS, "memory", changing)
+    assert len({Options(**given).value_key for given in ({}, {"memory": 1}, {"memory": 2})}) == 3
+
+
+@pytest.mark.parametrize("fact", [{"sharing": Sharing.ANY}, {"elsewhere": Support.NEEDLESS}])
+def test_an_option_that_changes_a_value_cannot_be_declared_as_harmless(fact):
+    with pytest.raises(ValueError, match="changes"):
+        dataclasses.replace(DECLARATIONS["outputs"], **fact)
 
 
 NOT_A_LIMIT = [math.inf, 1e10, 10**400]

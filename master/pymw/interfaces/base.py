@@ -16,6 +16,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.shared_arguments import SharedArguments
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -92,9 +93,6 @@ class Interface(OriginalMethods, ABC):
     has_runtimes: bool = False
     """Whether tasks may run outside a Python process (the option runtime)."""
 
-    has_cards: bool = False
-    """Whether it gives graphics cards to tasks (the option gpu)."""
-
     on_volunteers: bool = False
     """Whether tasks run on other people's computers, which get no secrets and no environment variables."""
 
@@ -108,6 +106,14 @@ class Interface(OriginalMethods, ABC):
     """Arguments of registry.named that create it again, for commands that manage a run."""
 
     listener: Listener
+
+    kind_with_bundles: ClassVar[Interfaces] = Interfaces.USERS_OWN
+    """Its kind, unless it is `in_process`."""
+
+    @property
+    def kind(self) -> Interfaces:
+        """Its kind, by which each option of tasks declares whether this interface supports it."""
+        return Interfaces.THREADS if self.in_process else self.kind_with_bundles
 
     def open(self, listener: Listener) -> None:
         """Start serving. Called once, before the first task. Raises InterfaceError."""

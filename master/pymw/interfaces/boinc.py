@@ -33,6 +33,7 @@ from pymw.results.worker_files import Outputs
 from pymw.tasks import agreement as agreements
 from pymw.tasks import ending
 from pymw.tasks.agreement import Agreement, Function
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -58,7 +59,8 @@ class BOINCInterface(Interface):
     """Sends tasks to the volunteers of a project."""
 
     any_python = True
-    has_cards = has_runtimes = on_volunteers = shares_arguments = True
+    kind_with_bundles = Interfaces.BOINC
+    has_runtimes = on_volunteers = shares_arguments = True
     job_seconds: float = 600.0
     """Target run time in seconds for jobs with calls of a map."""
     message_seconds: float = 60.0

@@ -268,13 +268,10 @@ class JobMaker:
             name,
             call,
             compress=True,
-            network=task.options.network,
             agreement=agreements.to_text(agreement),
             live=live,
-            timeout=task.options.timeout,
-            outputs=task.options.outputs,
             most=demand.disk,
-            gpu=task.options.card,
+            **task.options.for_worker(),
         )
         return Job(
             name=name,

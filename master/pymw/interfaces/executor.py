@@ -25,6 +25,7 @@ from pymw.interfaces.pool import here, output_files
 from pymw.interfaces.pool.code import Missing
 from pymw.interfaces.pool.live import Files, TaskFeedback
 from pymw.tasks import checks, ending
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 
 _LARGE = 1 << 16  # bytes of a code bundle that is not sent with every task
@@ -47,6 +48,7 @@ class ExecutorInterface(Interface):
     and their output is not captured, because threads share sys.stdout.
     """
 
+    kind_with_bundles = Interfaces.EXECUTOR
     must_start_early = True
 
     def __init__(self, executor: Executor, width: int | None = None) -> None:

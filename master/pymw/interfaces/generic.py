@@ -33,6 +33,7 @@ from pymw.programs.bundles import runtime_limits
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
 from pymw.tasks import checks, ending
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -75,7 +76,8 @@ def _unpacked(app_version: Path, folder: Path) -> Path:
 class GenericInterface(Interface):
     """Runs each task in a new process, in the worker that volunteers run, under any Python."""
 
-    has_cards = has_runtimes = shares_arguments = True
+    kind_with_bundles = Interfaces.GENERIC
+    has_runtimes = shares_arguments = True
 
     def __init__(
         self,
@@ -270,11 +272,8 @@ class GenericInterface(Interface):
             arguments = task.bundle.arguments_file(
                 f"{task.work.name} {number}",
                 call,
-                network=task.options.network,
                 live=Live(output=task.options.live_output),
-                outputs=task.options.outputs,
-                timeout=task.options.timeout,
-                gpu=task.options.card,
+                **task.options.for_worker(),
             )
             (resident.folder / names.ARGUMENTS).write_bytes(arguments)
         with self._lock:

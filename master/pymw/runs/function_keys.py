@@ -57,10 +57,8 @@ class FunctionKeys:
             name = f"successor of {earlier.hex()}"
             if (successor := self._store.setting(name)) == key.hex():
                 return earlier
-            has_same_outputs = not kept or tuple(json.loads(kept).get("outputs", ())) == tuple(
-                options.outputs
-            )
-            if not successor and has_same_outputs and earlier in earlier_keys.candidates(bundle, data):
+            has_same_options = not kept or Options.from_kept(json.loads(kept)).value_key == options.value_key
+            if not successor and has_same_options and earlier in earlier_keys.candidates(bundle, data):
                 self._store.set(name, key.hex())
                 return earlier
         return None

@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import json
 import logging
-import os
 import threading
 import time
 from contextlib import suppress
@@ -135,7 +134,7 @@ class RunDispatcher(Dispatcher):
     def _function(self, bundle: CodeBundle, options: Options) -> tuple[bytes, int]:
         """Return the function's key and number in the run."""
         started_with = getattr(self._interface, "initializer_key", b"")
-        context = b"\0".join([started_with, *map(os.fsencode, options.outputs)])
+        context = b"\0".join([started_with, *options.value_key])
         if (known := self._known.get(bundle.key + context)) is not None:
             return known
         if self._closing:  # `add` refuses the task

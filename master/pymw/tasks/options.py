@@ -1,14 +1,19 @@
-"""Options of tasks: everything about a task except its function and arguments."""
+"""Options of tasks: everything about a task except its function and arguments.
+
+They travel as one record, `Options`. Each field declares what the run, maps and interfaces must know about it
+(declarations.py).
+"""
 
 from __future__ import annotations
 
 import dataclasses
 import difflib
+import json
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from os import PathLike, fspath
+from os import PathLike, fsencode, fspath
 from pathlib import Path
 from types import ModuleType
 from typing import Any, TypedDict
@@ -21,6 +26,7 @@ from pymw_worker.gpu.cards import TITLES
 
 from pymw.tasks import agreement, checks, file_names
 from pymw.tasks.agreement import Agreement
+from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
 
 ModuleLike = str | PathLike[str] | ModuleType
 Files = Mapping[str, str | PathLike[str]] | Iterable[str | PathLike[str]]
@@ -137,9 +143,29 @@ def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> Non
         raise ValueError(f'memory={memory} does not go with runtime="wasi": a task there has 4 GiB at most')
 
 
-def _option(default: Any, check: Callable[[str, Any], Any]) -> Any:
-    """Return a field of Options whose values `check` validates and normalizes."""
-    return dataclasses.field(default=default, metadata={"check": check})
+def _count(name: str, value: Any) -> int:
+    return checks.whole(name, value, 0)
+
+
+def _cores(name: str, value: Any) -> int | None:
+    return None if value is None else checks.whole(name, value)
+
+
+def _option(default: Any, *facts: Any, **more_facts: Any) -> Any:
+    """Return a field of Options. The facts are the arguments of its Declaration."""
+    return dataclasses.field(default=default, metadata={"declaration": Declaration(*facts, **more_facts)})
+
+
+def _of_bundle(default: Any, check: Callable[[str, Any], Any], sharing: Sharing = Sharing.EQUAL) -> Any:
+    """Return a field that says what goes into the code bundle. Threads have all of it already."""
+    return _option(
+        default, check, Changes.CODE, sharing, Interfaces.PROCESSES, Support.NEEDLESS, is_in_bundle=True
+    )
+
+
+def _of_computer(default: Any, check: Callable[[str, Any], Any], acts_on: Interfaces) -> Any:
+    """Return a field that says what a task needs on a stranger's computer, and has anyway on the user's."""
+    return _option(default, check, Changes.HANDLING, Sharing.EQUAL, acts_on, Support.NEEDLESS)
 
 
 @dataclass(frozen=True)
@@ -188,40 +214,86 @@ class Options:
         TypeError, ValueError: An option has a wrong type or value.
     """
 
-    timeout: float | None = _option(None, checks.time_limit)
-    retries: int = _option(0, lambda name, value: checks.whole(name, value, 0))
-    priority: float = _option(0, checks.number)
-    portable: bool = _option(False, checks.flag)
-    python: str = _option("", _python)
-    modules: tuple[ModuleLike, ...] = _option((), _modules)
-    dep_funcs: tuple[Callable[..., Any], ...] = _option((), _functions)
-    files: tuple[tuple[str, str], ...] = _option((), _files)
-    outputs: tuple[str, ...] = _option((), _outputs)
-    fresh: bool = _option(False, checks.flag)
-    live_output: bool = _option(False, checks.flag)
-    network: bool = _option(False, checks.flag)
-    agreement: Agreement | None = _option(None, agreement.checked)  # noqa: RUF009  it returns a field
-    seconds: float | None = _option(None, checks.seconds)
-    memory: int | None = _option(None, checks.nbytes)
-    disk: int | None = _option(None, checks.nbytes)
-    deadline: float | None = _option(None, checks.seconds)
-    max_result: int | None = _option(None, checks.nbytes)
-    max_error_results: int | None = _option(None, lambda name, value: checks.whole(name, value, 0))
-    cores: int | None = _option(
-        None, lambda name, value: None if value is None else checks.whole(name, value)
+    timeout: float | None = _option(
+        None, checks.time_limit, Changes.HANDLING, Sharing.OWN_JOB, Interfaces.ALL
     )
-    runtime: str = _option("", _runtime)
-    packages: tuple[str, ...] = _option((), _packages)
-    environment: str | bool | None = _option(None, _environment)
-    in_place: bool = _option(False, checks.flag)
-    gpu: str = _option("", _gpu)
-    gpu_memory: int | None = _option(None, _card_memory)
+    retries: int = _option(0, _count, Changes.HANDLING, Sharing.OWN_TASK, Interfaces.ALL)
+    priority: float = _option(0, checks.number, Changes.HANDLING, Sharing.ANY, Interfaces.ALL)
+    portable: bool = _of_bundle(False, checks.flag, Sharing.OWN_TASK)
+    python: str = _of_bundle("", _python)
+    modules: tuple[ModuleLike, ...] = _of_bundle((), _modules)
+    dep_funcs: tuple[Callable[..., Any], ...] = _of_bundle((), _functions)
+    files: tuple[tuple[str, str], ...] = _of_bundle((), _files)
+    outputs: tuple[str, ...] = _option(
+        (),
+        _outputs,
+        Changes.VALUE,
+        Sharing.OWN_JOB,
+        Interfaces.PROCESSES,
+        complaint="the option outputs needs a separate folder for each task, which threads of this program "
+        "cannot have: use another interface",
+    )
+    fresh: bool = _option(
+        False,
+        checks.flag,
+        Changes.HANDLING,
+        Sharing.OWN_JOB,
+        Interfaces.BUILT_IN_PROCESSES | Interfaces.USERS_OWN,
+        Support.WARNS,
+        'fresh=True has no effect on this interface, whose workers run many tasks: use "multicore"',
+    )
+    live_output: bool = _option(
+        False,
+        checks.flag,
+        Changes.HANDLING,
+        Sharing.EQUAL,
+        Interfaces.BUILT_IN_PROCESSES | Interfaces.USERS_OWN,
+        Support.WARNS,
+        "live_output=True has no effect on this interface, which does not see the output of running tasks: "
+        "use pymw_worker.report",
+    )
+    network: bool = _of_computer(False, checks.flag, Interfaces.BOINC)
+    agreement: Agreement | None = _of_computer(  # noqa: RUF009  it returns a field
+        None, agreement.checked, Interfaces.BOINC
+    )
+    seconds: float | None = _of_computer(None, checks.seconds, Interfaces.BOINC)
+    memory: int | None = _of_computer(None, checks.nbytes, Interfaces.BOINC)
+    disk: int | None = _of_computer(None, checks.nbytes, Interfaces.BOINC)
+    deadline: float | None = _of_computer(None, checks.seconds, Interfaces.BOINC)
+    max_result: int | None = _of_computer(None, checks.nbytes, Interfaces.BOINC)
+    max_error_results: int | None = _of_computer(None, _count, Interfaces.BOINC)
+    cores: int | None = _of_computer(None, _cores, Interfaces.BOINC | Interfaces.MULTICORE)
+    runtime: str = _option(
+        "",
+        _runtime,
+        Changes.CODE,
+        Sharing.EQUAL,
+        Interfaces.WITH_WORKER,
+        complaint='runtime="{}" is for volunteers and for the interface "generic": leave it out here, where '
+        "tasks run in the program's own Python",
+    )
+    packages: tuple[str, ...] = _of_computer((), _packages, Interfaces.WITH_WORKER)
+    environment: str | bool | None = _of_computer(None, _environment, Interfaces.WITH_WORKER)
+    in_place: bool = _option(
+        False, checks.flag, Changes.HANDLING, Sharing.EQUAL, Interfaces.PROCESSES, Support.NEEDLESS
+    )
+    gpu: str = _option(
+        "",
+        _gpu,
+        Changes.HANDLING,
+        Sharing.EQUAL,
+        Interfaces.BUILT_IN_PROCESSES,
+        complaint='the option gpu is for the interfaces "boinc", "multicore" and "generic"',
+    )
+    gpu_memory: int | None = _option(
+        None, _card_memory, Changes.HANDLING, Sharing.EQUAL, Interfaces.BUILT_IN_PROCESSES
+    )
 
     def __post_init__(self) -> None:
-        for name, check in _CHECKS.items():
+        for name, declaration in DECLARATIONS.items():
             value = getattr(self, name)
             if value is not _DEFAULTS[name]:
-                object.__setattr__(self, name, check(name, value))
+                object.__setattr__(self, name, declaration.check(name, value))
         if self.gpu_memory and not self.gpu:
             raise ValueError(
                 'gpu_memory is for tasks with a graphics card: set gpu="opencl", "webgpu" or "cuda"'
@@ -232,9 +304,60 @@ class Options:
             _check_for_wasi(self.network, self.cores, self.memory)
 
     @cached_property
+    def _given(self) -> dict[str, Any]:
+        """The options that differ from their defaults."""
+        values = {name: getattr(self, name) for name in DECLARATIONS}
+        return {name: value for name, value in values.items() if value != _DEFAULTS[name]}
+
+    def _given_with(self, *facts: Changes | Sharing) -> dict[str, Any]:
+        """Return the options that differ from their defaults, and declare one of these facts."""
+        chosen = {}
+        for name, value in self._given.items():
+            declaration = DECLARATIONS[name]
+            if declaration.changes in facts or declaration.sharing in facts:
+                chosen[name] = value
+        return chosen
+
+    @cached_property
     def code(self) -> tuple[Any, ...]:
         """The options that a function's code bundle depends on: tasks that differ in others share one."""
-        return self.portable, self.python, self.modules, self.dep_funcs, self.files, self.runtime
+        return tuple(self._given_with(Changes.CODE).items())
+
+    @cached_property
+    def value_key(self) -> tuple[bytes, ...]:
+        """The parts of a task's key in a run that come from its options; () if none changes the value."""
+        given = self._given_with(Changes.VALUE)
+        # Stored runs have the patterns of output files without the option's name. No pattern has a newline.
+        patterns = [fsencode(pattern) for pattern in given.pop("outputs", ())]
+        others = [f"{name}\n{json.dumps(given[name])}".encode() for name in sorted(given)]
+        return (*patterns, *others)
+
+    @cached_property
+    def job_key(self) -> dict[str, Any]:
+        """The options that tasks must have in common to share a job."""
+        return self._given_with(Sharing.EQUAL, Sharing.OWN_TASK)
+
+    @cached_property
+    def may_share_job(self) -> bool:
+        """Whether a job may make the calls of several tasks with these options."""
+        return not self._given_with(Sharing.OWN_JOB)
+
+    @cached_property
+    def may_share_task(self) -> bool:
+        """Whether a task with these options may make several calls of a map."""
+        return not self._given_with(Sharing.OWN_TASK, Sharing.OWN_JOB)
+
+    def complaints(self, kind: Interfaces, support: Support) -> list[str]:
+        """Return a message for each given option that interfaces of this kind refuse, or warn of."""
+        return [
+            DECLARATIONS[name].message(name, value)
+            for name, value in self._given.items()
+            if DECLARATIONS[name].support(kind) is support
+        ]
+
+    def for_worker(self) -> dict[str, Any]:
+        """Return the options that the volunteers' worker reads, as keywords of CodeBundle.arguments_file."""
+        return {"network": self.network, "outputs": self.outputs, "timeout": self.timeout, "gpu": self.card}
 
     @property
     def card(self) -> tuple[str, int] | None:
@@ -243,13 +366,13 @@ class Options:
 
     def to_keep(self) -> dict[str, Any]:
         """Return the options for a run's file, except those in the code bundle. `from_kept` reads them."""
-        values = {name: getattr(self, name) for name in _CHECKS if name not in _OF_CODE}
+        values = {name: value for name, value in self._given.items() if not DECLARATIONS[name].is_in_bundle}
         if self.agreement is not None:
             values["agreement"] = agreement.to_text(self.agreement) or agreement.kind_of(self.agreement)
         return {
             name: value
             for name, value in values.items()
-            if value != _DEFAULTS[name] and isinstance(value, bool | int | float | str | tuple)
+            if isinstance(value, bool | int | float | str | tuple)
         }
 
     @staticmethod
@@ -262,11 +385,11 @@ class Options:
 
     def changed(self, **changes: Any) -> Options:
         """Return a copy with some options changed. Raises TypeError (also for unknown names), ValueError."""
-        unknown = sorted(changes.keys() - _CHECKS.keys())
+        unknown = sorted(changes.keys() - DECLARATIONS.keys())
         if unknown:
-            similar = difflib.get_close_matches(unknown[0], [*_CHECKS, *_OF_MASTER], 1)
+            similar = difflib.get_close_matches(unknown[0], [*DECLARATIONS, *_OF_MASTER], 1)
             meant = f"; did you mean {similar[0]}?" if similar else ""
-            known_options = ", ".join(sorted(_CHECKS))
+            known_options = ", ".join(sorted(DECLARATIONS))
             raise TypeError(f"unknown option {unknown[0]}{meant}; known options: {known_options}")
         if not changes.get("gpu", True):
             changes.setdefault("gpu_memory", None)
@@ -304,10 +427,9 @@ class TaskOptions(TypedDict, total=False):
     gpu_memory: float | None
 
 
-_CHECKS: dict[str, Callable[[str, Any], Any]] = {
-    field.name: field.metadata["check"] for field in dataclasses.fields(Options)
+DECLARATIONS: dict[str, Declaration] = {
+    field.name: field.metadata["declaration"] for field in dataclasses.fields(Options)
 }
-_OF_CODE = ("portable", "python", "modules", "dep_funcs", "files")
 _OF_MASTER = (
     "allow",
     "files_to",

@@ -26,11 +26,13 @@ import pymw
 import pytest
 from pymw import errors
 from pymw.interfaces.base import Interface
+from pymw_worker import arguments
 
 from tests.master.interfaces.apart import Apart
 from tests.master.interfaces.files import Files
 from tests.master.interfaces.hard_ends import HardEnds
 from tests.master.interfaces.long_tasks import LongTasks
+from tests.master.interfaces.options import EachOption, shows
 from tests.master.interfaces.returned import Returned
 from tests.master.interfaces.same_as_here import SameAsHere
 from tests.master.interfaces.tasks import (
@@ -59,7 +61,7 @@ from tests.master.interfaces.tasks import (
 )
 
 
-class Transport(HardEnds, LongTasks, Files):
+class Transport(HardEnds, LongTasks, Files, EachOption):
     """How tasks get to their workers, and values back. Its flags say what an interface cannot do.
 
     This is enough for interfaces whose volunteers have the worker that `generic` starts, too.
@@ -179,6 +181,7 @@ class Transport(HardEnds, LongTasks, Files):
     # Order.
 
     @pytest.mark.needs("in_order")
+    @shows("priority")
     def test_higher_priorities_go_first(self, tmp_path: Path) -> None:
         # A new master: one that has seen quick tasks hands more of them to a worker in advance.
         interface = self.make(1)
@@ -230,6 +233,7 @@ class Transport(HardEnds, LongTasks, Files):
     # What comes along.
 
     @pytest.mark.needs("takes_files", "own_processes")
+    @shows("files")
     def test_data_files_are_in_the_current_folder(self, master: pymw.Master, tmp_path: Path) -> None:
         (tmp_path / "table.txt").write_text("7")
         with_file = master.options(files={"data/table.txt": tmp_path / "table.txt"})
@@ -254,17 +258,20 @@ class Transport(HardEnds, LongTasks, Files):
 
     @pytest.mark.needs("takes_files", "own_processes")
     @pytest.mark.sample
+    @shows("modules")
     def test_the_user_s_own_modules_are_sent(self, master: pymw.Master, tmp_path: Path) -> None:
         (tmp_path / "pymw_test_helper.py").write_text("def twice(x):\n    return 2 * x\n")
         with_module = master.options(modules=[tmp_path / "pymw_test_helper.py"])
         assert with_module.submit(use_helper, 4).result(SOON) == 8
 
     @pytest.mark.needs("takes_files")
+    @shows("portable", "dep_funcs")
     def test_portable_functions_run(self, master: pymw.Master) -> None:
         portable = master.options(portable=True, dep_funcs=[square])
         assert portable.submit(sum_of_squares, 3).result(SOON) == 14
 
     @pytest.mark.needs("takes_files", "own_processes")
+    @shows("python")
     def test_a_function_for_another_python_is_refused(self, master: pymw.Master) -> None:
         other = master.options(portable=True, python="2.5-2.7")
         assert isinstance(other.submit(square, 3).exception(SOON), errors.VersionMismatch)
@@ -318,6 +325,29 @@ class OnProject(Transport):
     def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:
         """Another thread tells the project."""
         eventually(lambda: later in master._interface._names and not master._interface._cancelled)
+
+    @pytest.mark.sample
+    @shows("seconds", "memory", "disk", "deadline", "max_result", "max_error_results", "cores")
+    @shows("network", "agreement")
+    def test_the_project_is_told_what_a_task_needs(
+        self, master: pymw.Master, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        backend, jobs = master._interface._backend, []
+
+        def refuse(submitted: list[Any], batch: str) -> None:
+            jobs.extend(submitted)
+            raise errors.ProjectError("no volunteer of the test has such a computer")
+
+        monkeypatch.setattr(backend, "submit", refuse)
+        monkeypatch.setattr(backend, "offers_cores", lambda cores: True)
+        sizes = {"seconds": 77, "memory": 3e8, "disk": 2e9, "max_error_results": 5, "cores": 2}
+        others = {"deadline": 9000, "max_result": 12345, "network": True, "agreement": pymw.Close(0.5)}
+        assert master.options(**sizes, **others).submit(same, 1).exception(SOON)
+        (job,) = jobs
+        assert {name: getattr(job.demand, name) for name in sizes} == sizes
+        assert job.demand.delay_bound == 9000 and "--max-result 12345 " in job.command_line
+        told = arguments.read(job.arguments)
+        assert told.network and told.agreement == "close 0.5 0.0"
 
 
 class Conformance(Transport, Returned, SameAsHere, Apart):

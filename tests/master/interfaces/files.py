@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from pymw import errors
 
+from tests.master.interfaces.options import shows
 from tests.master.interfaces.tasks import SOON
 
 
@@ -83,6 +84,7 @@ class Files:
 
     @pytest.mark.needs("takes_files", "own_processes")
     @pytest.mark.sample
+    @shows("outputs")
     def test_files_come_back_that_the_program_has_asked_for(self, master, tmp_path):
         asking = master.options(outputs=["*.csv", "plots/"])
         futures = [asking.submit(leave_files, seed, seed == 2) for seed in range(3)]

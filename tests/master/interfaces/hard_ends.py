@@ -10,6 +10,7 @@ import pymw
 import pytest
 from pymw import errors
 
+from tests.master.interfaces.options import shows
 from tests.master.interfaces.tasks import (
     SOON,
     announce_and_sleep,
@@ -151,6 +152,7 @@ class HardEnds:
         assert [future.result(SOON) for future in futures] == [1.0] * 6
 
     @pytest.mark.sample
+    @shows("retries")
     def test_a_failed_task_is_tried_again(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(retries=3).submit(fail_times, tmp_path, 2)
         assert future.result(SOON) == 2

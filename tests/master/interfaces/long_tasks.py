@@ -10,6 +10,7 @@ from typing import Any
 import pymw
 import pytest
 
+from tests.master.interfaces.options import shows
 from tests.master.interfaces.tasks import SOON, eventually, wait_for
 
 
@@ -63,6 +64,7 @@ class LongTasks:
 
     @pytest.mark.needs("hears")
     @pytest.mark.sample
+    @shows("live_output")
     def test_a_running_task_s_messages_arrive(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
         expected = [State(0, 0.0), {"step": 0}, State(1, 0.5), {"step": 1}]

@@ -136,6 +136,19 @@ def test_jobs_grow_until_they_last_as_long_as_they_should() -> None:
     assert 10 < interface.sizes[0] <= 200, "a hundredth of those that were there, as a job returns in time"
 
 
+def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
+    interface = FakeVolunteer()
+    with pymw.Master(interface) as master:
+        many = master.for_many_calls()
+        for x in range(600):
+            many.options(memory=1e8 * (1 + x % 2), priority=x % 3).submit(square, x)
+        until(lambda: any(isinstance(job, Job) for job in list(interface.sent)))
+        jobs = [job for job in list(interface.sent) if isinstance(job, Job)]
+        for job in jobs:
+            assert {task.options.memory for task in job.tasks.values()} == {job.options.memory}
+        interface.finish(master)
+
+
 def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.TRIAL", 0.05)
     interface = FakeVolunteer(seconds=10)

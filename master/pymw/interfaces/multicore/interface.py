@@ -30,6 +30,7 @@ from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks import checks, ending
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 
 if TYPE_CHECKING:
@@ -46,7 +47,8 @@ class MulticoreInterface(Interface):
     batches.
     """
 
-    has_cards = in_place = True
+    kind_with_bundles = Interfaces.MULTICORE
+    in_place = True
 
     def __init__(self, num_workers: int | None = None, python_loc: str | None = None) -> None:
         """Create the interface; processes start with the first tasks. Raises InterfaceError.

@@ -51,8 +51,9 @@ class Packer(Interface):
         self.has_runtimes = interface.has_runtimes
         # A map may be garbage-collected by a thread that holds the lock, and then cancels its calls.
         self._lock = threading.RLock()
-        # By function, and the digest of its bundle.
-        self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, Group]] = weakref.WeakKeyDictionary()
+        # By function, and the digest of its bundle. The groups of one list differ in their options.
+        self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, list[Group]]]
+        self._groups = weakref.WeakKeyDictionary()
         self._single: deque[Task] = deque()  # waiting for a separate job
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
         self._groups_of: dict[Task, Group] = {}  # by job
@@ -211,16 +212,20 @@ class Packer(Interface):
     # Internal methods. Call them with the lock held, unless their docstring says otherwise.
 
     def _all_groups(self) -> Iterator[Group]:
-        for groups in list(self._groups.values()):
-            yield from groups.values()
+        for by_digest in list(self._groups.values()):
+            for groups in by_digest.values():
+                yield from groups
 
     def _group(self, task: Task) -> Group:
+        """Return the group of tasks that this one may share a job with."""
         assert task.bundle is not None
-        groups = self._groups.setdefault(task.work, {})
-        if task.bundle.digest not in groups:
-            may_stop = not self._interface.compares_results()
-            groups[task.bundle.digest] = Group(task.bundle, task.options, may_stop)
-        return groups[task.bundle.digest]
+        groups = self._groups.setdefault(task.work, {}).setdefault(task.bundle.digest, [])
+        for group in groups:
+            if group.options.job_key == task.options.job_key:
+                return group
+        may_stop = not self._interface.compares_results()
+        groups.append(Group(task.bundle, task.options, may_stop))
+        return groups[-1]
 
     def _note_computer(self, worker: Any, processors: int) -> None:
         """Record a computer, whose name may be "7" or "computer 7", and its processors (0 if unknown)."""
@@ -367,12 +372,11 @@ def _concerns_all_calls(end: Ending) -> bool:
 def _may_share(task: Task) -> bool:
     """Return whether a task may share a job with others.
 
-    False if a limit or a new process applies to each call, or if it has failed before.
+    False if an option applies to each call, if it must run on a certain worker, or if it has failed before.
     """
-    options = task.options
-    return task.work.shares_jobs and not (
-        options.timeout or options.fresh or options.outputs or task.worker is not None or task.attempts > 1
-    )
+    if task.worker is not None or task.attempts > 1:
+        return False
+    return task.work.shares_jobs and task.options.may_share_job
 
 
 def _number(end: Ending, fact: str, default: float = 0.0) -> float:

@@ -181,11 +181,13 @@ def _build(options: argparse.Namespace, console: Console) -> int:
         return _write_runtimes(options, console)
     wanted = _recipes(options)
     built: list[AppVersion] = []
-    errors: list[dict[str, str]] = []
+    errors: list[dict[str, object]] = []
     outcomes = side_by_side.build(wanted, options.output, progress.for_stderr())
     for recipe, outcome in zip(wanted, outcomes, strict=True):
         if isinstance(outcome, PackagerError):
-            errors.append({"platform": recipe.platform.name, "error": str(outcome)})
+            errors.append(
+                {"platform": recipe.platform.name, "error": str(outcome), "can_pass": outcome.can_pass}
+            )
             command.complain(_PROGRAM, f"{recipe.platform.name}: {outcome}")
             continue
         built.append(outcome)

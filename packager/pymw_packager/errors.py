@@ -15,7 +15,13 @@
 
 
 class PackagerError(Exception):
-    """The message is one sentence for the user."""
+    """The message is one sentence for the user.
+
+    Attributes:
+        can_pass: whether the same request may succeed later, because the network or the disk is back.
+    """
+
+    can_pass = False
 
 
 class UsageError(PackagerError):
@@ -29,6 +35,8 @@ class MissingToolError(PackagerError):
 class FetchError(PackagerError):
     """A download failed, or returned something else than was requested."""
 
+    can_pass = True
+
 
 class NoWheelError(FetchError):
     """The package index answered, but has no suitable wheel.
@@ -37,6 +45,7 @@ class NoWheelError(FetchError):
         package: the name of the one that pip did not find, if it says so.
     """
 
+    can_pass = False
     package = ""
 
 
@@ -50,6 +59,8 @@ class ImmutableError(PackagerError):
 
 class StorageError(PackagerError):
     """A folder or file cannot be read or written, or the disk is full."""
+
+    can_pass = True
 
 
 class FormatError(PackagerError):

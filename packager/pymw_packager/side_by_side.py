@@ -93,6 +93,7 @@ class _Build:
             self.process.join()
             status = self.process.exitcode
             message = PackagerError(f"the build has ended with status {status}; see whether memory is short.")
+            message.can_pass = True
         if isinstance(message, str):
             self._progress.say(f"{self.name}: {message}")
         elif isinstance(message, int):

@@ -4,11 +4,13 @@ Each is built by its own `pymw-package`, one after the other, so that the first 
 a build that fails or takes all memory does not take the server with it.
 """
 
+import json
 import logging
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -66,7 +68,10 @@ def build_for_browsers(output: Path, key: Path | None) -> bool:
 
 @contextmanager
 def building(names: Sequence[str], output: Path, key: Path | None) -> Iterator[None]:
-    """Build app versions that trust the key while the block runs; log the progress, repeat failures."""
+    """Build app versions that trust the key while the block runs; log the progress.
+
+    A build that lacks the network, the disk or memory is repeated. Any other error is logged once.
+    """
     builder = _Builder(output, key)
     thread = threading.Thread(target=builder.build_all, args=(names,), name="builder")
     thread.start()
@@ -79,20 +84,17 @@ def building(names: Sequence[str], output: Path, key: Path | None) -> Iterator[N
 
 class _Builder:
     def __init__(self, output: Path, key: Path | None) -> None:
-        self._options = [
-            "--app-version",
-            VERSION,
-            "--output",
-            str(output),
-            *(["--key", str(key)] if key else []),
-        ]
+        self._options = ["--app-version", VERSION, "--output", str(output), "--json"]
+        if key:
+            self._options += ["--key", str(key)]
         self._output = output
+        self._given_up: set[str] = set()  # app versions whose build would fail in the same way again
         self._lock = threading.Lock()
         self._stopped = threading.Event()
         self._process: subprocess.Popen[str] | None = None
 
     def build_all(self, names: Sequence[str]) -> None:
-        """Build until all exist, the owner has built others, or `stop` is called."""
+        """Build until all exist or have failed for good, the owner has built others, or `stop` is called."""
         delay = FIRST_DELAY
         while names:
             for number, name in enumerate(names, 1):
@@ -104,7 +106,8 @@ class _Builder:
             names, delay = self._missing(names), min(2 * delay, LONGEST_DELAY)
 
     def _missing(self, names: Sequence[str]) -> list[str]:
-        return [name for name in missing(self._output, has_versions=False) if name in names]
+        wanted = set(names) - self._given_up
+        return [name for name in missing(self._output, has_versions=False) if name in wanted]
 
     def build(self, name: str, position: str = "") -> None:
         """Build one app version, and log its steps and errors."""
@@ -117,7 +120,7 @@ class _Builder:
                     [*dies_with_us(), *COMMAND, *_OPTIONS[name], *self._options],
                     cwd=self._output.parent,  # the owner's current folder may have a `random.py`
                     stdin=subprocess.DEVNULL,
-                    stdout=subprocess.DEVNULL,
+                    stdout=subprocess.PIPE,
                     stderr=subprocess.PIPE,
                     encoding="utf-8",
                     errors="replace",
@@ -125,10 +128,16 @@ class _Builder:
             except OSError as error:  # as when memory is short
                 log.error("the build cannot be started: %s", error)
                 return
-        with process:
-            for line in process.stderr or ():
+        assert process.stdout is not None and process.stderr is not None
+        # The report on stdout can be larger than a pipe, so the two streams are read at the same time.
+        with process, ThreadPoolExecutor(1) as reader:
+            report = reader.submit(process.stdout.read)
+            for line in process.stderr:
                 is_error = line.startswith("pymw-package: ") and not self._stopped.is_set()
                 log.log(logging.ERROR if is_error else logging.INFO, "%s", line.rstrip())
+        if _has_lasting_error(report.result()):
+            self._given_up.add(name)
+            log.warning("%s gets no app version: remove the cause above, then start the server again", name)
 
     def stop(self) -> None:
         """End the running build, which removes what it has begun."""
@@ -140,6 +149,15 @@ class _Builder:
                 self._process.wait(_SECONDS_TO_END)
             except subprocess.TimeoutExpired:
                 self._process.kill()
+
+
+def _has_lasting_error(report: str) -> bool:
+    """Return whether the output of `pymw-package --json` has an error that another attempt would repeat."""
+    try:
+        errors = json.loads(report)["errors"]
+    except ValueError:  # the process was killed, or ran out of memory
+        return False
+    return any(not error["can_pass"] for error in errors)
 
 
 def main() -> None:

@@ -3,6 +3,7 @@
 import re
 import shutil
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -94,6 +95,20 @@ def test_failed_builds_are_repeated_until_the_network_is_back(
     assert (tmp_path / "attempts").read_text().split() == [first, second, first, second, first]
     assert [record.levelname for record in caplog.records if "no network" in record.message] == ["ERROR"] * 3
     assert f"no app version yet for {first}; trying again in 0.02 s" in caplog.text
+
+
+def test_a_lasting_error_is_reported_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(usual, "COMMAND", (*usual.COMMAND, "--python-version", "3.99"))
+    monkeypatch.setattr(usual, "FIRST_DELAY", 0.01)
+    with usual.building([LINUX], tmp_path / "apps", None):
+        (builder,) = [thread for thread in threading.enumerate() if thread.name == "builder"]
+        builder.join(100)
+        assert not builder.is_alive(), caplog.text
+    assert caplog.text.count("not 3.99") == 1
+    assert f"{LINUX} gets no app version" in caplog.text
+    assert "trying again" not in caplog.text
 
 
 def test_waiting_for_the_next_attempt_does_not_delay_the_end(

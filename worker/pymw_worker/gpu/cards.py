@@ -63,7 +63,11 @@ def type_of(vendor):
         return NVIDIA
     if "ATI" in vendor or "AMD" in vendor or "Advanced Micro Devices" in vendor:
         return AMD
-    return "intel" in vendor.lower() and INTEL or "apple" in vendor.lower() and APPLE or vendor
+    if "intel" in vendor.lower():
+        return INTEL
+    if "apple" in vendor.lower():
+        return APPLE
+    return vendor
 
 
 def of_client(data):
@@ -73,7 +77,9 @@ def of_client(data):
         return None
     if type not in (NVIDIA, AMD, INTEL, APPLE, DECLARED):  # each of these has the number 0
         number = data.integer("gpu_opencl_dev_index")
-    return Card(type, number)
+    # A client names a card by its vendor unless it has a type for it, and older clients have fewer types:
+    # before 8.0, Apple's card is "Apple". The drivers' cards get their types from the same function.
+    return Card(type_of(type), number)
 
 
 def choose(found, wanted, is_narrowed=False):

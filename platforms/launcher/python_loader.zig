@@ -37,6 +37,10 @@ fn become(arena: std.mem.Allocator, arguments: []const []const u8) anyerror {
         if (!hasLevel2()) return system.process.replace(arena, python, arguments, .machine);
         libraries = try std.mem.concat(arena, u8, &.{ libraries, ":", top, "/", for_level_2 });
     }
+    // With --library-path the loader ignores this variable, by which a client may have found a GPU's driver.
+    if (system.process.environment(arena, "LD_LIBRARY_PATH")) |folders| {
+        if (folders.len > 0) libraries = try std.mem.concat(arena, u8, &.{ libraries, ":", folders });
+    }
     const loader = try folder_tree.below(arena, root, "lib/ld.so");
     // Python finds its library, and what sys.executable is, by the name that it was started with: ours.
     const loading: []const []const u8 = &.{ "--argv0", found.executable, "--library-path", libraries, python };

@@ -88,7 +88,8 @@ class FakeClient:
             return subprocess.Popen(
                 command, cwd=self.slot, env=variables, close_fds=True, creationflags=no_window_own_group
             )
-        variables["LD_LIBRARY_PATH"] = "../../projects/test:.:../.."
+        folders = ["../../projects/test", ".", "../..", variables.get("LD_LIBRARY_PATH")]
+        variables["LD_LIBRARY_PATH"] = ":".join(filter(None, folders))
         with open(os.path.join(self.slot, "stderr.txt"), "ab") as stderr:
             return subprocess.Popen(
                 command, cwd=self.slot, env=variables, stdout=subprocess.DEVNULL, stderr=stderr

@@ -2,6 +2,7 @@
 
 import errno
 import random
+import shutil
 import socket
 from pathlib import Path
 
@@ -29,6 +30,13 @@ def task():
     with open("../pid", "w") as file:
         file.write("%d\\n" % os.getpid())
     time.sleep(600)
+"""
+READ = """
+def task(path):
+    try:
+        return open(path).read()
+    except OSError as refusal:
+        return refusal.errno
 """
 REACH = """
 import os, socket
@@ -105,6 +113,33 @@ def test_the_sandbox_is_wider_only_for_a_task_that_asks_for_a_card(jobs: Jobs, c
     for gpu, errors in ((OPENCL, (None, None, offline)), (None, (errno.EACCES, offline, offline))):
         job = jobs(REACH, str(cards), int(socket.SOCK_SEQPACKET), gpu=gpu, fields=SECOND)
         assert (job.run(), job.value()) == (0, errors)
+
+
+def test_a_driver_is_found_by_the_library_path_of_the_client(
+    jobs: Jobs,  # noqa: F811
+    cards: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    home, vendors = tmp_path / "home", tmp_path / "vendors"
+    home.mkdir()
+    vendors.mkdir()
+    shutil.copy(cards / "0libRusticlOpenCL.so.1", home / "libdriver.so.1")
+    (home / "secret").write_text("private")
+    (vendors / "driver.icd").write_text("libdriver.so.1\n")
+    monkeypatch.setenv("OCL_ICD_VENDORS", str(vendors))
+    monkeypatch.setenv("LD_LIBRARY_PATH", str(home))
+    job = jobs(READ, str(home / "secret"), gpu=OPENCL, fields={**SECOND, "gpu_device_num": 0})
+    assert (job.run(), job.value()) == (0, errno.EACCES)
+    assert job.log().facts["gpu"].startswith("Testpipe")
+
+
+@pytest.mark.parametrize("name", ["apple_gpu", "Apple", "Apple M1"])
+def test_apple_s_card_is_found_by_the_name_that_any_client_gives_it(name: str) -> None:
+    fields = {"gpu_type": name, "gpu_device_num": 0, "gpu_opencl_dev_index": 0}
+    wanted = described.of_client(InitData("\n".join(f"<{k}>{v}</{k}>" for k, v in fields.items())))
+    card = Card(described.type_of("Apple"), 0)
+    assert described.choose([card], wanted) is card
 
 
 def test_a_small_vendor_s_cards_differ_by_their_opencl_index() -> None:

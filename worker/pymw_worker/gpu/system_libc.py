@@ -15,7 +15,11 @@ from pymw_worker.boinc.init_data import decode
 _LIBRARIES = (
     "libc.so.6 libm.so.6 libdl.so.2 libpthread.so.0 librt.so.1 libutil.so.1 libgcc_s.so.1 libstdc++.so.6"
 ).split()
-_SCRIPT = "#!/bin/sh\nexec %s --argv0 %s --preload %s --library-path '$ORIGIN/../lib' %s \"$@\"\n"
+# The loader ignores LD_LIBRARY_PATH if it has --library-path, but the client may have found the driver by it.
+_SCRIPT = """#!/bin/sh
+libraries='$ORIGIN/../lib'${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
+exec %s --argv0 %s --preload %s --library-path "$libraries" %s "$@"
+"""
 
 
 def write_starter(python, folder):

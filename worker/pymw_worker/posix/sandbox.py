@@ -29,9 +29,25 @@ def enter(slot, readable, network, gpu=False):
     if not sys.platform.startswith("linux"):
         return "none"
     if gpu:  # the volunteer may keep drivers outside the system's folders
-        paths = os.pathsep.join([os.environ.get(name, "") for name in _DRIVER_PATHS]).split(os.pathsep)
-        readable += [path for path in paths if os.path.isabs(path)]
+        for name in _DRIVER_PATHS:
+            readable += _absolute_paths(name)
+        for folder in _absolute_paths("LD_LIBRARY_PATH"):
+            readable += _libraries_in(folder)
     return _enter_linux(slot, readable, network, gpu)
+
+
+def _absolute_paths(variable):
+    """Return the absolute paths among those that an environment variable lists."""
+    return [path for path in os.environ.get(variable, "").split(os.pathsep) if os.path.isabs(path)]
+
+
+def _libraries_in(folder):
+    """Return the shared libraries in a folder. The folder itself stays closed: it may be a user's home."""
+    try:
+        listed = os.listdir(folder)
+    except EnvironmentError:
+        return []
+    return [os.path.join(folder, name) for name in listed if name.endswith(".so") or ".so." in name]
 
 
 def _enter_linux(slot, readable, network, gpu):

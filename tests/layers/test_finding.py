@@ -72,7 +72,7 @@ def test_small_packages_that_a_library_has_loaded_come_along_where_they_exist(
     install(site, *map(index.add, ["late", "screen", "aside"]))
     with (site / "screen-1.0.dist-info/RECORD").open("a") as record:
         record.write("screen/qt.so,,99000000\n")
-    monkeypatch.setattr(import_hook.Finder, "sees_own", True)
+    monkeypatch.setattr(import_hook.finder, "takes_snapshots", True)
     try:
         import_module("early"), import_module("aside")
         for name in ("late", "screen"):

@@ -11,14 +11,25 @@ import ast
 import os
 import threading
 
-_lock = [threading.RLock()]
-if hasattr(os, "register_at_fork"):  # the thread that held it does not exist in a fork
-    os.register_at_fork(after_in_child=lambda: _lock.__setitem__(0, threading.RLock()))
+
+class _Parser:
+    """Owns the lock, and replaces it in a fork: the thread that held it does not exist there."""
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(after_in_child=self._replace_lock)
+
+    def _replace_lock(self) -> None:
+        self.lock = threading.RLock()
+
+
+_parser = _Parser()
 
 
 def lock() -> threading.RLock:
     """Return the lock to hold while a library parses."""
-    return _lock[0]
+    return _parser.lock
 
 
 def parse(source: str | bytes) -> ast.Module:
@@ -33,3 +44,12 @@ def parse_or_empty(source: str | bytes) -> ast.Module:
         return parse(source)
     except (SyntaxError, ValueError, RecursionError):
         return ast.Module([], [])
+
+
+def last_name(node: ast.expr) -> str:
+    """Return "b" for the expressions `b` and `a.b`; "" for others."""
+    if isinstance(node, ast.Name):
+        return node.id
+    if isinstance(node, ast.Attribute):
+        return node.attr
+    return ""

@@ -1,7 +1,11 @@
 """Adds lines to a function's text for Python 2 and for workers of earlier releases.
 
-The first give a source text for Python 3 the same meaning under Python 2. The others define functions that
-the worker of an older app version lacks: these then do nothing.
+    def simulate(steps):
+        pymw_worker.report(1 / steps)
+    master.submit(simulate, 4, portable=True)
+
+Under Python 2, `1 / 4` would be 0. And a project keeps its app versions for years, so a volunteer's worker
+may be older than `report`. The added lines give the text its meaning in Python 3, and define what is missing.
 """
 
 from __future__ import annotations
@@ -21,8 +25,8 @@ except NameError:
     pass
 """
 
-# For any Python from 2.5 on.
-_SOURCE = """
+# Stands in for the functions that the first workers lack. For any Python from 2.5 on.
+_STAND_INS = """
 import sys, time, pymw_worker
 from pymw_worker import checkpoint
 if not hasattr(pymw_worker, "report"):
@@ -37,9 +41,9 @@ if not hasattr(checkpoint, "every"):
         return True
     checkpoint.every = every
 """
-_NEWER = (b"report", b"every")
-# The pickle imports this module, and creates it first if the worker lacks it in this version.
-_MAKES_MODULE = """
+_NEWER_FUNCTIONS = (b"report", b"every")
+# Creates a module of the worker from its source, unless the worker has it in this version.
+_PROVIDE_MODULE = """
 import sys
 try:
     import {name} as module
@@ -54,45 +58,62 @@ if getattr(module, "VERSION", None) != {version}:
 
 def adapted(source: str, python: str) -> str:
     """Return the text, after the lines that it needs if a range of versions includes Python 2."""
-    # Python 2 does not support that import at all, and it must come first.
-    if not python.startswith("2.") or source.startswith("from __future__ import annotations"):
+    if not python.startswith("2."):
         return source
-    features = ["division", "with_statement"]
-    if not python.startswith("2.5"):
-        features.insert(1, "print_function")
-    return _AS_PYTHON_3.format(features=", ".join(features)) + source
+    if source.startswith("from __future__ import annotations"):  # it must stay first, and excludes Python 2
+        return source
+    if python.startswith("2.5"):
+        features = "division, with_statement"
+    else:
+        features = "division, print_function, with_statement"
+    return _AS_PYTHON_3.format(features=features) + source
 
 
 def needs_more(function: bytes, modules: Iterable[bytes]) -> bool:
     """Return whether a function's pickle or source, or its modules, may call what older workers lack."""
-    return any(
-        b"pymw_worker" in content and any(name in content for name in _NEWER)
-        for content in (function, *modules)
-    )
+    for content in (function, *modules):
+        if b"pymw_worker" in content and any(name in content for name in _NEWER_FUNCTIONS):
+            return True
+    return False
 
 
-def with_state(function: bytes) -> bytes:
-    """Return the pickle of a function that is called with its program's state, for any worker."""
-    for module in (program_state, library_settings):
-        package, _, last = module.__name__.rpartition(".")
-        source = (pkgutil.get_data(package, f"{last}.py") or b"").decode()
-        words = {"name": module.__name__, "version": module.VERSION, "package": package, "last": last}
-        function = with_pickle(function, _MAKES_MODULE.format(source=source, **words))
-    return function
-
-
-def with_pickle(function: bytes, text: str = _SOURCE) -> bytes:
-    """Return a function's pickle with the parts that older workers lack. It begins with its protocol."""
-    return function[:2] + running("exec", text) + pickle.POP + function[2:]
-
-
-def running(function: str, text: str) -> bytes:
-    """Return the instructions of pickle for `exec(text, {})` or `eval(text, {})`."""
-    source = text.encode()
-    given = pickle.BINUNICODE + len(source).to_bytes(4, "little") + source + pickle.EMPTY_DICT
-    return pickle.GLOBAL + f"builtins\n{function}\n".encode() + given + pickle.TUPLE2 + pickle.REDUCE
+def with_pickle(function: bytes) -> bytes:
+    """Return a function's pickle with stand-ins for the functions that older workers lack."""
+    return _executing_first(_STAND_INS, function)
 
 
 def with_source(function: bytes) -> bytes:
-    """Return a function's source with the same parts, appended so that its lines keep their numbers."""
-    return function + b"\n\nexec(" + repr(_SOURCE).encode() + b", {})\n"
+    """Return a function's source with the same stand-ins, appended so that its lines keep their numbers."""
+    return function + f"\n\nexec({_STAND_INS!r}, {{}})\n".encode()
+
+
+def with_state(function: bytes) -> bytes:
+    """Return a function's pickle with the worker's modules that restore its program's state."""
+    for module in (program_state, library_settings):
+        name = module.__name__
+        package, _, last = name.rpartition(".")
+        statements = _PROVIDE_MODULE.format(
+            name=name, package=package, last=last, version=module.VERSION, source=worker_source(name)
+        )
+        function = _executing_first(statements, function)
+    return function
+
+
+def worker_source(module: str) -> str:
+    """Return the source text of one of the worker's modules."""
+    package, _, last = module.rpartition(".")
+    return (pkgutil.get_data(package, f"{last}.py") or b"").decode()
+
+
+def _executing_first(statements: str, function: bytes) -> bytes:
+    """Return a pickle that executes statements before it loads the function."""
+    protocol, rest = function[:2], function[2:]
+    return protocol + calling_builtin("exec", statements) + pickle.POP + rest
+
+
+def calling_builtin(name: str, text: str) -> bytes:
+    """Return the instructions of pickle for `exec(text, {})` or `eval(text, {})`."""
+    encoded = text.encode()
+    load_function = pickle.GLOBAL + f"builtins\n{name}\n".encode()
+    load_text = pickle.BINUNICODE + len(encoded).to_bytes(4, "little") + encoded
+    return load_function + load_text + pickle.EMPTY_DICT + pickle.TUPLE2 + pickle.REDUCE

@@ -1,19 +1,24 @@
-"""Tasks that make several calls of a function: pymw_worker/calls.py is sent with it."""
+"""Tasks that make several calls of a function.
+
+    master.map(square, range(1_000_000))
+
+A job for each of these calls would cost far more than the call. So the function is wrapped in one that takes
+a list of calls: pymw_worker/calls.py, which is sent with it because older workers lack it.
+"""
 
 from __future__ import annotations
 
 import pickle
-import pkgutil
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
 from pymw_worker import bundle, calls
 
+from pymw.programs.bundles.older_workers import worker_source
 from pymw.programs.code_bundle import CodeBundle
 
-_MODULE = "pymw_calls"
-_ENTRY = f"{_MODULE}_of_"  # precedes the function's name in a bundle of source
+_MODULE = "pymw_calls"  # the name of calls.py in a bundle
 
 
 class SeveralCalls:
@@ -26,7 +31,9 @@ class SeveralCalls:
 
     def __call__(self, arguments: list[Any], seconds: float | None = None, stops: bool | None = None) -> Any:
         """Make the calls in this process, for threads. The arguments are those of pymw_worker.calls."""
-        return calls.Calls(self.function)(arguments, seconds, self.stops if stops is None else stops)
+        if stops is None:
+            stops = self.stops
+        return calls.Calls(self.function)(arguments, seconds, stops)
 
 
 def making_calls(single: CodeBundle) -> CodeBundle:
@@ -34,8 +41,11 @@ def making_calls(single: CodeBundle) -> CodeBundle:
 
     pymw_worker.calls documents its return value.
     """
-    entry = _ENTRY + single.entry if single.form == bundle.SOURCE else single.entry
-    source = f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.Calls({single.entry})\n"
-    several = single.wrapped(source, pickle.GLOBAL + f"{_MODULE}\nCalls\n".encode())
-    module = {f"{bundle.MODULES}{_MODULE}.py": pkgutil.get_data("pymw_worker", "calls.py") or b""}
-    return replace(several.changed(module, {"entry": entry}), entry=entry)
+    entry = single.entry
+    if single.form == bundle.SOURCE:  # the function keeps its name, because it may call itself
+        entry = f"{_MODULE}_of_{single.entry}"
+    for_source = f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.Calls({single.entry})\n"
+    for_pickle = pickle.GLOBAL + f"{_MODULE}\nCalls\n".encode()
+    wrapped = single.wrapped(for_source, for_pickle)
+    members = {f"{bundle.MODULES}{_MODULE}.py": worker_source("pymw_worker.calls").encode()}
+    return replace(wrapped.changed(members, {"entry": entry}), entry=entry)

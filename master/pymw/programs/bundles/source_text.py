@@ -1,4 +1,14 @@
-"""Builds the complete source text of a function, with the functions and imports that it needs."""
+"""Builds the complete source text of a function, with the functions and imports that it needs.
+
+    import numpy as np
+    from math import pi
+    def area(radius):
+        return pi * np.square(radius)
+    master.submit(area, 2, portable=True)
+
+The text of `area` alone would raise NameError at a volunteer. So it is preceded by an import for each global
+that it reads. A global that no import can define is an error here, not hours later there.
+"""
 
 from __future__ import annotations
 import __future__
@@ -10,7 +20,7 @@ import sys
 import textwrap
 from collections.abc import Callable, Iterable
 from types import FunctionType, ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw.errors import FunctionError
 from pymw.programs import syntax
@@ -18,8 +28,18 @@ from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import module_origin, source_imports
 from pymw.programs.own_modules.shipped_modules import Modules
 
-_ALWAYS_THERE = {*dir(builtins), "__name__", "__file__", "__module__", "__qualname__"}
-_FUTURE = "from __future__ import annotations\n"
+_ALWAYS_DEFINED = {*dir(builtins), "__name__", "__file__", "__module__", "__qualname__"}
+_POSTPONE_ANNOTATIONS = "from __future__ import annotations\n"
+
+
+class _FromImport(NamedTuple):
+    """The statement `from module import name`."""
+
+    module: str
+    name: str
+
+    def gives(self, value: Any) -> bool:
+        return getattr(sys.modules.get(self.module), self.name, None) is value
 
 
 def source_of(
@@ -36,101 +56,118 @@ def source_of(
     Raises:
         FunctionError: It needs more than its text, or uses a name that volunteers would not know.
     """
-    items = [inspect.unwrap(item) for item in (*dep_funcs, function)]  # the text includes the decorators
-    texts = {item: _text(item) for item in items}
-    lines = {f"import {name}\n" for name in modules}
-    defined_names = (
-        _ALWAYS_THERE | {name.partition(".")[0] for name in modules} | {item.__name__ for item in items}
-    )
-    future = _FUTURE if any(_has_postponed_annotations(*item) for item in texts.items()) else ""
-    for item, text in texts.items():
-        code = compile(future + text, item.__name__, "exec", dont_inherit=True)
+    # Unwrapped, because the text includes the decorators.
+    definitions = [inspect.unwrap(definition) for definition in (*dep_funcs, function)]
+    texts = {definition: _text_of(definition) for definition in definitions}
+    defined_names = set(_ALWAYS_DEFINED)
+    defined_names.update(map(module_origin.top_of, modules))
+    defined_names.update(definition.__name__ for definition in definitions)
+    first_line = ""
+    if any(_has_postponed_annotations(definition, text) for definition, text in texts.items()):
+        first_line = _POSTPONE_ANNOTATIONS
+    import_lines = {f"import {name}\n" for name in modules}
+    for definition, text in texts.items():
+        code = compile(first_line + text, definition.__name__, "exec", dont_inherit=True)
         for name in sorted(names_of(code).read - defined_names):
-            lines.update(_import_lines(name, item, text, needed))
+            import_lines.update(_import_lines(name, definition, text, needed))
         needed.find(source_imports.of_code(code, ""))
-    return future + "".join(sorted(lines)) + "\n\n" + "\n\n".join(texts.values())
+    return first_line + "".join(sorted(import_lines)) + "\n\n" + "\n\n".join(texts.values())
 
 
-def _text(item: Any) -> str:
-    if not isinstance(item, FunctionType | type):
-        raise FunctionError(f"{item!r} is neither a function nor a class, so it has no source to send")
-    if item.__name__ == "<lambda>":
+def _text_of(definition: Any) -> str:
+    """Return the source of a function or class. Raises FunctionError if that cannot stand alone."""
+    if not isinstance(definition, FunctionType | type):
+        raise FunctionError(f"{definition!r} is neither a function nor a class, so it has no source to send")
+    name = definition.__name__
+    if name == "<lambda>":
         raise FunctionError("a lambda has no source to send: give it a name with def")
-    if "." in item.__qualname__.rpartition("<locals>.")[2]:
-        raise FunctionError(f"{item.__qualname__} is a method: send a function that calls it")
-    variables = item.__code__.co_freevars if isinstance(item, FunctionType) else ()
-    if variables:
-        raise FunctionError(
-            f"{item.__name__} uses {variables[0]} of the function around it: make it an argument"
-        )
+    if "." in definition.__qualname__.rpartition("<locals>.")[2]:
+        raise FunctionError(f"{definition.__qualname__} is a method: send a function that calls it")
+    if isinstance(definition, FunctionType) and definition.__code__.co_freevars:
+        variable = definition.__code__.co_freevars[0]
+        raise FunctionError(f"{name} uses {variable} of the function around it: make it an argument")
     try:
-        return textwrap.dedent(inspect.getsource(item))
+        return textwrap.dedent(inspect.getsource(definition))
     except (OSError, TypeError) as error:
-        raise FunctionError(f"the source of {item.__name__} cannot be found: {error}") from error
+        raise FunctionError(f"the source of {name} cannot be found: {error}") from error
 
 
-def _has_postponed_annotations(item: Any, text: str) -> bool:
+def _has_postponed_annotations(definition: Any, text: str) -> bool:
     """Return whether it needs the import from __future__, which Python < 3.7 does not support."""
+    if _globals_of(definition).get("annotations") is not __future__.annotations:
+        return False
     nodes = ast.walk(syntax.parse(text))
-    annotated = any(getattr(node, "annotation", None) or getattr(node, "returns", None) for node in nodes)
-    return annotated and _namespace(item).get("annotations") is __future__.annotations
+    return any(getattr(node, "annotation", None) or getattr(node, "returns", None) for node in nodes)
 
 
-def _namespace(item: Any) -> dict[str, Any]:
-    """Return the variables of the module that defines it."""
-    return vars(sys.modules[item.__module__]) if isinstance(item, type) else item.__globals__
+def _globals_of(definition: Any) -> dict[str, Any]:
+    if isinstance(definition, FunctionType):
+        return definition.__globals__
+    return getattr(sys.modules.get(definition.__module__), "__dict__", {})
 
 
-def _import_lines(name: str, item: Any, text: str, needed: Modules) -> list[str]:
-    """Return the lines that define a name in an item's text for volunteers as it is defined here."""
-    namespace = _namespace(item)
+def _import_lines(name: str, definition: Any, text: str, needed: Modules) -> list[str]:
+    """Return the lines that give a global of a definition the value that it has here."""
+    namespace = _globals_of(definition)
     if name not in namespace:
-        raise FunctionError(f"{item.__name__} uses the name {name}, which is not defined")
+        raise FunctionError(f"{definition.__name__} uses the name {name}, which is not defined")
     value = namespace[name]
-    if isinstance(value, ModuleType):
-        module = value.__name__
-        parts = _parts_used(name, module, text)
-        needed.need([module, *parts])
-        first = f"import {module}\n" if module == name else f"import {module} as {name}\n"
-        return [first, *(f"import {part}\n" for part in parts)]
-    home, original = _imported_from(name, value, item)
-    if home is None and isinstance(value, FunctionType | type):
-        if value.__module__ == item.__module__:
-            raise FunctionError(f"{item.__name__} uses {name}: add it to dep_funcs")
-        home, original = value.__module__, value.__name__
-    if home is None or getattr(sys.modules.get(home), original, None) is not value:
+    if not isinstance(value, ModuleType):
+        statement = _import_of(name, value, definition)
+        needed.need([statement.module])
+        return [f"from {statement.module} import {statement.name} as {name}\n"]
+    module = value.__name__
+    submodules = _submodules_used(name, module, text)
+    needed.need([module, *submodules])
+    line = f"import {module}\n" if module == name else f"import {module} as {name}\n"
+    return [line, *(f"import {submodule}\n" for submodule in submodules)]
+
+
+def _submodules_used(name: str, package: str, text: str) -> list[str]:
+    """Return the submodules used through a package, as in xml.dom.minidom.parse after `import xml`."""
+    candidates = set()
+    for node in ast.walk(syntax.parse(text)):
+        if not isinstance(node, ast.Attribute):
+            continue
+        variable, *attributes = ast.unparse(node).split(".")
+        if variable == name:
+            candidates.update(module_origin.prefixes(".".join([package, *attributes])))
+    candidates.difference_update(module_origin.prefixes(package))
+    return sorted(module for module in candidates if module in sys.modules)
+
+
+def _import_of(name: str, value: Any, definition: Any) -> _FromImport:
+    """Return how to import a global of a definition. Raises FunctionError if there is no way."""
+    statement = _import_in_program(name, value, definition.__module__)
+    if statement is None and isinstance(value, FunctionType | type):
+        if value.__module__ == definition.__module__:
+            raise FunctionError(f"{definition.__name__} uses {name}: add it to dep_funcs")
+        statement = _FromImport(value.__module__, value.__name__)
+    if statement is None or not statement.gives(value):
         raise FunctionError(
-            f"{item.__name__} uses the name {name}, which a volunteer does not know: "
+            f"{definition.__name__} uses the name {name}, which a volunteer does not know: "
             "make it an argument, or put it into a module"
         )
-    needed.need([home])
-    return [f"from {home} import {original} as {name}\n"]
+    return statement
 
 
-def _parts_used(name: str, module: str, text: str) -> list[str]:
-    """Return the submodules used through a package, as in xml.dom.minidom.parse after `import xml`."""
-    modules = set()
-    for node in ast.walk(syntax.parse(text)):
-        first, *attributes = ast.unparse(node).split(".") if isinstance(node, ast.Attribute) else [""]
-        if first == name:
-            modules.update(module_origin.prefixes(".".join([module, *attributes]))[module.count(".") + 1 :])
-    return sorted(part for part in modules if part in sys.modules)
+def _import_in_program(name: str, value: Any, module_name: str) -> _FromImport | None:
+    """Return the statement with which one of the program's modules has imported a value under this name.
 
-
-def _imported_from(name: str, value: Any, item: Any) -> tuple[str | None, str]:
-    """Return the module and name from which the item's module imports a value under this name.
-
-    The program's own import statement also works on other computers: the module that an object names as its
-    own may exist only on some systems, such as `posix`.
+    That statement also works on other computers. The module that an object names as its own may exist only on
+    some systems, such as `posix`.
     """
-    home = sys.modules.get(item.__module__)
+    module = sys.modules.get(module_name)
+    if module is None:
+        return None
     try:
-        text = inspect.getsource(home) if home else ""
-        tree = syntax.parse(text)
+        tree = syntax.parse(inspect.getsource(module))
     except (OSError, TypeError, SyntaxError):
-        return None, name
-    package = str(getattr(home, "__package__", None) or "")
-    for defined, (module, *original) in source_imports.meanings(ast.walk(tree), package):
-        if defined == name and original and getattr(sys.modules.get(module), original[0], None) is value:
-            return module, original[0]
-    return None, name
+        return None
+    package = str(getattr(module, "__package__", None) or "")
+    for bound_name, path in source_imports.bindings(ast.walk(tree), package):
+        if bound_name == name and len(path) == 2:
+            statement = _FromImport(*path)
+            if statement.gives(value):
+                return statement
+    return None

@@ -1,32 +1,41 @@
 """Decides where a task finds its program's files and folders; pymw_worker/places.py does it in the task.
 
-Only the function's member of a bundle changes. Keys do not cover that, so stored runs keep their results.
+    def convert(name):
+        text = Path("data/raw", name).read_text()
+        Path("results", name).write_text(text.upper())
+    master.submit(convert, "a.txt", files=["data/raw/a.txt"], outputs="results/*")
+
+A bundle has the file as a.txt, and a volunteer has no folder `results`. So the function is wrapped in code
+that gives the file its path and creates the folder. Only the function's member of a bundle changes. Keys do
+not cover that, so stored runs keep their results.
 """
 
 from __future__ import annotations
 
 import fnmatch
 import os
-import pkgutil
 import re
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_worker import bundle, container, outputs
 
 from pymw.errors import FunctionError
-from pymw.programs.bundles.older_workers import running
+from pymw.programs.bundles.older_workers import calling_builtin, worker_source
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.file_names import is_short, relative_name
 from pymw.tasks.options import Options
 
-OURS = ("pymw_files", "pymw_runs", "__pycache__")  # folders that are never the program's data
+_OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
 _MAX_FOLDERS = 10_000
-_MAX_KNOWN = 1000  # bundles
-_MAX_SEARCHED = 1 << 20  # bytes of a function or module; larger ones hold data
+_MAX_CACHED_BUNDLES = 1000
+_MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
 # Code with these names may miss a file without raising an exception.
-_LOOKS = re.compile(rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError")
+_LOOKS_FOR_FILES = re.compile(
+    rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
+)
+# Defines `wrap`. A worker of an earlier release has no places.py, and gets its source.
 _SETUP = """
 import sys
 try:
@@ -34,7 +43,7 @@ try:
 except ImportError:
     places = sys.modules["pymw_worker.places"] = type(sys)("pymw_worker.places")
     exec({source!a}, places.__dict__)
-wrap = places.Places(*{plan!a}).load()
+wrap = places.Places(*{layout!a}).load()
 """
 _AFTER_SOURCE = """
 
@@ -47,12 +56,30 @@ def pymw_in_places(function):
 """
 
 
+class _Outputs(NamedTuple):
+    """The program's current folder, and the patterns of the files that tasks write back into it."""
+
+    home: Path
+    patterns: tuple[str, ...]
+
+
+class _Layout(NamedTuple):
+    """The arguments of pymw_worker.places.Places, which documents them."""
+
+    links: list[tuple[str, str]]
+    roots: dict[str, str]
+    homes: list[str]
+    folders: tuple[str, ...]
+    known: list[str]
+    outputs: tuple[str, ...]
+
+
 class TaskFolders:
     """Prepares the bundles of one master."""
 
     def __init__(self) -> None:
-        self._folders: WeakKeyDictionary[Any, dict[Any, tuple[str, ...]]] = WeakKeyDictionary()
-        self._looks: dict[str, bool] = {}
+        self._folders_by_group: WeakKeyDictionary[Any, dict[_Outputs, tuple[str, ...]]] = WeakKeyDictionary()
+        self._looks_by_digest: dict[str, bool] = {}
         self._bundles: WeakValueDictionary[tuple[Any, ...], CodeBundle] = WeakValueDictionary()
 
     def placed(self, code: CodeBundle, options: Options, group: object = None) -> CodeBundle:
@@ -64,94 +91,132 @@ class TaskFolders:
         if not (options.files or patterns or self._looks_for_files(code)):
             return code
         try:
-            home = Path.cwd()
-        except FileNotFoundError:  # it was removed
+            wanted = _Outputs(Path.cwd(), patterns)
+        except FileNotFoundError:  # the current folder was removed
             return code
-        known = {} if group is None else self._folders.setdefault(group, {})
-        if (folders := known.get((home, patterns))) is None:
-            folders = known[home, patterns] = _output_folders(home, patterns)
-        key = code.digest, home, options.files, patterns, folders
+        folders = self._folders_for(wanted, group)
+        key = code.digest, options.files, wanted, folders
         wrapped = self._bundles.get(key)
         if wrapped is None:
-            wrapped = self._bundles[key] = _wrapped(code, _plan(home, options, patterns, folders))
+            wrapped = _wrapped(code, _layout(options, wanted, folders))
+            self._bundles[key] = wrapped
         return wrapped
 
+    def _folders_for(self, wanted: _Outputs, group: object) -> tuple[str, ...]:
+        if group is None:
+            return _output_folders(wanted)
+        cache = self._folders_by_group.setdefault(group, {})
+        if wanted not in cache:
+            cache[wanted] = _output_folders(wanted)
+        return cache[wanted]
+
     def _looks_for_files(self, code: CodeBundle) -> bool:
-        looks = self._looks.get(code.digest)
+        looks = self._looks_by_digest.get(code.digest)
         if looks is None:
-            box = container.read(code.data, bundle.KIND)
-            looks = any(
-                member.size < _MAX_SEARCHED and _LOOKS.search(box.read(name))
-                for name, member in box.members.items()
-                if not name.startswith(f"{bundle.MODULES}pymw_")
-            )
-            if len(self._looks) > _MAX_KNOWN:
-                self._looks = {}
-            self._looks[code.digest] = looks
+            looks = _mentions_file_search(code)
+            if len(self._looks_by_digest) > _MAX_CACHED_BUNDLES:
+                self._looks_by_digest = {}
+            self._looks_by_digest[code.digest] = looks
         return looks
 
 
-def _plan(
-    home: Path, options: Options, patterns: tuple[str, ...], folders: tuple[str, ...]
-) -> tuple[Any, ...]:
-    """Return the arguments of Places."""
-    links, roots, known = [], {}, set[str]()
-    for name, path in dict(options.files).items():
-        relative = relative_name(path)
-        if relative and relative != name and is_short(name, path):
-            links.append((name, relative))
-            name = relative  # noqa: PLW2901
-        if relative == name:
-            known.update(map(str, PurePosixPath(name).parents))
-        for other in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
-            roots[other.replace("\\", "/")] = name
-    known.update(folders)
-    for pattern in patterns:  # the task may create them
-        known.update(map(str, PurePosixPath(pattern).parents))
-    known.update(["."] * bool(options.files or patterns))
-    homes = [home.as_posix()]
-    typed = Path(os.environ.get("PWD", ""))  # as the shell has it, with links
-    if typed.is_absolute() and typed != home and typed.resolve() == home:
-        homes.append(typed.as_posix())
-    return links, roots, homes, folders, sorted(known), patterns
+def _mentions_file_search(code: CodeBundle) -> bool:
+    box = container.read(code.data, bundle.KIND)
+    for name, member in box.members.items():
+        if name.startswith(f"{bundle.MODULES}pymw_") or member.size >= _MAX_SEARCHED_BYTES:
+            continue
+        if _LOOKS_FOR_FILES.search(box.read(name)):
+            return True
+    return False
 
 
-def _output_folders(home: Path, patterns: tuple[str, ...]) -> tuple[str, ...]:
+def _layout(options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _Layout:
+    links = []
+    roots = {}
+    known_folders = set(folders)
+    for name_in_bundle, path in dict(options.files).items():
+        name = name_in_bundle
+        relative_path = relative_name(path)
+        if relative_path and relative_path != name and is_short(name, path):
+            links.append((name, relative_path))
+            name = relative_path
+        if name == relative_path:
+            known_folders.update(_parents(name))
+        for spelling in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
+            roots[spelling.replace("\\", "/")] = name
+    for pattern in wanted.patterns:  # the task may create these folders
+        known_folders.update(_parents(pattern))
+    if options.files or wanted.patterns:
+        known_folders.add(".")
+    return _Layout(links, roots, _spellings(wanted.home), folders, sorted(known_folders), wanted.patterns)
+
+
+def _parents(path: str) -> list[str]:
+    return [str(parent) for parent in PurePosixPath(path).parents]
+
+
+def _spellings(home: Path) -> list[str]:
+    """Return the current folder's real path, and the shell's path for it if that has links."""
+    spellings = [home.as_posix()]
+    in_shell = Path(os.environ.get("PWD", ""))
+    if in_shell.is_absolute() and in_shell != home and in_shell.resolve() == home:
+        spellings.append(in_shell.as_posix())
+    return spellings
+
+
+def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
     """Return the program's folders in which outputs may be; volunteers learn no other names."""
-    waiting, found = [""] * bool(patterns), list[str]()
-    while waiting:
-        prefix = waiting.pop()
-        for name in next(os.walk(home / prefix), ("", [], []))[1]:
-            inside = prefix + name
-            if not any(_may_hold(inside, pattern) for pattern in patterns) or is_hidden(inside, patterns):
+    home, patterns = wanted
+    if not patterns:
+        return ()
+    folders: list[str] = []
+    prefixes = [""]
+    while prefixes:
+        prefix = prefixes.pop()
+        for name in _subfolders(home / prefix):
+            folder = prefix + name
+            if not any(_may_hold(folder, pattern) for pattern in patterns) or is_hidden(folder, patterns):
                 continue
-            if len(found) > _MAX_FOLDERS:
+            if len(folders) > _MAX_FOLDERS:
                 raise FunctionError(f"outputs matches more than {_MAX_FOLDERS:,} folders here: name fewer")
-            if not (home / inside / "pyvenv.cfg").exists():
-                found.append(inside)
-                waiting += [f"{inside}/"] * (not (home / inside).is_symlink())
-    return tuple(sorted(found))
+            if (home / folder / "pyvenv.cfg").exists():
+                continue
+            folders.append(folder)
+            if not (home / folder).is_symlink():
+                prefixes.append(f"{folder}/")
+    return tuple(sorted(folders))
+
+
+def _subfolders(folder: Path) -> list[str]:
+    """Return the names of the folders in a folder; none if it cannot be read."""
+    for _, subfolders, _ in os.walk(folder):
+        return subfolders
+    return []
 
 
 def _may_hold(folder: str, pattern: str) -> bool:
-    for part, wanted in zip(folder.split("/"), pattern.split("/"), strict=False):
-        if wanted == "**" or not fnmatch.fnmatchcase(part, wanted):
-            return wanted == "**"
+    """Return whether files that match a pattern may be in this folder, or below it."""
+    for part, pattern_part in zip(folder.split("/"), pattern.split("/"), strict=False):
+        if pattern_part == "**":
+            return True
+        if not fnmatch.fnmatchcase(part, pattern_part):
+            return False
     return True
 
 
 def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
     """Return whether a path has a part such as .git that no pattern names; as in a shell, * does not."""
-    named = [
-        part for pattern in patterns for part in pattern.split("/") if not part.startswith(("*", "?", "["))
-    ]
-    return any(
-        (part.startswith(".") or part.lower() in OURS) and not outputs.chosen({part: None}, named, {})
-        for part in name.split("/")
-    )
+    pattern_parts = [part for pattern in patterns for part in pattern.split("/")]
+    explicit_parts = [part for part in pattern_parts if not part.startswith(("*", "?", "["))]
+    for part in name.split("/"):
+        is_special = part.startswith(".") or part.lower() in _OUR_FOLDERS
+        if is_special and not outputs.chosen({part: None}, explicit_parts, {}):
+            return True
+    return False
 
 
-def _wrapped(code: CodeBundle, plan: tuple[Any, ...]) -> CodeBundle:
-    setup = _SETUP.format(source=(pkgutil.get_data("pymw_worker", "places.py") or b"").decode(), plan=plan)
-    source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
-    return code.wrapped(source, running("eval", f"exec({setup!a}) or wrap"))
+def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
+    setup = _SETUP.format(source=worker_source("pymw_worker.places"), layout=tuple(layout))
+    for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
+    for_pickle = calling_builtin("eval", f"exec({setup!a}) or wrap")
+    return code.wrapped(for_source, for_pickle)

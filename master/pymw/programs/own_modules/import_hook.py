@@ -1,6 +1,12 @@
-"""Detects when the program imports or reloads its own modules, so that their state can be saved.
+"""Notices when the program imports or reloads its own modules, so that imported.py can take a snapshot.
 
-This begins with `import pymw`, and costs almost nothing without such modules.
+    import pymw
+    import model                   # the snapshot is taken here
+    model.step = faster_step
+    master.submit(model.run)
+
+Only the snapshot shows that `step` is not the function that a worker's import defines. The hook begins with
+`import pymw`, and costs almost nothing without such modules: this file imports little.
 """
 
 from __future__ import annotations
@@ -19,19 +25,66 @@ from pymw.programs.own_modules.own_files import may_be_own
 if TYPE_CHECKING:
     from importlib.abc import Loader  # loads much that `import pymw` does not need
 
-_awaited: dict[str, Callable[[ModuleType], object]] = {}  # called when the module is imported
+Callback = Callable[[ModuleType], object]
+
+
+class Finder:
+    """A finder on sys.meta_path that lets the others find a module, and then wraps its loader.
+
+    Attributes:
+        takes_snapshots: Whether it watches the program's own modules. In a worker process it does not.
+        callbacks: What to call when a library is imported, by the name of its module.
+    """
+
+    def __init__(self) -> None:
+        self.takes_snapshots = True
+        self.callbacks: dict[str, Callback] = {}
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        """Return the spec that the finders after this one find."""
+        if not (self.takes_snapshots or name in self.callbacks):
+            return None
+        if path is None and name not in sys.modules:
+            importers.note(name, sys._getframe(1))
+        later_finders = sys.meta_path[sys.meta_path.index(self) + 1 :]
+        for other in later_finders:
+            if not hasattr(other, "find_spec"):
+                continue
+            spec = other.find_spec(name, path, target)
+            if spec is not None:
+                self._wrap(name, spec.loader)
+                return spec
+        return None
+
+    def _wrap(self, name: str, loader: Loader | None) -> None:
+        if name in self.callbacks and loader is not None:
+            loader.exec_module = partial(self._execute_and_call_back, loader)  # type: ignore[method-assign]
+        elif type(loader) is SourceFileLoader and may_be_own(name, loader.path):
+            loader.exec_module = partial(_execute_and_take_snapshot, loader)  # type: ignore[method-assign]
+
+    def _execute_and_call_back(self, loader: Loader, module: ModuleType) -> None:
+        _unwrap(loader)
+        loader.exec_module(module)
+        callback = self.callbacks.pop(module.__name__)
+        callback(module)
+
+
+finder = Finder()
 
 
 def begin() -> None:
-    """Watch all imports from now on, and inspect the modules that are already imported."""
-    if Finder in sys.meta_path and Finder.sees_own:
-        return
-    Finder.sees_own = True
-    if Finder in sys.meta_path:
-        sys.meta_path.remove(Finder)
-    sys.meta_path.insert(0, Finder)
+    """Watch all imports from now on, and take snapshots of the modules that are already imported."""
+    if finder in sys.meta_path:
+        if finder.takes_snapshots:
+            return
+        sys.meta_path.remove(finder)
+    finder.takes_snapshots = True
+    sys.meta_path.insert(0, finder)
     for name, module in sys.modules.copy().items():
-        path = getattr(getattr(module, "__spec__", None), "origin", None)
+        spec = getattr(module, "__spec__", None)
+        path = getattr(spec, "origin", None)
         if isinstance(path, str) and path.endswith(".py") and may_be_own(name, path):
             from pymw.programs.own_modules import imported  # noqa: PLC0415
 
@@ -40,65 +93,35 @@ def begin() -> None:
 
 def end() -> None:
     """Stop watching the program's modules: this is a worker process."""
-    Finder.sees_own = False
+    finder.takes_snapshots = False
 
 
-def when_imported(name: str, call: Callable[[ModuleType], object]) -> None:
+def when_imported(name: str, callback: Callback) -> None:
     """Call a function with a library's module as soon as the program has imported it."""
     if name in sys.modules:
-        call(sys.modules[name])
+        callback(sys.modules[name])
     else:
-        _awaited[name] = call
+        finder.callbacks[name] = callback
 
 
-class Finder:
-    """Wraps the loaders of the program's modules, which the other finders find, to save their state."""
-
-    sees_own = True
-
-    @staticmethod
-    def find_spec(
-        name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
-    ) -> ModuleSpec | None:
-        """Find a module, as a finder on sys.meta_path."""
-        if not (Finder.sees_own or name in _awaited):
-            return None
-        if path is None and name not in sys.modules:
-            importers.note(name, sys._getframe(1))
-        for finder in sys.meta_path[sys.meta_path.index(Finder) + 1 :]:
-            find = getattr(finder, "find_spec", None)
-            spec: ModuleSpec | None = find(name, path, target) if find else None
-            if spec is not None:
-                loader = spec.loader
-                if name in _awaited and loader is not None:
-                    loader.exec_module = partial(_execute_awaited, loader)  # type: ignore[method-assign]
-                elif type(loader) is SourceFileLoader and may_be_own(name, loader.path):
-                    loader.exec_module = partial(_execute, loader)  # type: ignore[method-assign]
-                return spec
-        return None
-
-
-def _execute_awaited(loader: Loader, module: ModuleType) -> None:
+def _unwrap(loader: Loader) -> None:
     vars(loader).pop("exec_module", None)
-    loader.exec_module(module)
-    _awaited.pop(module.__name__)(module)
 
 
-def _execute(loader: SourceFileLoader, module: ModuleType) -> None:
-    """Execute a module like its loader does, and save its state."""
-    vars(loader).pop("exec_module", None)
+def _execute_and_take_snapshot(loader: SourceFileLoader, module: ModuleType) -> None:
+    _unwrap(loader)
     try:
-        source = loader.get_data(loader.path)
+        source = loader.get_data(loader.path)  # now: the file may be edited while the module runs
     except OSError:  # the loader reports the error
         source = None
     loader.exec_module(module)
     if source is not None:
         from pymw.programs.own_modules import imported  # noqa: PLC0415
 
-        imported.keep(module, str(loader.path), source)
+        imported.take_snapshot(module, str(loader.path), source)
 
 
 # Python removes its own import machinery from tracebacks, which it recognizes by these names.
-_execute.__code__ = _execute.__code__.replace(
+_execute_and_take_snapshot.__code__ = _execute_and_take_snapshot.__code__.replace(
     co_filename="<frozen importlib._bootstrap>", co_name="_call_with_frames_removed"
 )

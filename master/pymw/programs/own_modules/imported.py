@@ -1,130 +1,169 @@
-"""The program's own modules as they were when it imported them.
+"""Keeps a snapshot of each of the program's own modules, as it was when the program imported it.
 
-A worker imports the text that the program has imported, even if the file was edited since. That gives it the
-module's functions and classes. Everything else is a variable, whose value the program sends.
+    import model
+    model.step = faster_step       # a worker's import of model.py defines the old one
+    ...                            # meanwhile the user edits model.py for the next experiment
+    master.submit(model.run)
+
+A worker imports the text of the snapshot, not the edited file. That gives it the functions and classes that
+the snapshot lists. Everything else is a variable, whose value the program sends.
 """
 
 from __future__ import annotations
 
 import ast
-import os
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
-from types import FunctionType, ModuleType
-from typing import Any
+from types import CodeType, FunctionType, ModuleType
+from typing import Any, NamedTuple
 
 from pymw.programs import syntax
-from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.own_modules.module_origin import is_own, root_folder
 from pymw.programs.own_modules.own_files import may_be_own
 
-_sources: dict[str, bytes] = {}  # by path
-_imported: dict[str, Imported] = {}  # by name
+
+class _Definition(NamedTuple):
+    """A class or function that an import has made. Holding it keeps its id from being used again."""
+
+    value: Any
+    code: CodeType | None  # of a plain function
 
 
-class Imported:
-    """The state of a module and its definitions after its import, or at `import pymw` if that came later.
+class ImportSnapshot:
+    """A module and its definitions after its import, or at `import pymw` if that came later.
 
     Attributes:
+        spec: The module's spec. A reload makes a new one, which outdates the snapshot.
+        source: Its text; empty if it has none.
         root: The folder that has the module, or its outermost package.
     """
 
     def __init__(self, module: ModuleType, path: str, source: bytes) -> None:
-        self.spec = module.__spec__  # a reload makes a new one
+        self.spec = module.__spec__
         self.source = source if path.endswith(".py") else b""
-        depth = module.__name__.count(".") + 1 + Path(path).name.startswith("__init__.")
-        self.root = path.rsplit(os.sep, depth)[0]
-        self._ids: dict[int, dict[str, int]] = {}  # by id of each of these: of its values, by name
-        self._code: dict[int, tuple[Any, Any]] = {}  # by id: keeps them alive; data may be large
-        self._note(module, module.__name__)
+        self.root = root_folder(module.__name__, path)
+        # For the module and each of its classes and functions, by id: the ids of its attributes, by name.
+        # Only ids, because a reference would keep large data alive that the program has dropped.
+        self._attribute_ids: dict[int, dict[str, int]] = {}
+        self._definitions: dict[int, _Definition] = {}  # by id
+        self._record(module, module.__name__)
 
-    def _note(self, owner: Any, home: str) -> None:
-        values = vars(owner).copy()
-        self._ids[id(owner)] = {name: id(value) for name, value in values.items()}
-        for value in values.values():
+    def _record(self, owner: Any, module_name: str) -> None:
+        attributes = vars(owner).copy()
+        self._attribute_ids[id(owner)] = {name: id(value) for name, value in attributes.items()}
+        for value in attributes.values():
             # Not isinstance: a proxy would load the object that it represents.
-            is_class = issubclass(type(value), type) and value.__module__ == home
-            if is_class or is_code(value):
-                self._code[id(value)] = value, value.__code__ if type(value) is FunctionType else None
-            if (is_class or type(value) is FunctionType) and id(value) not in self._ids:
-                self._note(value, home)
+            is_own_class = issubclass(type(value), type) and value.__module__ == module_name
+            is_function = type(value) is FunctionType
+            if is_own_class or is_code(value):
+                self._definitions[id(value)] = _Definition(value, value.__code__ if is_function else None)
+            if (is_own_class or is_function) and id(value) not in self._attribute_ids:
+                self._record(value, module_name)
 
     def names(self, owner: Any) -> list[str]:
-        """Return the names that the module, or one of its classes or functions, had."""
-        return list(self._ids.get(id(owner), ()))
+        """Return the names of the attributes that the module, or one of its classes or functions, had."""
+        return list(self._attribute_ids.get(id(owner), ()))
 
     def had(self, owner: Any, name: str, value: Any) -> bool:
         """Return whether the module or one of its classes had this same object under a name."""
-        return self._ids.get(id(owner), {}).get(name) == id(value)
+        return self._attribute_ids.get(id(owner), {}).get(name) == id(value)
 
     def makes(self, value: Any) -> bool:
         """Return whether each import of the module makes this function or class."""
-        if id(value) not in self._code:
+        definition = self._definitions.get(id(value))
+        if definition is None:
             return False
-        code = self._code[id(value)][1]  # IPython's %autoreload replaces it
-        return code is None or (code is value.__code__ and value.__qualname__ not in self._conditional)
+        if definition.code is None:
+            return True
+        if definition.code is not value.__code__:  # IPython's %autoreload replaces it
+            return False
+        return value.__qualname__ not in self._conditional_functions
 
     @cached_property
-    def _conditional(self) -> set[str]:
+    def _conditional_functions(self) -> set[str]:
         """Return the functions that are defined under `if` or the like: a worker's import may differ."""
-        blocks: list[Any] = syntax.parse_or_empty(self.source).body
-        found = set()
-        blocks = [one for one in blocks if not isinstance(one, ast.FunctionDef | ast.ClassDef)]
-        for block in blocks:  # the list grows meanwhile
-            if isinstance(block, ast.FunctionDef):
-                found.add(block.name)
-            elif not isinstance(block, ast.ClassDef | ast.expr):
-                blocks += ast.iter_child_nodes(block)
-        return found
+        waiting: list[ast.AST] = []
+        for statement in syntax.parse_or_empty(self.source).body:
+            if not isinstance(statement, ast.FunctionDef):
+                waiting.append(statement)
+        names = set()
+        while waiting:
+            node = waiting.pop()
+            if isinstance(node, ast.FunctionDef):
+                names.add(node.name)
+            elif not isinstance(node, ast.ClassDef | ast.expr):
+                waiting += ast.iter_child_nodes(node)
+        return names
+
+
+class _Snapshots:
+    """The snapshots of this process's modules."""
+
+    def __init__(self) -> None:
+        self._by_name: dict[str, ImportSnapshot] = {}
+        self._sources_by_path: dict[str, bytes] = {}
+
+    def of(self, name: str) -> ImportSnapshot | None:
+        """Return the snapshot of a loaded module of the program; None for other modules.
+
+        If the import hook has missed the module, the snapshot is taken now.
+        """
+        module = sys.modules.get(name)
+        spec = vars(module).get("__spec__") if isinstance(module, ModuleType) else None
+        snapshot = self._by_name.get(name)
+        if snapshot is not None and snapshot.spec is spec:
+            return snapshot
+        path = getattr(spec, "origin", None)
+        if module is None or name == "__main__" or not isinstance(path, str) or not is_own(name):
+            return None
+        source = None
+        with suppress(OSError):  # it is in a zip file
+            source = Path(path).read_bytes()
+        self.take(module, path, source)
+        return self._by_name.get(name)
+
+    def take(self, module: ModuleType, path: str, source: bytes | None) -> None:
+        """Take the snapshot of a module that has just been imported from this file."""
+        if not is_own(module.__name__):
+            return
+        if source is not None and path.endswith(".py"):
+            self._sources_by_path[path] = source
+        self._by_name[module.__name__] = ImportSnapshot(module, path, source or b"")
+
+    def read(self, path: Path) -> bytes:
+        """Return the bytes of a file; for a module, those that the program imported. Raises OSError."""
+        source = self._sources_by_path.get(str(path))
+        return path.read_bytes() if source is None else source
+
+
+# A process has one sys.modules, and so one set of snapshots.
+_snapshots = _Snapshots()
+of = _snapshots.of
+take_snapshot = _snapshots.take
+read = _snapshots.read
 
 
 def is_code(value: Any) -> bool:
     """Return whether it is a function, or what Python or a library makes of one, such as a property."""
-    kind = type(value)
-    if issubclass(kind, type | ModuleType):
+    cls = type(value)
+    if issubclass(cls, type | ModuleType):
         return False
     with suppress(AttributeError, TypeError):
-        if hasattr(kind, "__get__") or "__wrapped__" in object.__getattribute__(value, "__dict__"):
-            return not is_own(kind.__module__)
+        # object.__getattribute__, because the object's own may run any code.
+        if hasattr(cls, "__get__") or "__wrapped__" in object.__getattribute__(value, "__dict__"):
+            return not is_own(cls.__module__)
     return False
 
 
 def own_modules() -> Iterator[tuple[str, ModuleType]]:
     """Yield the program's loaded modules that have a file, with their names."""
     for name, module in sys.modules.copy().items():
+        if not isinstance(module, ModuleType):
+            continue
         # Not getattr: what libraries put there to import others later may raise anything.
-        file = vars(module).get("__file__") if isinstance(module, ModuleType) else None
+        file = vars(module).get("__file__")
         if isinstance(file, str) and may_be_own(name, file) and is_own(name):
             yield name, module
-
-
-def of(name: str) -> Imported | None:
-    """Return how a loaded module of the program was imported; None for other modules."""
-    module = sys.modules.get(name)
-    spec = vars(module).get("__spec__") if isinstance(module, ModuleType) else None
-    known, path = _imported.get(name), getattr(spec, "origin", None)
-    if known is not None and known.spec is spec:
-        return known
-    if module is None or name == "__main__" or not isinstance(path, str) or not is_own(name):
-        return None
-    source = None
-    with suppress(OSError):  # it is in a zip file
-        source = Path(path).read_bytes()
-    keep(module, path, source)
-    return _imported.get(name)
-
-
-def keep(module: ModuleType, path: str, source: bytes | None) -> None:
-    """Save the state of a module that has just been imported from this file."""
-    if is_own(module.__name__):
-        if source is not None and path.endswith(".py"):
-            _sources[path] = source
-        _imported[module.__name__] = Imported(module, path, source or b"")
-
-
-def read(path: Path) -> bytes:
-    """Return the bytes of a file; for a module, those that the program imported. Raises OSError."""
-    source = _sources.get(str(path))
-    return path.read_bytes() if source is None else source

@@ -1,6 +1,11 @@
 """Where a module is, and whether it belongs to the user, an installed package, Python or PyMW.
 
-Not a folder's name decides whether a module is installed, but who put it there. The packages that this Python
+    sys.path.append("/shared/lab/site-packages")
+    import labtools                # the user's, whatever the folder is called: it is sent
+    import numpy                   # installed: a worker needs its own
+    master.submit(labtools.fit, numpy.ones(3))
+
+Who put a module there decides whether it is installed, not its folder's name. The packages that this Python
 finds in its own folders are. A folder that the program adds, for example by PYTHONPATH, belongs to the user:
 its modules are sent. There, only a package with compiled parts that an installer put there, such as a
 cluster's numpy, counts as installed: it is large, and runs on few other computers.
@@ -22,47 +27,58 @@ from typing import NamedTuple
 
 from pymw.system import interrupts
 
-_MASTER = {"pymw", "pymw_packager", "pymw_platforms"}
-_WORKER = {"pymw_worker", "cloudpickle", "__main__", "__mp_main__"}
-_ZIPPED = "python{}{}.zip".format(*sys.version_info[:2])  # the standard library of an embedded Python
-_STANDARD = tuple(
-    folder + os.sep
-    for folder in (
-        sysconfig.get_path("stdlib"),
-        sysconfig.get_path("platstdlib"),
-        *(entry for entry in sys.path if Path(entry).name == _ZIPPED),
-    )
-)
+_MASTER_PACKAGES = {"pymw", "pymw_packager", "pymw_platforms"}
+_IN_EVERY_WORKER = {"pymw_worker", "cloudpickle", "__main__", "__mp_main__"}
+
+
+def _standard_library_folders() -> tuple[str, ...]:
+    folders = [sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib")]
+    archive = f"python{sys.version_info.major}{sys.version_info.minor}.zip"  # of an embedded Python
+    folders += [entry for entry in sys.path if Path(entry).name == archive]
+    return tuple(folder + os.sep for folder in folders)
+
+
+_STANDARD_LIBRARY = _standard_library_folders()
+
+
+def root_folder(name: str, file: str) -> str:
+    """Return /project for the module a.b in /project/a/b.py or in /project/a/b/__init__.py."""
+    depth = name.count(".") + 1
+    if file.rpartition(os.sep)[2].startswith("__init__."):
+        depth += 1
+    return file.rsplit(os.sep, depth)[0]
 
 
 def is_installed(name: str, file: str) -> bool:
     """Return whether a module was installed, given its full name and its file or `__init__`."""
-    is_package = file.rpartition(os.sep)[2].startswith("__init__.")
-    folder = file.rsplit(os.sep, name.count(".") + 1 + is_package)[0]
-    return _is_site(folder) or name.partition(".")[0] in _compiled(folder)
+    folder = root_folder(name, file)
+    return _is_site_folder(folder) or top_of(name) in _installed_with_extensions(folder)
 
 
 @lru_cache(maxsize=1024)
-def _is_site(folder: str) -> bool:
+def _is_site_folder(folder: str) -> bool:
     """Return whether this is a folder of this Python for packages, or in one, as a .pth file may add."""
     site_folders = [*site.getsitepackages(), sysconfig.get_path("purelib"), sysconfig.get_path("platlib")]
     if site.ENABLE_USER_SITE:
         site_folders.append(site.getusersitepackages())
-    real = Path(os.path.realpath(folder))
-    # On Windows the list also has sys.prefix, which holds much else.
-    around = [real, *(parent for parent in real.parents if parent.name.endswith("-packages"))]
-    return any(Path(os.path.realpath(site_folder)) in around for site_folder in site_folders)
+    real_folder = Path(os.path.realpath(folder))
+    # Not just any parent: on Windows the list also has sys.prefix, which holds much else.
+    parents = [parent for parent in real_folder.parents if parent.name.endswith("-packages")]
+    candidates = [real_folder, *parents]
+    return any(Path(os.path.realpath(site_folder)) in candidates for site_folder in site_folders)
 
 
 @lru_cache(maxsize=256)
-def _compiled(folder: str) -> frozenset[str]:
+def _installed_with_extensions(folder: str) -> frozenset[str]:
     """Return the top-level names of packages with compiled parts that an installer put into a folder."""
     packages = set()
     with interrupts.delayed:  # Python drops a Ctrl-C that comes when an import ends
         from importlib import metadata  # noqa: PLC0415  slow to import, and most programs never ask
 
         for distribution in metadata.distributions(path=[folder]):
-            files = distribution.files or () if distribution.read_text("RECORD") else ()
+            if not distribution.read_text("RECORD"):  # only an installer writes this list
+                continue
+            files = distribution.files or []
             if any(file.name.endswith(tuple(EXTENSION_SUFFIXES)) for file in files):
                 packages |= {file.parts[0].partition(".")[0] for file in files}
     return frozenset(packages)
@@ -78,9 +94,13 @@ class Owner(Enum):
 
 
 class Origin(NamedTuple):
-    """The owner of a module, and the module or package that is sent or required as a whole because of it.
+    """Where a module comes from.
 
-    That is the first of a, a.b and a.b.c that is not a namespace package: any distribution may add to those.
+    Attributes:
+        owner: Whose it is.
+        base: The module or package that is sent or required as a whole because of it. That is the first of a,
+            a.b and a.b.c that is not a namespace package: any distribution may add to those.
+        spec: The spec of `base`; None if the owner is known without it.
     """
 
     owner: Owner
@@ -104,10 +124,9 @@ def spec_of(name: str, user_paths: Mapping[str, Path] | None = None) -> ModuleSp
 
     Modules that the user has named by their paths come first.
     """
-    if user_paths and top_of(name) in user_paths:
-        if name in user_paths:
-            return _spec_at(name, user_paths[name])
-    else:
+    if user_paths and name in user_paths:
+        return _spec_at(name, user_paths[name])
+    if not _is_given_by_path(name, user_paths):
         loaded = getattr(sys.modules.get(name), "__spec__", None)
         if isinstance(loaded, ModuleSpec):
             return loaded
@@ -118,26 +137,35 @@ def spec_of(name: str, user_paths: Mapping[str, Path] | None = None) -> ModuleSp
     return _search(name, folders) if folders else None
 
 
+def _is_given_by_path(name: str, user_paths: Mapping[str, Path] | None) -> bool:
+    return user_paths is not None and top_of(name) in user_paths
+
+
 def locations(name: str, user_paths: Mapping[str, Path] | None = None) -> list[str]:
     """Return the folders where a package's modules are searched; empty if it is not a package."""
     spec = spec_of(name, user_paths)
-    return list(spec.submodule_search_locations or ()) if spec else []
+    if spec is None:
+        return []
+    return list(spec.submodule_search_locations or ())
 
 
 def origin_of(name: str, user_paths: Mapping[str, Path] | None = None) -> Origin | None:
     """Return a module's origin; None if the module does not exist, or has no file."""
     top = top_of(name)
-    if top in _MASTER:
+    if top in _MASTER_PACKAGES:
         return Origin(Owner.MASTER, top, None)
-    if top in _WORKER:
+    if top in _IN_EVERY_WORKER:
         return Origin(Owner.PYTHON, top, None)
     spec = None
     for prefix in prefixes(name):
         spec = spec_of(prefix, user_paths)
-        if spec is None:  # importing `winreg` outside Windows is not a mistake
-            return Origin(Owner.PYTHON, top, None) if top in sys.stdlib_module_names else None
+        if spec is None:
+            if top in sys.stdlib_module_names:  # importing `winreg` outside Windows is not a mistake
+                return Origin(Owner.PYTHON, top, None)
+            return None
         if not is_namespace(spec):
-            return Origin(Owner.USER if top in (user_paths or ()) else _owner(prefix, spec), prefix, spec)
+            owner = Owner.USER if _is_given_by_path(name, user_paths) else _owner(prefix, spec)
+            return Origin(owner, prefix, spec)
     return Origin(Owner.USER, name, spec)
 
 
@@ -149,7 +177,7 @@ def is_owned_by(name: str, owner: Owner) -> bool:
 
 def is_of_pymw(name: str) -> bool:
     """Return whether a module belongs to the master, which volunteers don't have."""
-    return top_of(name) in _MASTER
+    return top_of(name) in _MASTER_PACKAGES
 
 
 def is_namespace(spec: ModuleSpec) -> bool:
@@ -162,7 +190,7 @@ def _owner(name: str, spec: ModuleSpec) -> Owner:
         return Owner.PYTHON if spec.origin in ("built-in", "frozen") else Owner.USER
     if is_installed(name, spec.origin):
         return Owner.INSTALLED
-    return Owner.PYTHON if spec.origin.startswith(_STANDARD) else Owner.USER
+    return Owner.PYTHON if spec.origin.startswith(_STANDARD_LIBRARY) else Owner.USER
 
 
 def _spec_at(name: str, path: Path) -> ModuleSpec | None:
@@ -172,19 +200,26 @@ def _spec_at(name: str, path: Path) -> ModuleSpec | None:
 
 
 def _search(name: str, folders: list[str] | None) -> ModuleSpec | None:
+    """Ask Python's finders for a module. importlib.util.find_spec would import the packages around it."""
     for finder in sys.meta_path:
-        find = getattr(finder, "find_spec", None)
+        if not hasattr(finder, "find_spec"):
+            continue
         try:
-            spec = find and find(name, folders, None)
+            spec = finder.find_spec(name, folders, None)
         except (ImportError, ValueError):
             continue
         except KeyError:  # a namespace package, in one that has not been imported
-            spec = ModuleSpec(name, None, is_package=True)
-            subfolders = [Path(folder, name.rpartition(".")[2]) for folder in folders or ()]
-            spec.submodule_search_locations = [str(folder) for folder in subfolders if folder.is_dir()]
+            spec = _namespace_spec(name, folders or [])
         if isinstance(spec, ModuleSpec):
             return spec
     return None
+
+
+def _namespace_spec(name: str, parent_folders: list[str]) -> ModuleSpec:
+    folders = [Path(parent, name.rpartition(".")[2]) for parent in parent_folders]
+    spec = ModuleSpec(name, None, is_package=True)
+    spec.submodule_search_locations = [str(folder) for folder in folders if folder.is_dir()]
+    return spec
 
 
 @lru_cache(maxsize=4096)

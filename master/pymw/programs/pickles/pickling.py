@@ -23,9 +23,9 @@ from pymw.programs.graph.names import names_of
 from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.own_modules import source_imports
-from pymw.programs.own_modules.by_value import is_by_value, is_handmade
+from pymw.programs.own_modules.by_value import is_by_value, is_handmade, is_of_master
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
-from pymw.programs.own_modules.shipped_modules import can_travel, is_of_master, needed
+from pymw.programs.own_modules.shipped_modules import can_travel, needed
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import (
     cloudpickle_layout,

@@ -25,9 +25,9 @@ from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import imported, source_imports
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import Owner, is_of_pymw, is_own, is_owned_by, top_of
-from pymw.programs.own_modules.source_imports import last_name
 from pymw.programs.settings import statements
 from pymw.programs.settings.statements import Registration, Unrepeated
+from pymw.programs.syntax import last_name
 
 Dotted = tuple[str, ...]  # a module and the path to one of its objects: ("matplotlib", "rcParams", "update")
 Place = tuple[str, ...]
@@ -116,7 +116,7 @@ def statements_of(text: bytes, package: str, before: Imports = ()) -> Statements
     """Return the effects of a text in a package, given the imports of a notebook's earlier cells."""
     tree = syntax.parse_or_empty(text)
     nodes = list(ast.walk(tree))
-    meanings = {**dict(before), **dict(source_imports.meanings(nodes, package))}
+    meanings = {**dict(before), **dict(source_imports.bindings(nodes, package))}
     for node in nodes:  # other names for the same, as in `options = library.options`
         if isinstance(node, ast.Assign) and (path := _path(node.value, meanings)):
             meanings = {one.id: path for one in node.targets if isinstance(one, ast.Name)} | meanings

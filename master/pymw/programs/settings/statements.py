@@ -131,7 +131,7 @@ class Unrepeated(NamedTuple):
 def unrepeated_in(tree: ast.Module, path_of: PathOf) -> Iterator[Unrepeated]:
     """Yield the calls of libraries' `register` functions that `found_in` does not."""
     outer = [_function(called) for one, _ in with_blocks(tree.body) for called, _ in _calls(one)]
-    names, skipped = {*map(source_imports.last_name, outer)}, {*outer}
+    names, skipped = {*map(syntax.last_name, outer)}, {*outer}
     nodes: list[tuple[ast.AST, bool]] = [(tree, True)]
     for node, is_imported in nodes:  # the list grows meanwhile
         is_inner = node.name in names if isinstance(node, ast.FunctionDef) else is_imported
@@ -170,7 +170,7 @@ def _hosts(package: str) -> list[str]:
         with suppress(OSError):
             text = file.read_bytes()
         tree = syntax.parse_or_empty(text if b"regist" in text else b"")
-        meanings = dict(source_imports.meanings(ast.walk(tree), package))
+        meanings = dict(source_imports.bindings(ast.walk(tree), package))
         calls = [(one, called) for one, _ in with_blocks(tree.body) for called, _ in _calls(one)]
         for statement, called in calls:
             words = ast.unparse(_function(called)).split(".")
@@ -207,7 +207,7 @@ def _is_sure(block: Any, statement: ast.stmt, module: str, path_of: PathOf) -> b
     """Return whether a task that repeats a block's statement does as the program did."""
     if isinstance(block, ast.Try):  # if only the import of that module comes before, it is known to exist
         before = [one for one in block.body if one.lineno < statement.lineno] if block.handlers else []
-        imports = [path[0] for _, path in source_imports.meanings(before, "")]
+        imports = [path[0] for _, path in source_imports.bindings(before, "")]
         is_plain = all(isinstance(one, ast.Import | ast.ImportFrom) for one in before)
         return is_plain and all(top_of(name) == top_of(module) for name in imports)
     if isinstance(block, ast.If):  # variables are sent, but sys.argv or a file may be another there

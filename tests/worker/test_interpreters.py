@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import os
 import subprocess
 from collections.abc import Callable
@@ -15,10 +16,37 @@ from tests.bench.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
+ROOT = Path(__file__).parents[2]
 RUNNER = Path(__file__).parent / "suite" / "run.py"
 VERSIONS = ("2.6", "3.6", "3.13")
 OTHERS = ("2.7", "3.7", "3.8", "3.9", "3.10", "3.11", "3.12")
 TIME_LIMIT = 300.0
+NEWER_THAN_2_5 = (ast.With, ast.SetComp, ast.DictComp, ast.Set, ast.JoinedStr)
+NEWER_MODULES = {"multiprocessing", "json", "io", "ast", "abc", "fractions", "numbers", "importlib"}
+
+
+def test_python_2_5_can_load_the_worker_and_its_suite() -> None:
+    faults = []
+    for path in [*RUNNER.parent.glob("*.py"), *(ROOT / "worker").rglob("*.py")]:
+        source = path.read_text(encoding="ascii")
+        module = ast.parse(source)
+        newer = [node for node in ast.walk(module) if _is_newer_syntax(node)]
+        if path.parent == RUNNER.parent:  # vermin checks the worker's imports
+            newer += [node for node in module.body if _imports_newer_module(node)]
+        faults += [f"{path.name}:{node.lineno}" for node in newer]
+    assert faults == []
+
+
+def _imports_newer_module(node: ast.AST) -> bool:
+    return isinstance(node, ast.Import) and any(alias.name in NEWER_MODULES for alias in node.names)
+
+
+def _is_newer_syntax(node: ast.AST) -> bool:
+    if isinstance(node, ast.ExceptHandler):
+        return node.name is not None
+    if isinstance(node, ast.Constant):
+        return isinstance(node.value, bytes)
+    return isinstance(node, NEWER_THAN_2_5)
 
 
 @pytest.mark.fault(

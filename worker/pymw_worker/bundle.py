@@ -5,7 +5,7 @@ import re
 import stat
 import sys
 
-from pymw_worker import container, manifest, member_names, names, text
+from pymw_worker import container, manifest, member_names, names, paths, text
 from pymw_worker.errors import FormatError
 
 KIND = "bundle"
@@ -94,7 +94,7 @@ class Bundle(object):
         for name, path in sorted(self._paths.items()):
             if not name.startswith(prefix):
                 continue
-            target = os.path.join(folder, *path.split("/"))
+            target = paths.below(folder, path)
             if not os.path.exists(target):
                 if not os.path.isdir(os.path.dirname(target)):
                     os.makedirs(os.path.dirname(target))
@@ -192,12 +192,12 @@ def _paths(members, large):
     """Return the path of each member in the task's folder, by member name, without the function."""
     if "function" not in members:
         raise FormatError("the code bundle has no function")
-    paths = {}
+    found = {}
     for name in members:
         prefix = name[: name.find("/") + 1]
         if prefix in (MODULES, FILES):
-            paths[name] = text.to_text(name[len(prefix) :])
+            found[name] = text.to_text(name[len(prefix) :])
         elif name != "function":
             raise FormatError("the code bundle has the unknown member %r" % (name,))
-    member_names.check(list(paths.values()) + [names.MAIN] + list(large), "the code bundle")
-    return paths
+    member_names.check(list(found.values()) + [names.MAIN] + list(large), "the code bundle")
+    return found

@@ -10,7 +10,18 @@ import os
 import stat
 import sys
 
-from pymw_worker import bundle, container, digests, durable, manifest, member_names, names, outcome, text
+from pymw_worker import (
+    bundle,
+    container,
+    digests,
+    durable,
+    manifest,
+    member_names,
+    names,
+    outcome,
+    paths,
+    text,
+)
 from pymw_worker.errors import FormatError
 
 KIND = "files"
@@ -32,11 +43,11 @@ def left_in(folder):
     Links, devices and Python's own files are left out. Raises OSError.
     """
     files = {}
-    folders = [("", folder)]
+    folders = [("", paths.whole(folder))]
     while folders:
         prefix, path = folders.pop()
         for name in os.listdir(path):
-            inside = prefix + text.to_text(name)
+            inside = prefix + paths.to_text(name)
             below = os.path.join(path, name)
             mode = os.lstat(below).st_mode
             if stat.S_ISDIR(mode) and name != _CACHE:
@@ -55,7 +66,7 @@ def missed(folder, bundle_path, data=()):
     """
     known = set([names.MAIN, _CACHE] + [name.split("/")[0] for name in data])
     try:
-        if not [name for name in os.listdir(folder) if name not in known]:
+        if not [name for name in os.listdir(paths.of(folder)) if paths.to_text(name) not in known]:
             return []  # as after most tasks
         inputs = bundle.read(bundle_path).inputs()
         left = [name for name in left_in(folder) if not (name in inputs or name in data)]
@@ -251,6 +262,6 @@ def packed(result, slot, folder, bundle_path, patterns, most):
         error = sys.exc_info()[1]
         if error.errno not in _UNREADABLE:
             raise
-        name = os.path.basename(error.filename or "")
+        name = paths.to_text(os.path.basename(error.filename or ""))
         message = "the output file %s cannot be read: %s" % (name, text.reason(error))
     return dict(status=outcome.UNRETURNABLE, type=outcome.BAD_FILES, message=message)

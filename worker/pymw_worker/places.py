@@ -53,6 +53,10 @@ class Places(object):
     """
 
     def __init__(self, links, roots, homes, folders, known, outputs):
+        if not text.PYTHON_3:
+            links, roots, homes, folders, known, outputs = _read_again(
+                (links, roots, homes, folders, known, outputs)
+            )
         self._links, self._roots, self._homes = links, roots, homes
         self._folders, self._known, self._outputs = folders, set(known), outputs
         # Other processes are on the program's computer, where its absolute paths work.
@@ -92,7 +96,7 @@ class Places(object):
         if self._depth > 1:  # a function that was sent as source calls itself by its name
             return
         if not self._folder:
-            folder = _quietly(os.getcwd)
+            folder = _quietly(_current_folder)
             if not folder or (not self._is_worker and (not self._known or _slashed(folder) in self._homes)):
                 return  # this is the program's own folder, or was until the program removed it
             self._folder = folder
@@ -168,7 +172,7 @@ class Places(object):
         while root not in self._roots and "/" in root:
             root, last = root.rsplit("/", 1)
             rest = "/" + last + rest
-        if root in self._roots and (_is_absolute(path) or os.getcwd() == self._folder):
+        if root in self._roots and (_is_absolute(path) or _current_folder() == self._folder):
             place = os.path.join(self._folder, self._roots[root] + rest)
             if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
                 return os.path.join(os.path.dirname(place), os.readlink(place))
@@ -211,7 +215,8 @@ class Places(object):
         for path in sorted(paths)[:_MAX_MISSED]:
             # Without a worker the program may show this line at once.
             if "\n" not in path and (self._is_worker or os.path.exists(os.path.join(self._homes[0], path))):
-                sys.stderr.write(MISSED + path + "\n")
+                line = MISSED + path + "\n"
+                sys.stderr.write(text.PYTHON_3 and line or text.to_bytes(line))
 
 
 class _Standing(object):
@@ -316,7 +321,33 @@ def _text(path):
     """Return a path in the form that Places compares; None for descriptors and bytes."""
     if hasattr(path, "__fspath__"):
         path = path.__fspath__()
-    return isinstance(path, (str, text.TEXT)) and path and posixpath.normpath(_slashed(path)) or None
+    if not isinstance(path, (str, text.TEXT)) or not path:
+        return None
+    return posixpath.normpath(_slashed(_joinable(path)))
+
+
+def _joinable(path):
+    """Return a path in the one form that Python 2 can join with all others; older workers lack paths.py."""
+    if text.PYTHON_3:
+        return path
+    if os.name != "nt":
+        return text.to_bytes(path)
+    if isinstance(path, text.BYTES):
+        return path.decode("mbcs")
+    return path
+
+
+def _current_folder():
+    return _joinable(os.getcwd())
+
+
+def _read_again(value):
+    """Return the paths that Python 3's ascii() has written; Python 2 reads these literals as bytes."""
+    if isinstance(value, str):
+        return _joinable(value.decode("raw_unicode_escape"))
+    if isinstance(value, dict):
+        return dict(_read_again(value.items()))
+    return [_read_again(part) for part in value]
 
 
 def _slashed(path):

@@ -3,7 +3,7 @@
 import os
 import sys
 
-from pymw_worker import durable
+from pymw_worker import durable, paths
 
 
 def run(name, data):
@@ -12,6 +12,7 @@ def run(name, data):
     data: bytes for its input file. Raises what the script raises, or RuntimeError if its exit status is not 0
     or it writes no output.
     """
+    name = paths.of(name)
     input_path, output_path = os.path.abspath("pymw_in.dat"), os.path.abspath("pymw_out.dat")
     durable.write_in_place(input_path, data)
     sys.argv[:] = [name, input_path, output_path]

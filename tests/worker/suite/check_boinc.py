@@ -81,6 +81,21 @@ class Channels(running.unittest.TestCase):
         self.memory = _memory(channels.TOTAL)
         self.channel = channels.Channel(self.memory, channels.STATUS)
 
+    @running.only_if(not text.PYTHON_3)
+    def test_memory_that_takes_no_slice_objects_will_do_as_in_python_2_5(self):
+        memory = self.memory
+
+        class OldMemory(object):
+            def __getslice__(self, start, end):
+                return memory[start:end]
+
+            def __setslice__(self, start, end, data):
+                memory[start:end] = data
+
+        channel = channels.Channel(OldMemory(), channels.STATUS)
+        self.assertTrue(channel.send("<a/>"))
+        self.assertEqual(channel.receive(), "<a/>")
+
     def test_a_message_is_received_once(self):
         self.assertTrue(self.channel.send("<a/>\n<b/>"))
         self.assertEqual(self.channel.receive(), "<a/>\n<b/>")

@@ -1,6 +1,5 @@
 """Functions that travel by cloudpickle: with their program's classes, into this very version of Python."""
 
-import multiprocessing
 import os
 import pickle
 import subprocess
@@ -127,6 +126,8 @@ class PickledFunctions(PickledCase):
         self.assertEqual(value, [3, os.path.join("a", "b")])
 
     def test_multiprocessing_finds_the_functions_of_the_program(self):
+        import multiprocessing  # novm: this test is for Python 3
+
         source = (
             "import multiprocessing\n"
             "def square(x): return x * x\n"

@@ -32,7 +32,7 @@ if __name__ == "__main__":
 
 
 class Sandbox(running.FolderCase):
-    @running.only_if(os.name == "nt" or landlock.version())
+    @running.only_if(running.HAS_MULTIPROCESSING and (os.name == "nt" or landlock.version()))
     def test_a_task_can_work_in_the_sandbox(self):
         if os.name == "nt":  # as Wine has no labels, this is only half of it
             expected = "no privileges, network\n[2, 4]\n"

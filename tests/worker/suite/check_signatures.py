@@ -1,6 +1,7 @@
 """Ed25519 and signed containers, under each Python: vectors of RFC 8032, and what must not pass."""
 
 import binascii
+import sys
 import unittest
 
 from pymw_worker import arguments, bundle, container, ed25519, manifest, signatures
@@ -122,7 +123,8 @@ class Seals(unittest.TestCase):
                 try:
                     trust.Trust(keys).check(path, _arguments())
                     self.fail("it was not refused")
-                except Unloadable as error:
+                except Unloadable:
+                    error = sys.exc_info()[1]
                     self.assertTrue(complaint in str(error), error)
             finally:
                 _remove(path)

@@ -196,12 +196,18 @@ class Failures(running.TaskCase):
         del test_a_forked_process_that_returns_does_not_write_a_second_outcome
         del test_a_forked_process_does_not_answer_whatever_its_exception_and_its_streams_do
 
+    @running.only_if(running.HAS_MULTIPROCESSING)
     def test_the_computer_has_as_many_processors_as_the_task_may_use(self):
         self.variables[names.PROCESSORS_VARIABLE] = "37"
         found, value, _, stderr = self.run_source(
             "import multiprocessing\ndef task():\n    return multiprocessing.cpu_count()\n"
         )
         self.assertEqual(value, 37, stderr)
+
+    def test_keywords_that_python_3_has_pickled_arrive_as_str(self):
+        source = "def task(**more):\n    return [type(name) is str for name in more]\n"
+        _, value, _, stderr = self.run_source(source, kwargs={text.to_text("x"): 3})
+        self.assertEqual(value, [True], stderr)
 
     def test_threads_left_behind_do_not_keep_the_process(self):
         found, value, _, _ = self.run_source(

@@ -16,6 +16,7 @@ from pymw_worker import arguments, bundle, names, outcome, text
 START = names.START % "task_process.task"
 CLOUDPICKLE = os.environ.get("PYMW_TEST_CLOUDPICKLE")  # the folder of the cloudpickle package
 HAS_CLOUDPICKLE = CLOUDPICKLE is not None and sys.version_info >= (3, 8)
+HAS_MULTIPROCESSING = sys.version_info >= (2, 6)
 
 
 def only_if(condition):

@@ -23,20 +23,21 @@ class Channel(object):
 
     def __init__(self, memory, offset):
         self._memory = memory
-        self._flag = slice(offset, offset + 1)
-        self._text = slice(offset + 1, offset + SIZE)
-        self._start = offset + 1
+        # Numbers, not slice objects: Python 2.5's mmap and ctypes take only the syntax [start:end].
+        self._flag_at = offset
+        self._text_at = offset + 1
+        self._end = offset + SIZE
 
     def is_full(self):
         """Return whether the other side has not read the last text yet."""
-        return self._memory[self._flag] != _EMPTY
+        return self._memory[self._flag_at : self._text_at] != _EMPTY
 
     def receive(self):
         """Return the text in the channel as str, and free the channel; None if it is empty."""
-        if self._memory[self._flag] == _EMPTY:
+        if not self.is_full():
             return None
-        text = self._memory[self._text].split(_NUL, 1)[0].decode("latin-1")
-        self._memory[self._flag] = _EMPTY
+        text = self._memory[self._text_at : self._end].split(_NUL, 1)[0].decode("latin-1")
+        self._memory[self._flag_at : self._text_at] = _EMPTY
         return text
 
     def send(self, text):
@@ -44,6 +45,6 @@ class Channel(object):
         if self.is_full():
             return False
         data = text.encode("ascii")[:LONGEST] + _NUL
-        self._memory[slice(self._start, self._start + len(data))] = data
-        self._memory[self._flag] = _FULL
+        self._memory[self._text_at : self._text_at + len(data)] = data
+        self._memory[self._flag_at : self._text_at] = _FULL
         return True

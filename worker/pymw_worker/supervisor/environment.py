@@ -151,6 +151,8 @@ def variables(inherited, slot, scratch, has_client, processors):
         result[name] = scratch
     if has_client:
         result.update(_FIXED)
+        if _lacks_utf8_names():
+            result["LC_ALL"] = "C.UTF-8"
         if inherited.get("OPENSSL_CONF") == os.devnull:  # set for an embedded Python
             result["OPENSSL_CONF"] = os.devnull
         for name in _HOMES:
@@ -163,6 +165,15 @@ def variables(inherited, slot, scratch, has_client, processors):
             if os.path.exists(path):
                 result.setdefault("SSL_CERT_FILE", path)
     return result
+
+
+def _lacks_utf8_names():
+    """Return whether a task could not open a file with letters beyond ASCII in this locale.
+
+    A client that runs as a service often has the locale C. Since Python 3.7, PYTHONUTF8 overrides it.
+    """
+    encoding = (sys.getfilesystemencoding() or "").lower()
+    return os.name != "nt" and sys.version_info < (3, 7) and encoding != "utf-8"
 
 
 def proxies(inherited):

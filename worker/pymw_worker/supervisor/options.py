@@ -3,10 +3,10 @@
 import optparse
 import sys
 
-from pymw_worker import member_names, names
+from pymw_worker import member_names, names, paths
 from pymw_worker.errors import FormatError
 from pymw_worker.supervisor import trust
-from pymw_worker.text import message_of, to_text
+from pymw_worker.text import message_of
 
 _RUNTIME = "--runtime"
 
@@ -125,12 +125,13 @@ def _threads(text):
 
 
 def _data(parser, text):
-    """Return (name, file) from NAME=FILE."""
+    """Return (name as text, file) from NAME=FILE."""
     name, equals, source = text.partition("=")
     if not equals or not source:
         parser.error("--data needs NAME=FILE, not %s" % text)
+    name = paths.from_client(name)
     try:
-        member_names.check([to_text(name)], "--data")
+        member_names.check([name], "--data")
     except FormatError:
         parser.error(message_of(sys.exc_info()[1]))
     return name, source

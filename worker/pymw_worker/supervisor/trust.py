@@ -8,7 +8,7 @@ import os
 import re
 import sys
 
-from pymw_worker import arguments, bundle, container, member_names, permissions, signatures, text
+from pymw_worker import arguments, bundle, container, member_names, paths, permissions, signatures, text
 from pymw_worker.errors import FormatError, Unloadable, Untrusted
 
 _ID = re.compile("[0-9a-f]{16}\\Z")
@@ -44,7 +44,7 @@ class Trust(object):
         if arguments_box.facts.get("bundle") != bundle_box.digest:
             raise Untrusted("the arguments were signed for another code bundle")
         for fact, expected in (("task", task), ("run", run)):
-            if arguments_box.facts.get(fact, "") != text.to_text(expected):
+            if arguments_box.facts.get(fact, "") != paths.from_client(expected):
                 raise Untrusted("the arguments were signed for another %s than the workunit names" % fact)
         _check_data(data, bundle_box)
 
@@ -94,7 +94,7 @@ def misnamed(slot, options):
     for name in names + [source for _, source in options.data]:
         parts = name.replace("\\", "/").split("/")
         if name[:1] in "/\\" or ":" in name or ".." in parts:
-            return Untrusted("the workunit names the file %s, which is not in its slot" % name)
+            return Untrusted("the workunit names the file %s, which is not in its slot" % paths.to_text(name))
     return None
 
 
@@ -137,7 +137,7 @@ def _check_data(data, bundle_box):
     for name, path in data:
         if not os.path.isfile(path):
             raise Untrusted("the data file %s is not a file" % name)
-        found_as = member_names.folded(text.to_text(name))
+        found_as = member_names.folded(name)
         for part in found_as.split("/"):
             # upper() first, because file systems also take the old long s for an s.
             if os.path.splitext(part)[1].upper().lower() in _IMPORTABLE:

@@ -7,7 +7,7 @@ import stat
 import sys
 import time
 
-from pymw_worker import container, durable, names, outcome
+from pymw_worker import container, durable, names, outcome, paths
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
 
@@ -103,7 +103,7 @@ def read_state(path, job, sealed=False):
             if name in facts or name in _NUMBERS:
                 setattr(state, name, type(getattr(state, name))(facts[name]))
         if sealed:
-            state.secret = facts["secret"]
+            state.secret = str(facts["secret"])
     except (KeyError, ValueError):
         return JobState(job, sealed)
     return state
@@ -120,7 +120,8 @@ def system_seals():
 
 def _secret():
     """Return 8 random characters. Windows gives longer names a short alias, which can be guessed."""
-    return base64.b32encode(os.urandom(5)).decode("ascii").lower()
+    secret = base64.b32encode(os.urandom(5)).decode("ascii").lower()
+    return str(secret)  # Python 2 must not mix text into paths and environment variables
 
 
 class Workspace(object):
@@ -236,7 +237,7 @@ def place(source, folder, name, linked=True):
     It is linked, because inputs may be large; it is copied on Windows, on file systems without links, and
     with linked=False.
     """
-    target = os.path.join(folder, *name.split("/"))
+    target = paths.below(folder, name)
     if os.path.lexists(target):
         return  # it is older than the checkpoint, and the task may have changed it
     os.stat(source)
@@ -256,6 +257,7 @@ def place(source, folder, name, linked=True):
 
 def remove(path):
     """Remove a file, or a folder with its contents, if it exists. Raises EnvironmentError."""
+    path = paths.whole(path)
     if os.path.islink(path) or not os.path.isdir(path):
         if os.path.lexists(path):
             os.remove(path)
@@ -291,6 +293,7 @@ def _remove_tree(path):
 
 def make_removable(path):
     """Give back the permissions that are needed to remove a folder's contents, as far as that is possible."""
+    path = paths.whole(path)
     _allow(path)
     for folder, folders, files in os.walk(path):
         for name in folders + (os.name == "nt" and files or []):  # Windows removes no read-only file

@@ -5,7 +5,7 @@ import pickle
 import sys
 import types
 
-from pymw_worker import arguments, bundle, durable, names, text
+from pymw_worker import arguments, bundle, durable, names, paths, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
 from pymw_worker.task_process import in_wasi, leaving
 from pymw_worker.task_process.loading import Loader
@@ -48,7 +48,10 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
 def load_call(pickled_arguments):
     """Return (args, kwargs) from a pickle, for the function that `load` has returned. Raises as it does."""
     load_arguments = _loaders and _loaders[0].load_arguments or pickle.loads
-    return guarded("the arguments", load_arguments, pickled_arguments)
+    args, kwargs = guarded("the arguments", load_arguments, pickled_arguments)
+    if not text.PYTHON_3:  # Python 3 has pickled the keywords as text; those of Python 2 are bytes
+        kwargs = dict([(text.to_bytes(name), value) for name, value in kwargs.items()])
+    return args, kwargs
 
 
 class Main(types.ModuleType):
@@ -123,7 +126,7 @@ def _load_pickle(code, loader, main):
 
 def _load_source(code, namespace):
     source = code.function()
-    path = code.entry + ".py"
+    path = paths.of(code.entry + ".py")
     _show_lines_in_tracebacks(path, source)
     exec(compile(source, path, "exec", 0, True), namespace)
     if code.entry not in namespace:
@@ -138,14 +141,14 @@ def _show_lines_in_tracebacks(path, source):
     linecache.cache[path] = (len(source), None, lines, path)
 
 
-def write_main(folder, loader, *paths):
+def write_main(folder, loader, *files):
     """Write the file that multiprocessing runs as __main__; return its path.
 
     Args:
-        loader: the module whose load_names(*paths, globals()) it calls.
+        loader: the module whose load_names(*files, globals()) it calls.
     """
     path = os.path.join(folder, names.MAIN)
-    path_literals = ", ".join([repr(one) for one in paths])
+    path_literals = ", ".join([repr(one) for one in files])
     source = "import %s as loader\nloader.load_names(%s, globals())\n" % (loader, path_literals)
     durable.write_in_place(path, source.encode("ascii", "backslashreplace"))
     return path

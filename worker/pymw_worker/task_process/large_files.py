@@ -4,7 +4,7 @@ import errno
 import os
 import sys
 
-from pymw_worker import digests, names, outputs
+from pymw_worker import digests, names, outputs, paths
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import Unloadable, Untrusted
 
@@ -22,9 +22,9 @@ def check(code, folder):
         folder: the task's.
     """
     is_volunteer = os.path.exists(os.path.join(os.environ[names.SLOT_VARIABLE], init_data.NAME))
-    paths = []
+    checked = []
     for name, expected in code.large().items():
-        path = os.path.join(folder, *name.split("/"))
+        path = paths.below(folder, name)
         if not os.path.isfile(path):
             raise Unloadable("the data file %s is missing from the task" % name)
         if is_volunteer:
@@ -32,16 +32,16 @@ def check(code, folder):
             outputs.copy(path, digest.update)
             if digest.hexdigest() != expected:
                 raise Untrusted("the data file %s is not the one that the code bundle names" % name)
-        paths.append(path)
-    protect(paths)
+        checked.append(path)
+    protect(checked)
 
 
-def protect(paths):
+def protect(files):
     """Make Python refuse to open these files for writing; they replace those of an earlier call.
 
     This does not stop C code and other programs, and has no effect before Python 3.8.
     """
-    _paths[:] = [os.path.realpath(path) for path in paths]
+    _paths[:] = [os.path.realpath(path) for path in files]
     if _paths and not _hooks and hasattr(sys, "addaudithook"):
         _hooks.append(_refuse)
         sys.addaudithook(_refuse)  # novm

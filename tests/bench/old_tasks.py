@@ -1,0 +1,55 @@
+"""Functions for every Python from 2.5 on. Each travels as its source, so it imports what it needs itself."""
+
+# ruff: noqa: PTH101, PTH102, PTH103, PTH109, PTH112, PTH120, PTH123, PTH202, SIM115
+# mypy: ignore-errors
+
+
+def echo(*args, **keywords):
+    """Return the arguments."""
+    return args, keywords
+
+
+def copy_files(sources, to):
+    """Write the contents of some files into one, in a new folder; return its size."""
+    import os
+
+    if not os.path.isdir(os.path.dirname(to)):
+        os.makedirs(os.path.dirname(to))
+    target = open(to, "wb")
+    for source in sources:
+        target.write(open(source, "rb").read())
+    target.close()
+    return os.path.getsize(to)
+
+
+def litter(names, steps):
+    """Write files with these names, then count with checkpoints.
+
+    Returns the step at which the last start began, and the names whose files it has found with their content.
+    """
+    import os
+    import stat
+    import time
+
+    import pymw_worker
+    from pymw_worker import checkpoint, paths
+
+    folder = paths.whole(os.getcwd())
+    first = checkpoint.load(0)
+    if first == 0:
+        for name in names:
+            path = paths.below(folder, name)
+            if not os.path.isdir(os.path.dirname(path)):
+                os.makedirs(os.path.dirname(path))
+            stream = open(path, "wb")
+            stream.write(name.encode("utf-8"))
+            stream.close()
+        os.mkdir("read-only")
+        os.chmod("read-only", stat.S_IREAD)
+    for step in range(first, steps):
+        checkpoint.save(step + 1)
+        pymw_worker.progress((step + 1.0) / steps)
+        time.sleep(0.1)
+    return first, [
+        name for name in names if open(paths.below(folder, name), "rb").read() == name.encode("utf-8")
+    ]

@@ -12,7 +12,7 @@ import pytest
 from pymw.interfaces import environments
 from pymw.programs import code_bundle
 from pymw.programs.own_modules import import_hook, module_origin
-from pymw.programs.settings import in_text, statements
+from pymw.programs.settings import effects, statements
 from pymw_packager.errors import UsageError
 from pymw_packager.layers import installed
 from pymw_packager.layers.plan import Plan
@@ -264,7 +264,7 @@ def test_tasks_repeat_an_unused_import_of_a_small_package_that_registers_somethi
         (site / name).parent.mkdir(exist_ok=True)
         (site / name).write_text(text)
     monkeypatch.setattr(module_origin, "is_installed", lambda name, file: "site" in file)
-    made = in_text.statements_of(b"import accessors, filters, in_use, leftover, bulky\nin_use.call()", "")
+    made = effects.of_text(b"import accessors, filters, in_use, leftover, bulky\nin_use.call()", "")
     assert [(one.called[0], one.is_for_others, one.text.split()[-1]) for one in made.registrations] == [
         ("idna", False, "accessors"),
         ("filters", True, "filters"),

@@ -9,6 +9,7 @@ import gc
 import json
 import logging
 import pickle
+import pkgutil
 import random
 import re
 import subprocess
@@ -27,9 +28,13 @@ import pytest
 from pymw.programs import code_bundle
 from pymw.programs.graph.reach import Reach
 from pymw.programs.notices import Audience
-from pymw.programs.settings import in_text, values
+from pymw.programs.settings import program_text, values
+from pymw.programs.settings.in_text import TextSearch
+from pymw.programs.settings.packing import PackedSettings
 from pymw_worker import bundle
 from pymw_worker.task_process import library_settings as in_tasks
+from pymw_worker.task_process.library_settings import table
+from pymw_worker.task_process.library_settings.place import Place
 
 from tests.bench.soak import rounds
 
@@ -82,9 +87,14 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 def places(text: str, monkeypatch: pytest.MonkeyPatch) -> set[tuple[str, ...]]:
     """Where a program with this text makes settings."""
-    monkeypatch.setattr(in_text, "texts", lambda: [(text.encode(), "", "__main__")])
-    monkeypatch.setattr(in_text, "_places", {})
-    return set(in_text.places())
+    return set(places_in_order([text], monkeypatch))
+
+
+def places_in_order(cells: list[str], monkeypatch: pytest.MonkeyPatch) -> tuple[tuple[str, ...], ...]:
+    texts = [program_text.Text(cell.encode(), "", "__main__") for cell in cells]
+    monkeypatch.setattr(program_text, "texts", lambda: texts)
+    monkeypatch.setattr(values.reader, "search", TextSearch())
+    return values.reader.search.places()
 
 
 @pytest.mark.parametrize(
@@ -135,7 +145,7 @@ def test_the_text_of_a_program_says_which_settings_it_makes(
 def test_a_registration_that_may_not_have_run_gives_a_warning(
     monkeypatch: pytest.MonkeyPatch, block: str, is_repeated: bool, is_said: bool
 ) -> None:
-    monkeypatch.setattr(in_text, "_line", lambda: float("inf"))
+    monkeypatch.setattr(program_text, "current_line", lambda: float("inf"))
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
         found = places("import codecs\n" + block.format("codecs.register(find)"), monkeypatch)
@@ -158,9 +168,7 @@ def test_a_registration_that_may_not_have_run_gives_a_warning(
 def test_a_registration_that_is_not_repeated_gives_a_warning_if_the_task_may_miss_it(
     monkeypatch: pytest.MonkeyPatch, text: str, function: str, is_said: bool
 ) -> None:
-    monkeypatch.setattr(in_text, "unrepeated", [])
-    monkeypatch.setattr(in_text, "_line", lambda: float("inf"))
-    monkeypatch.setattr(values, "_made_by_workers", set())
+    monkeypatch.setattr(program_text, "current_line", lambda: float("inf"))
     program = ModuleType("__main__")
     monkeypatch.setitem(sys.modules, "__main__", program)
     text = f"import atexit, csv, json, sqlite3\n{text}\ndef task(): return {function}"
@@ -168,32 +176,30 @@ def test_a_registration_that_is_not_repeated_gives_a_warning_if_the_task_may_mis
     places(text, monkeypatch)
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        values.Packed((), Audience(), Reach(program.task))
+        PackedSettings((), Audience(), Reach(program.task))
     assert ["lack what sqlite3.register_adapter" in str(one.message) for one in said] == [True] * is_said
 
 
 def test_a_registration_in_a_loop_that_is_running_gives_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     text = "import codecs\nfor find in finders:\n before()\n codecs.register(find)\n after()\nend()"
     for line, is_repeated, is_said in ((1, False, False), (3, True, True), (5, True, True), (6, True, False)):
-        monkeypatch.setattr(in_text, "_line", lambda line=line: line)
+        monkeypatch.setattr(program_text, "current_line", lambda line=line: line)
         with warnings.catch_warnings(record=True) as said:
             warnings.simplefilter("always")
             assert (len(places(text, monkeypatch)), len(said)) == (is_repeated, is_said), line
 
 
 def test_of_equal_registrations_the_last_one_counts(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(in_text, "_line", lambda: float("inf"))
-    places("import codecs\ncodecs.register(a)\ncodecs.register(b)\ncodecs.register(a)", monkeypatch)
-    assert [place[2][-3:] for place in in_text.places()] == ["(b)", "(a)"]
+    monkeypatch.setattr(program_text, "current_line", lambda: float("inf"))
+    text = "import codecs\ncodecs.register(a)\ncodecs.register(b)\ncodecs.register(a)"
+    assert [place[2][-3:] for place in places_in_order([text], monkeypatch)] == ["(b)", "(a)"]
 
 
 def test_a_cell_of_a_notebook_uses_what_earlier_ones_have_imported(
     package: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cells = "import painter as p", "not python", "p.volume = 5"
-    monkeypatch.setattr(in_text, "texts", lambda: [(cell.encode(), "", "__main__") for cell in cells])
-    monkeypatch.setattr(in_text, "_places", {})
-    assert in_text.places() == (("painter", "volume", "attribute"),)
+    cells = ["import painter as p", "not python", "p.volume = 5"]
+    assert places_in_order(cells, monkeypatch) == (("painter", "volume", "attribute"),)
 
 
 def test_a_setter_is_found_although_a_submodule_has_its_name(
@@ -230,9 +236,9 @@ def test_settings_are_the_same_object_exactly_as_long_as_none_has_changed() -> N
         for _ in range(rounds(200, 5000)):
             chance.choice(changes)(chance.randrange(3))
             now = values.current()
-            values._last[0] = (look := values._last[0])._replace(program=())
-            plain = values.current()
-            values._last[0] = look
+            plain_reader = values.SettingsReader()
+            plain_reader.search = values.reader.search
+            plain = plain_reader.current()
             assert now == plain
             assert (now is before) == (plain == before)
             kept += now is before
@@ -264,7 +270,7 @@ def test_modules_may_be_imported_while_settings_are_looked_for(monkeypatch: pyte
     gc.callbacks.append(import_one)
     gc.set_threshold(1)
     try:
-        assert list(in_text.texts())
+        assert list(program_text.texts())
     finally:
         gc.set_threshold(*before)
         gc.callbacks.remove(import_one)
@@ -275,7 +281,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
     colours = ("painter", "colours", "contents"), {"keyboard": "red", "apiKey": "mine", "key": 3}
     made = colours, (("painter", "api_key", "attribute"), "mine")
     with pytest.warns(UserWarning, match="looks like a secret") as said:
-        ((_, data),) = values.Packed(made, Audience(), Reach(len)).pickles
+        ((_, data),) = PackedSettings(made, Audience(), Reach(len)).pickles
     assert [str(one.message).split()[0] for one in said] == ["painter.colours['apiKey']", "painter.api_key"]
     ((_, sent, _),) = pickle.loads(data)
     assert (sent["keyboard"], sent["key"]) == ("red", 3) and b"mine" not in data
@@ -283,7 +289,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
 
 def with_settings(function: Any, *made: tuple[tuple[str, ...], Any]) -> Any:
     """Return a function that is called as a worker does it."""
-    settings = in_tasks.Settings(values.Packed(made, Audience(), Reach(len)).pickles)
+    settings = in_tasks.Settings(PackedSettings(made, Audience(), Reach(len)).pickles)
     return lambda *args: settings.put_all() or function(*args)
 
 
@@ -356,7 +362,7 @@ def test_log_messages_of_a_task_have_the_program_s_format(capsys: pytest.Capture
     logger.addHandler(handler)
     logger.setLevel("INFO")
     place = ("logging", "Logger", "logging")
-    made = place, in_tasks.read(place)
+    made = place, table.read(Place(place))
     logger.removeHandler(handler)
     logger.setLevel(logging.NOTSET)
     with_settings(logger.info, made)("hello")
@@ -366,7 +372,7 @@ def test_log_messages_of_a_task_have_the_program_s_format(capsys: pytest.Capture
 
 
 def test_workers_of_earlier_releases_make_settings_as_well(tmp_path: Path) -> None:
-    made = ((("decimal", "getcontext", "decimal"), in_tasks.read(("decimal", "getcontext", "decimal"))),)
+    made = ((("decimal", "getcontext", "decimal"), table.read(Place(("decimal", "getcontext", "decimal")))),)
     precise = ((made[0][0], (50, *made[0][1][1:])),)
     code = code_bundle.pickled(third, settings=precise)
     # What these workers have of it: the package, and how it writes text.
@@ -388,6 +394,10 @@ def test_workers_of_earlier_releases_make_settings_as_well(tmp_path: Path) -> No
         check=False,
     )
     assert done.stdout.strip() == "0." + 50 * "3", done.stderr
+
+
+def test_older_workers_get_all_modules_of_the_package() -> None:
+    assert sorted(in_tasks.PARTS) == [module.name for module in pkgutil.iter_modules(in_tasks.__path__)]
 
 
 third = eval("lambda: __import__('decimal').Decimal(1) / 3", {"__name__": "__main__"})

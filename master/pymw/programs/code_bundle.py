@@ -34,6 +34,7 @@ from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.settings import values
+from pymw.programs.settings.packing import PackedSettings
 from pymw.programs.settings.values import Settings
 from pymw.tasks import task_keys
 from pymw.tasks.options import HERE
@@ -299,10 +300,10 @@ def pickled(
 
 def _reach(
     function: Any, roots: list[Roots], settings: Settings, audience: Audience, as_text: bool, known: Any
-) -> tuple[Reach, values.Packed]:
+) -> tuple[Reach, PackedSettings]:
     """Return what a function reaches, and the modules that the settings of its libraries import."""
     reach = Reach(function, roots, as_text, audience.is_private, known)
-    packed = values.Packed(settings, audience, reach)
+    packed = PackedSettings(settings, audience, reach)
     libraries = {"builtins", *map(top_of, reach.libraries)}
     more = {one.module for name in libraries for one in packed.imports.get(name, ()) if is_own(one.module)}
     if more - reach.modules.keys():

@@ -1,10 +1,19 @@
-"""Rule 5: what cannot be guaranteed is said, once, with the variable's name and the remedy."""
+"""Rule 5: if a task may get another value than the program would, a warning says why, and what to do.
+
+    import config                  # config.py says: API_TOKEN = os.environ["API_TOKEN"]
+    def task():
+        return config.STEPS
+    pymw.Master("boinc").submit(task)
+
+A module's variables are sent with it, but no volunteer may get the token. It stays here, and a task that
+reads it gets a warning. What may be sent, and what may differ, depends on who the workers are.
+"""
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -14,12 +23,26 @@ from pymw import errors
 from pymw.system import current_folder
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
-_SECRET = re.compile(
+_SECRET_WORD = re.compile(
     r"(?:api|access|private|secret)?key|(?:auth|access)?token|secret|pass(?:word|wd|phrase)|credential"
     r"|auth(?:orization)?"
 )
-_LOGIN = re.compile(r"://[^/\s:@]*:[^/\s]*@")  # as in postgresql://me:word@host
-_SHORTEST = 8  # characters of a secret that is recognized within other texts
+_URL_WITH_PASSWORD = re.compile(r"://[^/\s:@]*:[^/\s]*@")  # as in postgresql://me:word@host
+_MIN_SECRET_LENGTH = 8  # a shorter one would be found by chance within other data
+
+
+class _Environment:
+    """The environment variables that a master's local workers have started with."""
+
+    def __init__(self) -> None:
+        self._at_start = dict(os.environ)
+        self._ever_changed: set[str] = set()  # a worker may still have an earlier value of these
+
+    def changed_names(self, now: Mapping[str, str]) -> list[str]:
+        for name in {*self._at_start, *now}:
+            if self._at_start.get(name) != now.get(name):
+                self._ever_changed.add(name)
+        return sorted(self._ever_changed)
 
 
 @dataclass
@@ -31,15 +54,13 @@ class Audience:
         is_stored: Whether a run keeps the bundles. They need keys then, and may reach volunteers later.
         is_program: Whether tasks run in the program's own process, where nothing differs.
         gets_environment: Whether they follow the program's changes of environment variables.
-        environment: The environment variables that local workers start with. changed: those to send.
     """
 
     is_local: bool = False
     is_stored: bool = True
     is_program: bool = False
     gets_environment: bool = False
-    environment: dict[str, str] = field(default_factory=lambda: dict(os.environ))
-    changed: set[str] = field(default_factory=set)
+    _environment: _Environment = field(default_factory=_Environment)
     _warnings: WarnOnce = field(default_factory=WarnOnce)
 
     @property
@@ -51,13 +72,18 @@ class Audience:
         """Return the folder for their tasks, which is the program's current one; None for their own."""
         return current_folder.read() if self.is_local else None
 
+    def changed_variables(self, environment: Mapping[str, str]) -> list[str]:
+        """Return the names of the environment variables to send them, given the program's."""
+        names = self._environment.changed_names(environment)
+        return names if self.gets_environment else []
+
     def say(self, message: str) -> None:
-        """Warn, unless this was said before."""
+        """Warn that their tasks may differ from the program, unless this was said before."""
         if not self.is_program:
             self._warnings.warn(message, show=errors.warn)
 
     def say_withheld(self, name: str) -> None:
-        """Say that a value is not sent."""
+        """Warn that a value is not sent."""
         self.say(
             f"{name} looks like a secret and is not sent, so tasks may have another value: if it is none, "
             "rename it or pass it as an argument"
@@ -71,27 +97,49 @@ def words(name: str) -> list[str]:
 
 def names_secret(text: str) -> bool:
     """Return whether a name, or one in a statement, has a word such as "token", or a URL's password."""
-    return bool(_LOGIN.search(text)) or any(_SECRET.fullmatch(one.removesuffix("s")) for one in words(text))
+    if _URL_WITH_PASSWORD.search(text):
+        return True
+    singulars = [word.removesuffix("s") for word in words(text)]
+    return any(map(_SECRET_WORD.fullmatch, singulars))
 
 
 def secrets_in(name: str, value: Any, objects: Iterable[Any]) -> Iterator[str | bytes]:
-    """Yield the texts that look like secrets, in a variable's value and in the objects inside it."""
-    named = [(name, value)]
+    """Yield the strings that look like secrets, in a variable's value and in the objects inside it."""
+    labelled = [(name, value)]
     for obj in objects:
-        if type(obj) is dict:
-            named += [
-                one for one in obj.items() if type(one[0]) is str and type(one[1]) in (str, bytes, tuple)
-            ]
-        elif type(obj) is str and "@" in obj and _LOGIN.search(obj):
+        if type(obj) is dict:  # which may be the attributes of an instance
+            labelled += _labelled_strings(obj)
+        elif type(obj) is str and "@" in obj and _URL_WITH_PASSWORD.search(obj):
             yield obj
-    secret = {key for key in {key for key, _ in named} if names_secret(key)}
-    for key, held in named:
-        if key in secret:
-            texts = held.values() if type(held) is dict else held if type(held) in (list, tuple) else [held]
-            yield from (text for text in texts if type(text) in (str, bytes) and text)
+    labels = {label for label, _ in labelled}  # a million records have the same few
+    secret_labels = set(filter(names_secret, labels))
+    for label, content in labelled:
+        if label in secret_labels:
+            yield from _strings_in(content)
+
+
+def _labelled_strings(mapping: dict[Any, Any]) -> list[tuple[str, Any]]:
+    """Return the items that may be a secret with its name; a tuple may be a user's name and password."""
+    return [
+        (key, value)
+        for key, value in mapping.items()
+        if type(key) is str and type(value) in (str, bytes, tuple)
+    ]
+
+
+def _strings_in(content: Any) -> list[str | bytes]:
+    if type(content) is dict:
+        elements = list(content.values())
+    elif type(content) in (list, tuple):
+        elements = content
+    else:
+        elements = [content]
+    return [element for element in elements if type(element) in (str, bytes) and element]
 
 
 def recognizable(secrets: Iterable[str | bytes]) -> set[bytes]:
     """Return what to look for in pickles: these secrets and those in the environment, except short ones."""
-    found = [*secrets, *(value for name, value in os.environ.items() if names_secret(name))]
-    return {os.fsencode(text) for text in found if len(text) >= _SHORTEST}
+    in_environment = [value for name, value in os.environ.items() if names_secret(name)]
+    return {
+        os.fsencode(secret) for secret in (*secrets, *in_environment) if len(secret) >= _MIN_SECRET_LENGTH
+    }

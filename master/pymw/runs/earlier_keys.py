@@ -18,13 +18,14 @@ from types import FunctionType
 from typing import Any, ClassVar
 
 from pymw_worker import bundle, container
+from pymw_worker.task_process.library_settings.place import Place
 from pymw_worker.task_process.program_state import CALLED
 
 from pymw.programs import syntax
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.pickles.pickled_call import PickledCall
-from pymw.programs.settings import in_text, statements, values
+from pymw.programs.settings import program_text, statements, values
 
 _CALLS = f"{bundle.MODULES}pymw_calls.py"
 _KEPT_HERE = re.compile("key|token|secret|passw|credential|state|seed|cache", re.IGNORECASE)
@@ -97,14 +98,16 @@ def _is_in_program(place: tuple[str, ...]) -> bool:
     called = ast.unparse(
         next(node for node in ast.walk(syntax.parse(place[2])) if isinstance(node, ast.Call))
     )
-    texts = [ast.unparse(syntax.parse(text)) for text, _, module in in_text.texts() if module == place[1]]
+    texts = [
+        ast.unparse(syntax.parse(text)) for text, _, module in program_text.texts() if module == place[1]
+    ]
     return any(called in text or f"@{called.rpartition('(')[0]}" in text for text in texts)
 
 
 def _setting(place: tuple[str, ...]) -> Any:
     if place[-1] == statements.KIND and not _is_in_program(place):
         raise LookupError("the program no longer has this statement")
-    (value,) = values.read(place)
+    value = values.read(Place(place))
     if type(value) is not dict or place[-1] == "additions":
         return value
     return {

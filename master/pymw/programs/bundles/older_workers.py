@@ -12,7 +12,9 @@ from __future__ import annotations
 
 import pickle
 import pkgutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from functools import cache
+from types import ModuleType
 
 from pymw_worker.task_process import library_settings, program_state
 
@@ -42,7 +44,7 @@ if not hasattr(checkpoint, "every"):
     checkpoint.every = every
 """
 _NEWER_FUNCTIONS = (b"report", b"every")
-# Creates a module of the worker from its source, unless the worker has it in this version.
+# Creates a module or package of the worker from its sources, unless the worker has it in this version.
 _PROVIDE_MODULE = """
 import sys
 try:
@@ -50,9 +52,13 @@ try:
 except ImportError:
     module = None
 if getattr(module, "VERSION", None) != {version}:
-    package = sys.modules.setdefault("{package}", type(sys)("{package}"))
-    module = package.{last} = sys.modules["{name}"] = type(sys)("{name}")
-    exec({source!r}, module.__dict__)
+    sources = {sources!r}
+    for name in sorted(sources):
+        package, _, last = name.rpartition(".")
+        sys.modules[name] = type(sys)(name)
+        setattr(sys.modules.setdefault(package, type(sys)(package)), last, sys.modules[name])
+    for name in {order!r}:
+        exec(sources[name], sys.modules[name].__dict__)
 """
 
 
@@ -89,14 +95,28 @@ def with_source(function: bytes) -> bytes:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    for module in (program_state, library_settings):
-        name = module.__name__
-        package, _, last = name.rpartition(".")
-        statements = _PROVIDE_MODULE.format(
-            name=name, package=package, last=last, version=module.VERSION, source=worker_source(name)
-        )
-        function = _executing_first(statements, function)
+    return providing([library_settings, program_state], function)
+
+
+def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:
+    """Return a function's pickle that first creates those of the worker's modules that an older one lacks.
+
+    Each module has a VERSION, and comes after those that it imports. A package lists its modules in PARTS.
+    """
+    for module in reversed(modules):
+        function = _executing_first(_statements_to_provide(module), function)
     return function
+
+
+@cache
+def _statements_to_provide(module: ModuleType) -> str:
+    name = module.__name__
+    if hasattr(module, "PARTS"):
+        sources = {f"{name}.{part}": worker_source(f"{name}.{part}") for part in module.PARTS}
+        sources[name] = worker_source(f"{name}.__init__")
+    else:
+        sources = {name: worker_source(name)}
+    return _PROVIDE_MODULE.format(name=name, version=module.VERSION, sources=sources, order=list(sources))
 
 
 def worker_source(module: str) -> str:

@@ -1,1 +1,17 @@
-"""Rule 4: settings are read as values; only registrations and connections repeat statements."""
+"""Rule 4: what the program has set in libraries holds in its tasks.
+
+    numpy.seterr(divide="raise")                       # 1. a setting of a well-known library
+    torch.set_default_dtype(torch.float64)             # 2. a setting that the program's text shows
+    sqlite3.register_adapter(Point, str)               # 3. a registration
+    db = sqlite3.connect("data.db")                    # 4. a handle
+    master.submit(query)
+
+1. pymw_worker/task_process/library_settings/table.py lists these, and says HOW TO ADD A LIBRARY'S SETTING.
+2. effects.py finds the assignments and calls in the text, and in_libraries.py the settings that they make.
+3. registrations.py and plug_ins.py find the statements whose effect nothing can read. Tasks run them again,
+   as statements.py prepares them.
+4. handles.py finds the statement that opened a handle, which tasks also run again.
+
+in_text.py collects 2 and 3 for the whole program, values.py reads the values of 1 to 3, and packing.py
+pickles them for workers. program_text.py and blocks.py help the others to read the program's source.
+"""

@@ -1,0 +1,153 @@
+"""Pickles the program's settings for workers, without those that the workers must not or cannot get.
+
+    openai.api_key = "sk-..."      # a setting like any other, but no volunteer may see it
+    logging.basicConfig(level="INFO")
+    master = pymw.Master("boinc")
+    master.submit(task)
+
+Each setting that is left out gets a warning, because tasks may then differ from the program.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pymw_worker.task_process.library_settings import table
+from pymw_worker.task_process.library_settings.kinds import MISSING
+from pymw_worker.task_process.library_settings.place import Place
+
+from pymw.programs import notices
+from pymw.programs.graph import call_arguments
+from pymw.programs.graph.reach import Reach
+from pymw.programs.notices import Audience
+from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.pickles import pickling
+from pymw.programs.settings import statements, values
+from pymw.programs.settings.statements import Repeated
+from pymw.programs.settings.values import Settings
+
+_READERS_OF_ARGV = ("argv", "parse_args", "parse_known_args")
+
+
+class PackedSettings:
+    """Settings as the workers of one function get them.
+
+    Attributes:
+        settings: Those that concern the function.
+        pickles: The argument of library_settings.Settings.
+        imports: The imports that loading them causes, by package.
+    """
+
+    def __init__(self, settings: Settings, audience: Audience, reach: Reach) -> None:
+        self._audience = audience
+        self._as_text = reach.as_text
+        # The function's classes are only named in these pickles: a copy would replace their methods.
+        self._class_ids = {id(value) for value in reach.named.values() if isinstance(value, type)}
+        self.settings = settings
+        if reach.names.isdisjoint(_READERS_OF_ARGV):  # so that a run can continue with another command line
+            self.settings = tuple((place, value) for place, value in settings if place != table.ARGV)
+        self.imports: dict[str, list[Import]] = {}
+        self.pickles = self._pickle_by_module()
+        _warn_of_unrepeated(audience, reach)
+
+    def _pickle_by_module(self) -> list[tuple[str, bytes]]:
+        entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
+        for path, value in self.settings:
+            place = Place(path)
+            sent_value = self._permitted_part(place, value)
+            if sent_value is not MISSING:
+                sent_value = self._checked(place, sent_value)
+            if sent_value is not MISSING:
+                entry = tuple(path), sent_value, values.is_default(place, value)
+                entries_by_module.setdefault(place.module, []).append(entry)
+        return [(module, self._dumps(module, entries)) for module, entries in entries_by_module.items()]
+
+    def _permitted_part(self, place: Place, value: Any) -> Any:
+        """Return the part of a setting that these workers get; MISSING for none."""
+        if place == table.ENVIRONMENT:
+            return self._changed_environment(value) or MISSING
+        if place == table.ARGV:
+            return self._command_line(value)
+        if place == values.REDUCERS and not value:
+            return MISSING
+        if table.has(place):
+            return value
+        return self._without_secrets(place, value)
+
+    def _changed_environment(self, environment: dict[str, str]) -> dict[str, str | None]:
+        changed = {}
+        for variable in self._audience.changed_variables(environment):
+            if self._may_send(variable, f"os.environ[{variable!r}]"):
+                changed[variable] = environment.get(variable)
+        return changed
+
+    def _command_line(self, argv: list[str]) -> Any:
+        if not self._audience.gets_environment:
+            self._audience.say(
+                "volunteers do not get sys.argv: read it in the program, and pass on its values"
+            )
+            return MISSING
+        return argv if self._may_send(" ".join(argv[1:]), "sys.argv") else MISSING
+
+    def _without_secrets(self, place: Place, value: Any) -> Any:
+        name = statements.describe(place)
+        if place.kind == statements.KIND:
+            return value if self._may_send(Repeated.at(place).sent_text(), name) else MISSING
+        if isinstance(value, str | bytes):
+            return value if self._may_send(place.name, name) else MISSING
+        if type(value) is not dict:
+            return value
+        permitted = dict(value)
+        for key, entry in value.items():
+            if type(entry) is str and not self._may_send(str(key), f"{name}[{key!r}]"):
+                permitted[key] = object()  # the task's own module keeps its value
+        return permitted
+
+    def _may_send(self, label: str, name: str) -> bool:
+        """Return False, with a warning about `name`, if a value's label marks it as a secret to withhold."""
+        if self._audience.is_private or not notices.names_secret(label):
+            return True
+        self._audience.say_withheld(name)
+        return False
+
+    def _checked(self, place: Place, value: Any) -> Any:
+        """Return a value for its module's pickle; MISSING, with a warning, if it cannot be pickled."""
+        if values.is_default(place, value):
+            return value
+        try:
+            data = self._dumps(place.module, value)
+        except (Exception, SystemExit) as error:
+            self._audience.say(
+                f"the setting {statements.describe(place)} cannot be sent ({call_arguments.reason(error)}), "
+                "so tasks have its default: make it in the function that the task calls"
+            )
+            return MISSING
+        # A registration stays a pickle of its own: if a worker cannot load it, the other settings still hold.
+        return data if place.kind == statements.KIND else value
+
+    def _dumps(self, module: str, value: Any) -> bytes:
+        """Pickle a value, and note what loading it imports."""
+        data, references = pickling.dumps(value, as_text=self._as_text, known=self._class_ids)
+        imports = self.imports.setdefault(top_of(module), [])
+        for statement in (*map(Import, references.modules), *references.imports()):
+            imports.append(statement._replace(certain=False))
+        return bytes(data)
+
+
+def _warn_of_unrepeated(audience: Audience, reach: Reach) -> None:
+    """Warn of registrations in the task's libraries that neither the task nor its imports make."""
+    search = values.reader.search
+    for module, registration in search.unrepeated:
+        library, *_, function = registration.called
+        if function in reach.names:  # this function, which may be an initializer, makes it
+            search.made_by_workers.add(registration.called)
+        if registration.called in search.made_by_workers:
+            continue
+        if registration.runs_at_import and module in reach.modules:
+            continue
+        if top_of(library) in map(top_of, reach.libraries):
+            audience.say(
+                f"tasks lack what {'.'.join(registration.called)} registers in {module}: make that call a "
+                "statement outside of functions, or move it into the function that the task calls"
+            )

@@ -1,0 +1,33 @@
+"""Reads the settings of libraries in the program, and makes them in its tasks.
+
+    decimal.getcontext().prec = 50
+    def root(n):
+        return decimal.Decimal(n).sqrt()
+    master.submit(root, 2)         # a new process would compute 28 digits
+
+The master reads settings with this package, and the task's process writes them with it.
+
+    table.py             the settings of well-known libraries. A NEW LIBRARY'S SETTING GOES THERE.
+    place.py             the path that names a setting
+    kinds.py             general ways to read and write one: an attribute, a pair of set and get functions
+    standard_library.py  the ways for decimal, locale, warnings and others
+    loggers.py           the way for logging
+    scientific.py        the ways for numpy, pandas, matplotlib and others
+    watch.py             tells quickly whether a setting has changed
+    in_force.py          writes the settings before a call, and restores the old ones for another function
+
+The master sends these files to workers that have another VERSION of them, or none. So they may use only what
+all workers have. Stored bundles of earlier releases call `Settings(packed).put_all()` and `leave()`.
+"""
+
+from pymw_worker.task_process.library_settings import in_force
+
+VERSION = 1
+# The modules of this package for the master to send, each after those that it imports.
+PARTS = ("place", "kinds", "standard_library", "loggers", "scientific", "table", "watch", "in_force")
+
+Settings = in_force.Settings
+leave = in_force.process.leave
+keep_changes = in_force.process.keep_changes
+holds_filters = in_force.process.holds_filters
+in_program = in_force.process.masters_here

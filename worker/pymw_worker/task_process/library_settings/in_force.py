@@ -1,0 +1,205 @@
+"""Writes the program's settings in a task's process, and restores the old values for another function.
+
+    numpy.seterr(divide="raise")
+    master.submit(careless)        # calls numpy.seterr(divide="ignore")
+    master.submit(careful)         # must raise, even in the same process
+
+So the settings are checked before each call. A task that does not use a library needs neither that library
+nor its settings, so these are written only when the library is imported.
+"""
+
+import pickle
+import sys
+
+from pymw_worker import text
+from pymw_worker.task_process.library_settings import table
+from pymw_worker.task_process.library_settings.kinds import MISSING, same
+from pymw_worker.task_process.library_settings.place import Place
+from pymw_worker.task_process.library_settings.watch import SettingWatch
+
+
+class _Setting(object):
+    """One of the program's settings: its place, its value, and whether that is the library's default."""
+
+    def __init__(self, place, value, is_default):
+        self.place = Place(place)
+        self.kind = table.KINDS[self.place.kind]
+        self.value = self.kind.adapt(value)
+        self.is_default = is_default
+
+
+class Settings(object):
+    """The program's settings, as a function has them.
+
+    Attributes:
+        packed: By the name of a module, a pickled list with the arguments of _Setting for each setting in it.
+    """
+
+    def __init__(self, packed):
+        self.packed = dict(packed)
+        self._unpickled = {}  # lists of _Setting, by module
+
+    def put_all(self):
+        """Put these settings in force for a call."""
+        process.enter(self)
+
+    def of_module(self, module):
+        """Return the settings of a module that is loaded."""
+        if module not in self._unpickled:
+            self._unpickled[module] = []  # unpickling may import the module again
+            try:
+                entries = pickle.loads(self.packed[module])
+                self._unpickled[module] = [_Setting(*entry) for entry in entries]
+            except Exception:  # they refer to something that this computer lacks
+                _complain(module)
+        return self._unpickled[module]
+
+    def places(self):
+        """Return the places of the settings that have been needed so far."""
+        return [setting.place for settings in self._unpickled.values() for setting in settings]
+
+
+class _Process(object):
+    """The state of this process's libraries.
+
+    Attributes:
+        settings: The Settings that are in force; None for none.
+        masters_here: Has an entry for each master that runs its tasks in this process. Then this is the
+            program's own process, which already has its settings.
+    """
+
+    def __init__(self):
+        self.settings = None
+        self.masters_here = []
+        self._watches = []  # pairs of a SettingWatch and a _Setting, for those that are not the default
+        self._replaced = {}  # by place: the value that the process had before
+        self._kept = set()  # places where the process keeps the value that its initializer has set
+        self._finder = _Finder(self)
+
+    def enter(self, settings):
+        """Write settings for a call: all for the first one, later those that a task has changed."""
+        if self.masters_here:
+            return
+        if self.settings is not None and (
+            self.settings is settings or self.settings.packed == settings.packed
+        ):
+            self._undo_changes()
+            return
+        self.leave()
+        self.settings = settings
+        if [module for module in settings.packed if module not in sys.modules]:
+            sys.meta_path.insert(0, self._finder)
+        for module in settings.packed:
+            if module in sys.modules:
+                self.write_module(module)
+
+    def write_module(self, module):
+        """Write the settings of a module that is loaded."""
+        for setting in self.settings.of_module(module):
+            if setting.place in self._kept:
+                continue
+            has_written = self._write(setting)
+            if has_written and setting.kind.is_watched and not setting.is_default:
+                self._watches.append((SettingWatch(setting.place), setting))
+
+    def _undo_changes(self):
+        for watch, setting in self._watches:
+            if not watch.is_unchanged():
+                self._write(setting)
+                watch.take_snapshot()
+
+    def _write(self, setting):
+        """Write a setting unless it has that value already; return False if the library refuses it."""
+        try:
+            old_value = setting.kind.read_replaced(setting.place, setting.value)
+            if old_value is MISSING or not same(old_value, setting.value):
+                self._replaced.setdefault(setting.place, old_value)
+                table.write(setting.place, setting.value)
+        except Exception:
+            _complain(setting.kind.describe(setting.place))
+            return False
+        return True
+
+    def leave(self):
+        """Restore the values that the settings in force have replaced."""
+        if self._finder in sys.meta_path:
+            sys.meta_path.remove(self._finder)
+        self.settings = None
+        self._watches = []
+        while self._replaced:
+            place, value = self._replaced.popitem()
+            try:
+                table.write(place, value)
+            except Exception:  # the task may have removed or broken the module
+                pass
+
+    def keep_changes(self, initializer):
+        """Call an Executor's initializer, and keep the settings that it changes for all later functions.
+
+        The program's settings must be in force.
+        """
+        places = list(table.PLACES)
+        if self.settings is not None:
+            places += self.settings.places()
+        watches = [SettingWatch(place) for place in places if place != table.ENVIRONMENT]
+        initializer()
+        for watch in watches:
+            if _was_set(watch):
+                self._kept.add(watch.place)
+                self._replaced.pop(watch.place, None)
+        self._replaced.pop(table.ENVIRONMENT, None)
+        self.leave()
+
+    def holds_filters(self):
+        """Return whether each call gets the program's filters of warnings, whatever the last one has left."""
+        return self.settings is not None and table.WARNING_FILTERS not in self._kept
+
+
+def _was_set(watch):
+    """Return whether a setting was made since the snapshot, perhaps in a library that was imported since."""
+    if watch.is_readable():
+        return not watch.is_unchanged()
+    watch.take_snapshot()
+    return watch.is_readable() and not table.is_default(watch.place, table.read(watch.place))
+
+
+class _Finder(object):
+    """A finder on sys.meta_path that writes the settings of a module when the task imports it."""
+
+    def __init__(self, process):
+        self._process = process
+
+    def find_spec(self, name, path=None, target=None):
+        """Return the spec that the finders after this one find."""
+        settings = self._process.settings
+        if settings is None or name not in settings.packed:
+            return None
+        for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:
+            if not hasattr(finder, "find_spec"):
+                continue
+            spec = finder.find_spec(name, path, target)
+            if spec is not None:
+                self._wrap_loader(spec, settings)
+                return spec
+        return None
+
+    def _wrap_loader(self, spec, settings):
+        execute = getattr(spec.loader, "exec_module", None)
+        if execute is None or isinstance(spec.loader, type):  # a class loads the built-in and frozen modules
+            return
+
+        def exec_module(module):
+            execute(module)
+            if self._process.settings is settings:
+                self._process.write_module(module.__name__)
+
+        spec.loader.exec_module = exec_module
+
+
+def _complain(name):
+    """Write to the task's stderr that a setting is lost, with the exception that is being handled."""
+    reason = text.reason(sys.exc_info()[1])
+    sys.stderr.write("pymw worker: the program's setting %s does not hold here: %s\n" % (name, reason))
+
+
+process = _Process()

@@ -4,7 +4,6 @@ The master reads bytecode and pickles classes, and both change with each release
 """
 
 import os
-import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -12,7 +11,7 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from pymw_packager import tools
-from pymw_packager.interpreters.conda import assembly, channel, parts
+from pymw_packager.interpreters.conda import parts, update
 
 from tests.bench.require import require
 from tests.bench.soak import SOAKING
@@ -21,7 +20,8 @@ pytestmark = pytest.mark.soak
 
 ROOT = Path(__file__).parent.parent
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
-OLDEST, NEWEST = "3.10", max(channel.pinned(LINUX.name))
+# Not update.NEW_MINORS: some of the locked packages have no wheels for those yet.
+OLDEST, NEWEST = "3.10", update.MINORS[-1]
 TOOLS = (
     "pytest",
     "pytest-timeout",
@@ -45,9 +45,7 @@ def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_
     else:
         require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
         runtime = parts.python(LINUX, version, print)
-        copy = Path(shutil.copytree(runtime.folder, tmp_path / "python"))
-        parts.Parts(LINUX, version, print).install_libraries(copy, assembly.OF_COMPILERS)  # for numpy
-        base = copy / runtime.executable
+        base = runtime.folder / runtime.executable
     uv, python = tools.program("uv"), tmp_path / "env" / "bin" / "python"
     install = ["pip", "install", "--python", python, "--constraint", "requirements.lock", "-e", ".", *TOOLS]
     folders = [f"--basetemp={tmp_path / 'tmp'}", f"--override-ini=cache_dir={tmp_path / 'cache'}"]

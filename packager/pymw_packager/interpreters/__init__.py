@@ -72,11 +72,21 @@ def build(
     runtime = Runtime(destination, platform.python, version)
     if python_version is None and runtime.minor != library.RUNNING:
         # Each source takes the running Python's version if it has that.
-        remedy = "--interpreter freeze" if platform.is_this_host() else "--interpreter PATH"
-        if platform.interpreter in ("conda", "wheels"):
-            remedy = "--interpreter auto"
+        better_source = _source_with(library.RUNNING, platform)
         progress(
             f"note: {platform.name} gets Python {runtime.minor}, but this is Python {library.RUNNING}: "
-            f"submit functions with portable=True, or build with {remedy} for a Python {library.RUNNING}"
+            f"submit functions with portable=True, or build with --interpreter {better_source} for a "
+            f"Python {library.RUNNING}"
         )
     return runtime
+
+
+def _source_with(minor: str, platform: Platform) -> str:
+    """Return the value of --interpreter that gives a platform the running Python's minor version."""
+    from pymw_packager.interpreters.conda import channel  # noqa: PLC0415  slow to import
+
+    if minor in channel.pinned(platform.name):
+        return "auto"
+    if platform.is_this_host():
+        return "freeze"
+    return "PATH"

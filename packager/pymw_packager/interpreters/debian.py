@@ -15,10 +15,16 @@ from pymw_platforms import Platform
 from pymw_packager import licences, native_programs, subprocesses
 from pymw_packager.errors import InterpreterError, NoWheelError
 from pymw_packager.executables import elf
-from pymw_packager.interpreters import apt, contents, installation, library, requirements, runtime
-
-# Loaded by the C library itself when a thread is cancelled or a stack is unwound; nothing is linked to it.
-UNWINDER = "libgcc_s.so.1"
+from pymw_packager.interpreters import (
+    apt,
+    contents,
+    expected_libraries,
+    installation,
+    library,
+    requirements,
+    runtime,
+)
+from pymw_packager.interpreters.expected_libraries import OPENMP, UNWINDER
 
 # Debian's Python looks here, not in site-packages.
 DIST_PACKAGES = "lib/python3/dist-packages"
@@ -28,14 +34,14 @@ COMPLETE_ON_PYPI = {"python3-tz": "pytz"}
 
 COMMON_LICENCES = "usr/share/common-licenses"
 
-# Libraries besides the C library that wheels may use (PEP 513, 571, 599), and Debian's packages of them.
+# Debian's packages of the libraries that wheels expect besides the C library.
 PACKAGES_OF_LIBRARIES = {
     UNWINDER: "libgcc-s1",
     "libstdc++.so.6": "libstdc++6",
     "libz.so.1": "zlib1g",
     "libexpat.so.1": "libexpat1",
     "libatomic.so.1": "libatomic1",
-    "libgomp.so.1": "libgomp1",
+    OPENMP: "libgomp1",
 }
 
 
@@ -94,7 +100,7 @@ def assemble(
             requirements.install(platform, version, complete, prefix, progress, glibc=glibc)
             system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages)
             installation.finish(prefix.packages, minor)
-        system.install_libraries(loader)
+        system.install_libraries(loader, lean)
         system.install_licences()
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
     return version
@@ -152,11 +158,12 @@ class System:
                 raise _needs_system(link.relative_to(modules).parts[0], link.name)
         shutil.copytree(modules, folder, ignore=_absolute_links, dirs_exist_ok=True)
 
-    def install_libraries(self, loader: str) -> None:
-        """Copy every library that something in the runtime is linked to, and their own in turn."""
+    def install_libraries(self, loader: str, lean: bool) -> None:
+        """Copy the libraries that the runtime's files are linked to or wheels expect, and theirs in turn."""
         files = [file for file in self._tree.rglob("*") if file.is_file()]
         seen = {loader, *(file.name for file in files)}
-        pending = [UNWINDER, *(name for file in files for name in _needed(file))]
+        pending = list(expected_libraries.of("linux", lean=lean))
+        pending += (name for file in files for name in _needed(file))
         while pending:
             name = pending.pop()
             if name in seen:

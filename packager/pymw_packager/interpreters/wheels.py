@@ -20,8 +20,15 @@ from pymw_platforms import Platform
 from pymw_packager import cache, native_programs
 from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import macho
-from pymw_packager.interpreters import contents, library, requirements, runtime, stable_abi
-from pymw_packager.interpreters.conda.parts import Parts
+from pymw_packager.interpreters import (
+    contents,
+    expected_libraries,
+    library,
+    requirements,
+    runtime,
+    stable_abi,
+)
+from pymw_packager.interpreters.conda.parts import Parts, usual_minor
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -51,7 +58,7 @@ def assemble(
 
     Args:
         platform: windows_intelx86.
-        minor: the requested version; None: the running Python's.
+        minor: the requested version; None: the running Python's if it is pinned, else the newest.
         pip_arguments: pip's arguments that name packages for the tasks.
         tree: an empty folder.
         progress: called with each step, in a few words.
@@ -61,7 +68,7 @@ def assemble(
         InterpreterError: no wheel has this version for this platform.
         FetchError: a file cannot be fetched, or has the wrong hash.
     """
-    minor = minor or library.RUNNING
+    minor = minor or usual_minor(platform)
     wheel = fetch_pinned("cpython", platform.wheel_tags[0], minor, progress)
     parts = Parts(platform, minor, progress)
     progress(f"taking Python {minor} for {platform.name} from {wheel.name}")
@@ -79,8 +86,7 @@ def assemble(
     modules = contents.without(modules, contents.UNIX_ONLY) if lean else modules
     library.write(modules | library.time_zones(), minor, tree / layout.library, progress, is_lean=lean)
     requirements.install(platform, version, pip_arguments, runtime.prefix(tree, platform, minor), progress)
-    # Packages that travel with a task may need it; for those, a layer replaces a lean Python.
-    install_visual_cpp(tree / layout.packages, tree, wheel, b"" if lean else b"msvcp140.dll")
+    install_visual_cpp(tree / layout.packages, tree, wheel, expected_libraries.of("windows", lean=lean))
     stable_abi.install(tree / layout.packages, tree, minor)
     return version
 
@@ -180,7 +186,7 @@ def fetch_pinned(kind: str, tag: str, minor: str, progress: Callable[[str], None
         return cache.keep(Path(folder, name), "wheels", sha256)
 
 
-def install_visual_cpp(packages: Path, tree: Path, wheel: Path, more: bytes = b"") -> None:
+def install_visual_cpp(packages: Path, tree: Path, wheel: Path, expected: Sequence[str] = ()) -> None:
     """Add the Visual C++ libraries that packages need beside ``python.exe``; a fresh Windows lacks them.
 
     CPython includes VCRUNTIME140.dll. Packages written in C++ may also need MSVCP140.dll. Most wheels include
@@ -190,15 +196,15 @@ def install_visual_cpp(packages: Path, tree: Path, wheel: Path, more: bytes = b"
         packages: the folder of the packages.
         tree: the runtime.
         wheel: the one with CPython's own files, which has these libraries.
-        more: the name of a library to add in any case.
+        expected: the names of libraries to add in any case.
     """
     files = [file for file in packages.rglob("*") if file.suffix in (".pyd", ".dll")]
     # To Windows, names that differ only in case are one file. CPython's own is replaced, so that all
     # libraries are from one release.
     present = {path.name.lower(): path.name for path in tree.iterdir()}
-    for name, content in _needed_libraries(
-        wheel, b"\0".join([more, *(file.read_bytes().lower() for file in files)])
-    ):
+    texts = [name.encode() for name in expected]
+    texts += [file.read_bytes().lower() for file in files]
+    for name, content in _needed_libraries(wheel, b"\0".join(texts)):
         runtime.write(tree / present.get(name.lower(), name), content)
 
 

@@ -6,6 +6,7 @@ import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pymw_platforms
 import pytest
@@ -35,7 +36,8 @@ def test_every_python_is_pinned_for_every_platform() -> None:
     for name in (*update.TARGETS, "windows_intelx86"):
         pinned = channel.pinned(name).items()
         pythons = [(minor, pin.version) for minor, pins in pinned for pin in pins if pin.package == "python"]
-        assert [(minor, version[:4]) for minor, version in pythons] == [(m, m) for m in update.MINORS]
+        assert all(version.startswith(f"{minor}.") for minor, version in pythons)
+        assert [minor for minor, _ in pythons if minor not in update.NEW_MINORS] == list(update.MINORS)
     assert dict(pythons) == wheels.releases(), "the library is of the interpreter's release"
 
 
@@ -70,6 +72,37 @@ def test_a_version_that_is_not_pinned_is_one_sentence_naming_those_that_are(tmp_
     with pytest.raises(InterpreterError, match=r"has Python 3\.10, 3\.11, .* not 3\.2; choose one with"):
         interpreters.build(LINUX, "auto", "3.2", [], tmp_path / "runtime", quiet)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_newer_python_than_all_pinned_ones_gets_the_newest(monkeypatch: pytest.MonkeyPatch) -> None:
+    windows = pymw_platforms.load("windows_intelx86")
+    monkeypatch.setattr(parts, "sys", SimpleNamespace(version_info=SimpleNamespace(major=3, minor=15)))
+    assert (parts.usual_minor(LINUX), parts.usual_minor(windows)) == ("3.15", "3.14")
+
+
+@pytest.mark.parametrize(
+    ("name", "library_name"),
+    [("windows_x86_64", "msvcp140_1.dll"), ("arm64-apple-darwin", "lib/libomp.dylib")],
+)
+def test_a_python_has_what_onnxruntime_and_lightgbm_expect(name: str, library_name: str) -> None:
+    assert (parts.python(pymw_platforms.load(name), library.RUNNING, quiet).folder / library_name).is_file()
+
+
+def test_no_part_of_glibc_that_a_wheel_may_use_comes_from_the_system() -> None:
+    python = parts.python(LINUX, library.RUNNING, quiet)
+    names = [
+        "libresolv.so.2",
+        "libanl.so.1",
+        "libmvec.so.1",
+        "libatomic.so.1",
+        "libstdc++.so.6",
+    ]
+    code = f"import ctypes; [ctypes.CDLL(name) for name in {names}]; print(open('/proc/self/maps').read())"
+    command: list[str | Path] = [python.folder / "python", "-E", "-c", code]
+    mapped = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    libraries = {word for word in mapped.split() if ".so" in word}
+    assert set(names) <= {Path(path).name for path in libraries}
+    assert [path for path in libraries if not path.startswith(str(python.folder))] == []
 
 
 def test_the_python_in_the_cache_runs_as_it_is() -> None:

@@ -15,8 +15,7 @@ import pytest
 from pymw_packager import interpreters
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.executables import elf, machine_types
-from pymw_packager.interpreters import Runtime, apt, debian
-from pymw_packager.interpreters.conda import parts
+from pymw_packager.interpreters import Runtime, apt, debian, expected_libraries
 
 from tests.bench.chroot import Chroot
 from tests.bench.require import require
@@ -86,11 +85,9 @@ def test_everything_that_something_is_linked_to_travels_once(
         loader = Path(links[runtime.folder / "bin/python"].loader).name
         libraries = {path.name for path in (runtime.folder / "lib").rglob("lib*.so*")}
         needed = {name for link in links.values() for name in link.needed} - {loader}
-        for_wheels = (
-            {*parts.EXPECTED["linux"], "libstdc++.so.6", "libgomp.so.1"}
-            if platform.bits == 64
-            else {"libgcc_s.so.1"}
-        )
+        for_wheels = set(expected_libraries.of("linux"))
+        # glibc has no libmvec for 32 bits, and conda-forge's has no libnsl.
+        for_wheels.remove("libmvec.so.1" if platform.bits == 32 else "libnsl.so.1")
         assert libraries == needed | for_wheels
         assert not [path for path in runtime.folder.rglob("*") if path.is_symlink()]
 

@@ -13,7 +13,8 @@ from pymw_worker.boinc.init_data import decode
 
 # The Python's RPATH leads to its own copies, so these must be loaded before it looks for them.
 _LIBRARIES = (
-    "libc.so.6 libm.so.6 libdl.so.2 libpthread.so.0 librt.so.1 libutil.so.1 libgcc_s.so.1 libstdc++.so.6"
+    "libc.so.6 libm.so.6 libdl.so.2 libpthread.so.0 librt.so.1 libutil.so.1 libanl.so.1 libmvec.so.1 "
+    "libnsl.so.1 libresolv.so.2 libgcc_s.so.1 libstdc++.so.6"
 ).split()
 # The loader ignores LD_LIBRARY_PATH if it has --library-path, but the client may have found the driver by it.
 _SCRIPT = """#!/bin/sh

@@ -9,11 +9,7 @@ from pathlib import Path
 from pymw_platforms import Platform
 
 from pymw_packager.interpreters import contents, library, requirements, runtime
-from pymw_packager.interpreters.conda.parts import OPENMP, Parts
-
-# The libraries of C++ and OpenMP, which wheels such as LightGBM's expect of the system. That may lack them,
-# and on Linux its own may need a newer C library than ours.
-OF_COMPILERS = ("libstdc++.so.6", OPENMP, "msvcp140.dll", "vcomp140.dll")
+from pymw_packager.interpreters.conda.parts import Parts, usual_minor
 
 
 def assemble(
@@ -29,7 +25,7 @@ def assemble(
 
     Args:
         platform: one of the five that conda-forge has.
-        minor: the requested version; None: the running Python's.
+        minor: the requested version; None: the running Python's if it is pinned, else the newest.
         pip_arguments: pip's arguments that name packages for the tasks.
         tree: an empty folder.
         progress: called with each step, in a few words.
@@ -39,7 +35,7 @@ def assemble(
         InterpreterError: this version is not pinned.
         FetchError: a file cannot be fetched, or has the wrong hash.
     """
-    minor = minor or library.RUNNING
+    minor = minor or usual_minor(platform)
     parts = Parts(platform, minor, progress)
     progress(f"taking Python {parts.version} for {platform.name} from conda-forge")
     parts.install(tree, lean=lean)
@@ -52,5 +48,5 @@ def assemble(
     runtime.mark_library(tree, platform.system, minor)
     prefix = runtime.prefix(tree, platform, minor)
     requirements.install(platform, parts.version, pip_arguments, prefix, progress, glibc=parts.glibc)
-    parts.install_libraries(tree, () if lean else OF_COMPILERS)
+    parts.install_libraries(tree, lean=lean)
     return parts.version

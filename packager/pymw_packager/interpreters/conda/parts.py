@@ -5,21 +5,24 @@ kept in the cache, as a zip with a folder for each kind in `PLACES`.
 """
 
 import re
+import sys
 import tarfile
 import zipfile
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path, PurePosixPath
 
 import zstandard
+from packaging.version import Version
 from pymw_platforms import Platform
 
 from pymw_packager import cache, native_programs
 from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import elf, macho, pe
 from pymw_packager.files import error_context
-from pymw_packager.interpreters import contents, runtime
+from pymw_packager.interpreters import contents, expected_libraries, runtime
 from pymw_packager.interpreters.conda import channel
+from pymw_packager.interpreters.expected_libraries import OPENMP
 from pymw_packager.interpreters.runtime import Runtime
 from pymw_packager.temporary_folder import work_folder
 
@@ -35,14 +38,6 @@ PLACES = {
 }
 # Copies of `_sysconfigdata…` for conda's own compilers.
 FOR_COMPILERS = re.compile(r"_sysconfigdata_[^_]")
-# What wheels may expect of the system (PEP 513, 600), or of CPython's installer. Those that arrive later,
-# with a task, find them too. On Linux the system's own copies may need a newer C library than ours.
-EXPECTED = {
-    "linux": ("libdl.so.2", "libpthread.so.0", "librt.so.1", "libutil.so.1", "libgcc_s.so.1", "libz.so.1"),
-    "windows": ("python3.dll", "vcruntime140_1.dll"),
-    "macos": (),
-}
-OPENMP = "libgomp.so.1"
 # This glibc needs an x86-64-v2 processor. On older ones our `python` uses the system's (python_loader.zig),
 # so ours must not be in `lib`, where every file's RPATH leads.
 GLIBC_FOLDERS = {"x86_64-pc-linux-gnu": "lib/x86-64-v2"}
@@ -104,13 +99,13 @@ class Parts:
         for name, content in self._parts["licenses"].items():
             runtime.write(tree / ("LICENSE.txt" if name == "python/LICENSE" else f"licenses/{name}"), content)
 
-    def install_libraries(self, tree: Path, more: Iterable[str] = ()) -> None:
-        """Write each library that something in the runtime is linked to, those named, and theirs in turn."""
+    def install_libraries(self, tree: Path, *, lean: bool = False) -> None:
+        """Write the libraries that the runtime's files are linked to or wheels expect, and theirs in turn."""
         files = [file for file in tree.rglob("*") if file.is_file()]
         programs = (
             file for file in files if re.search(r"^python$|\.(so|dll|pyd|dylib)\b", file.name.lower())
         )
-        pending = [*EXPECTED[self._platform.system], *more]
+        pending = list(expected_libraries.of(self._platform.system, lean=lean))
         pending += (name for file in programs for name in _needed(file.read_bytes(), file.name))
         libraries = self._libraries
         seen = {name for name in libraries if name.startswith("ld-linux")}  # it is `lib/ld.so`
@@ -146,6 +141,15 @@ def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtim
     return Runtime(folder, platform.python, version)
 
 
+def usual_minor(platform: Platform) -> str:
+    """Return the minor version of the running Python, or the newest pinned one if that is not pinned yet."""
+    pinned = channel.pinned(platform.name)
+    running = f"{sys.version_info.major}.{sys.version_info.minor}"
+    if running in pinned:
+        return running
+    return max(pinned, key=Version)
+
+
 def _pins(platform: Platform, minor: str) -> list[channel.Pin]:
     pinned = channel.pinned(platform.name)
     if minor not in pinned:
@@ -157,7 +161,8 @@ def _pins(platform: Platform, minor: str) -> list[channel.Pin]:
 
 
 def _key(pins: list[channel.Pin]) -> str:
-    makers = (Path(file).read_bytes() for file in (__file__, contents.__file__, elf.__file__))
+    sources = (__file__, contents.__file__, elf.__file__, expected_libraries.__file__)
+    makers = (Path(file).read_bytes() for file in sources)
     return cache.digest([*(pin.sha256 for pin in pins), *makers])
 
 

@@ -1,6 +1,7 @@
 """Pins the newest Pythons of conda-forge: `python -m pymw_packager.interpreters.conda.update`."""
 
 import asyncio
+import itertools
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -10,9 +11,12 @@ from pymw_packager.interpreters.conda import channel
 from pymw_packager.progress import PlainProgress
 
 MINORS = ("3.10", "3.11", "3.12", "3.13", "3.14")
+# These are pinned for the platforms for which conda-forge has them already.
+NEW_MINORS = ("3.15",)
 # The oldest C library whose loader has --argv0, which our `python` needs. The next one, 2.39, is compiled
 # for x86-64-v3, which many volunteers' processors lack; this one for v2 (see `parts.GLIBC_FOLDERS`).
 LINUX = ("sysroot_{subdir} 2.34.*", "libstdcxx", "libgomp")
+MACOS = ("llvm-openmp",)
 # BOINC's platform -> conda's, its oldest system, and the packages besides Python.
 TARGETS: dict[str, tuple[str, dict[str, str], Sequence[str]]] = {
     "x86_64-pc-linux-gnu": ("linux-64", {"__glibc": "2.34", "__linux": "3.10", "__unix": "0"}, LINUX),
@@ -22,15 +26,15 @@ TARGETS: dict[str, tuple[str, dict[str, str], Sequence[str]]] = {
         LINUX,
     ),
     "windows_x86_64": ("win-64", {"__win": "10"}, ()),
-    "x86_64-apple-darwin": ("osx-64", {"__osx": "10.13", "__unix": "0"}, ()),
-    "arm64-apple-darwin": ("osx-arm64", {"__osx": "11.0", "__unix": "0"}, ()),
+    "x86_64-apple-darwin": ("osx-64", {"__osx": "10.13", "__unix": "0"}, MACOS),
+    "arm64-apple-darwin": ("osx-arm64", {"__osx": "11.0", "__unix": "0"}, MACOS),
 }
 # ICU, which some builds of SQLite are linked to, is larger than all of Python.
 CONSTRAINTS = ("icu <0",)
 # fmt: off
 UNUSED = (
-    "_openmp_mutex", "ca-certificates", "kernel-headers_", "ld_impl_", "libgcc-ng", "libnsl", "ncurses",
-    "python_abi", "readline", "tk", "tzdata", "ucrt",
+    "_openmp_mutex", "ca-certificates", "kernel-headers_", "ld_impl_", "libedit", "libgcc-ng", "libnsl",
+    "ncurses", "python_abi", "readline", "tk", "tzdata", "ucrt",
 )
 # fmt: on
 # The 32-bit Windows Python of `wheels` takes only its standard library and these licences from here.
@@ -77,6 +81,11 @@ async def _pins() -> str:
         for name in TARGETS
         for minor in MINORS
     }
+    for name, minor in itertools.product(TARGETS, NEW_MINORS):
+        subdir, _, _ = TARGETS[name]
+        releases = await gateway.query(sources, [subdir], [f"python {minor}.*"], recursive=False)
+        if any(releases):
+            solved[name, minor] = await _solve(rattler, gateway, sources, name, f"{minor}.*")
     for minor, release in wheels.releases().items():
         found = await gateway.query(sources, ["linux-64"], [f"python =={release}"], recursive=False)
         records = [one for source in found for one in source if one.file_name.endswith(".conda")]

@@ -62,7 +62,7 @@ check:
 	$(run) ruff check
 	$(run) ruff format --check
 	$(run) mypy
-	.venv/bin/vermin --quiet --no-tips --violations -t=2.5- -t=3.0- worker
+	.venv/bin/vermin --quiet --no-tips --violations -t=2.5- -t=3.0- --exclude-regex '\.pyi$$' worker
 
 docs: build/docs-tools
 	@scripts/setup check

@@ -1,0 +1,6 @@
+# The worker has no annotations, because Python 2.5 has no syntax for them. Stubs describe what tasks call.
+
+__all__ = ["progress", "report"]
+
+def progress(fraction: float) -> None: ...
+def report(value: object) -> None: ...

@@ -16,9 +16,10 @@ import numpy as np
 import pandas as pd
 import pymw
 import pytest
-from pymw.programs.large_data import mapped_data, stored_data, written_pages
+from pymw.programs.large_data import array_memory, data_file, mapped_data, stored_data, written_pages
+from pymw.programs.large_data.data_file import DataFile
 from pymw.programs.large_data.mapped_data import storing
-from pymw.programs.large_data.stored_data import LEAST, File, Store, Stored, Submission
+from pymw.programs.large_data.stored_data import LEAST, Store, Stored, Submission
 from pymw.programs.pickles import pickling
 
 from tests.bench.soak import rounds
@@ -268,14 +269,14 @@ def test_what_another_process_writes_to_shared_memory_is_seen():
 
 def test_unchanged_data_are_not_read_again_where_the_system_notes_writes(monkeypatch):
     try:
-        written_pages._files()
+        written_pages.WriteTracking().close()
     except OSError as error:
         pytest.skip(f"needs Linux 6.7 and userfaultfd: {error}")
     monkeypatch.setattr(written_pages, "_uses_device", lambda: False)  # other tests leave files open
     store, array = Store(str), np.ones(SIZE)
     for number in range(3):
         if number == 2:
-            monkeypatch.setattr(File, "holds", lambda *_: pytest.fail("compared again"))
+            monkeypatch.setattr(DataFile, "holds", lambda *_: pytest.fail("compared again"))
         with storing(store):
             pickling.dumps(array)
 
@@ -286,8 +287,8 @@ def test_any_change_of_stored_data_is_seen(has_numpy, monkeypatch, tmp_path):
         monkeypatch.delitem(sys.modules, "numpy")
     chance = random.Random(1)
     for _ in range(20):
-        data = bytearray(chance.randbytes(chance.randrange(1, 3 * stored_data._BLOCK)))
-        stored = Stored(File(lambda: str(tmp_path)), memoryview(data))
+        data = bytearray(chance.randbytes(chance.randrange(1, 3 * data_file.COMPARED_BLOCK)))
+        stored = Stored(DataFile(lambda: str(tmp_path)), memoryview(data))
         for _ in range(5):
             changed = bytearray(data)
             for _ in range(chance.randrange(3)):
@@ -306,7 +307,7 @@ def test_a_copy_is_made_again_when_the_data_have_changed(has_numpy, monkeypatch)
     data[-1] = 1
     second = store.stored(memoryview(data), Submission())
     assert second is not first and second.number != first.number
-    assert mapped_data.opened(first.file.place, 0)[-1] == 0
+    assert mapped_data.opened(first.file.path, 0)[-1] == 0
 
 
 class Marked(np.ndarray):
@@ -370,7 +371,7 @@ def test_large_arguments_of_an_initializer_are_stored():
         sys.kept = array
 
     def is_mapped():
-        return isinstance(stored_data.owner_of(sys.kept).base, memoryview)
+        return isinstance(array_memory.owner_of(sys.kept).base, memoryview)
 
     with pymw.Executor(1, initializer=keep, initargs=(np.ones(SIZE),)) as pool:
         assert pool.submit(is_mapped).result(SOON)

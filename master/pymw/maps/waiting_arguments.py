@@ -90,6 +90,6 @@ class _WithoutArrays(pickle.Pickler):
 
 
 class _Sizes(mapped_data.Reducer):
-    def _reference(self, stored: Stored, is_fixed: bool) -> PickledCall:
-        self._met.append(stored)
+    def reference(self, stored: Stored, is_read_only: bool) -> PickledCall:
+        self.kept_alive.append(stored)
         return PickledCall(int, stored.size)

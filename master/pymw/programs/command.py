@@ -1,11 +1,17 @@
-"""Makes programs callable like functions, and packs them for workers."""
+"""Makes external programs callable like functions, and packs them for workers.
+
+    simulate = pymw.command("./sim --mesh wing.msh --angle {angle} {input}")
+    future = master.submit(simulate, angle=5, input=Path("runs/a.dat"))
+
+A volunteer has none of these files. Those in the command line (sim, wing.msh) are sent in the code bundle,
+and those among the arguments (runs/a.dat) with their call. pymw_worker/command.py runs the program there.
+"""
 
 from __future__ import annotations
 
 import copy
 import keyword
 import os
-import pkgutil
 import re
 import shlex
 import shutil
@@ -14,7 +20,7 @@ from functools import cached_property
 from os import PathLike
 from pathlib import Path, PurePath
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw_packager.user_path import user_path
 from pymw_worker import bundle
@@ -24,14 +30,20 @@ from pymw_worker.errors import FormatError, ModuleMissing
 from pymw.errors import FunctionError, LoadError
 from pymw.programs.bundles import data_files
 from pymw.programs.bundles.data_files import DataFiles
+from pymw.programs.bundles.older_workers import worker_source
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.file_names import name_inside
 
 _MODULE = "pymw_command"  # the name of the worker's module in a bundle
+_FILES_KEYWORD = "pymw_files"  # the argument in which a call has its files
 _PYTHON = "3.6-"
-_PLAIN = (type(None), bool, int, float, str)
+_PLAIN_TYPES = (type(None), bool, int, float, str)
 _MAX_FOLDER = 1_000_000_000  # bytes of small files in an argument, which are all in memory at once
+
+# The files of a call by their names in the task. Each is its contents, the path of a large file to send
+# beside the call, or only a digest for the call's key if the task runs where the file is.
+_CallFiles = dict[str, bytes | Path | str]
 
 
 class FileName(str):
@@ -40,7 +52,7 @@ class FileName(str):
     __slots__ = ()
 
 
-class _Bundle(CodeBundle):
+class _CommandBundle(CodeBundle):
     """A program. Its key does not depend on whether its files are sent, nor on the version of PyMW."""
 
     @property
@@ -48,8 +60,23 @@ class _Bundle(CodeBundle):
         return self.identity
 
 
+class _Definition(NamedTuple):
+    """The arguments of pymw_worker.command.Command, which documents them."""
+
+    words: list[str]
+    programs: dict[str, str]
+    runnable: list[str]
+    shell: bool
+    is_text: bool | str
+
+
 class Command:
-    """A program that tasks run, created by pymw.command. Calling it runs the program here."""
+    """A program that tasks run, created by pymw.command. Calling it runs the program here.
+
+    Attributes:
+        inputs: The files of the line that are input where tasks run in the program's folder; None for all
+            that exist.
+    """
 
     def __init__(
         self,
@@ -59,21 +86,12 @@ class Command:
         text: bool | str,
     ) -> None:
         """See pymw.command."""
-        if isinstance(line, str):
-            self._words = [line] if shell else _split(line)
-        else:
-            self._words = [os.fspath(word) if isinstance(word, PathLike) else str(word) for word in line]
-        if not self._words or not self._words[0].strip():
-            raise ValueError("the command is empty: it must begin with a program, such as ./sim")
-        if shell and len(self._words) > 1:
-            raise ValueError("a command for the shell must be one string")
-        self._programs = {platform: str(user_path(path)) for platform, path in programs.items()}
-        self._shell, self._is_text = shell, text
-        self._here = worker.Command(self._words, self._programs, (), shell, text)
+        paths = {platform: str(user_path(path)) for platform, path in programs.items()}
+        self._definition = _Definition(_words_of(line, shell), paths, [], shell, text)
+        self._local = worker.Command(*self._definition)
         self._is_in_place = False
         self.inputs: frozenset[str] | None = None
-        """Files of the line that are input where tasks run in the program's folder; None: all that exist."""
-        self.__name__: str = self._here.__name__
+        self.__name__: str = self._local.__name__
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> SimpleNamespace:
         """Run the program here, in the current folder, and return the same value as a task.
@@ -81,7 +99,7 @@ class Command:
         Raises CommandFailed, LoadError if it cannot be started, TypeError for wrong arguments.
         """
         try:
-            result: SimpleNamespace = self._here.run(args, kwargs)
+            result: SimpleNamespace = self._local.run(args, kwargs)
         except ModuleMissing as error:
             raise LoadError(str(error)) from None
         return result
@@ -89,23 +107,7 @@ class Command:
     @property
     def is_from_shell(self) -> bool:
         """Whether `pymw map` runs it."""
-        return bool(self._is_text == worker.EXACT)
-
-    def names(self) -> list[str]:
-        """Return the names of the arguments in the command line, in order."""
-        fields = [match for word in self._words for match in worker.FIELD.finditer(word)]
-        fields = [match for match in fields if not (self._shell and worker.is_variable(match))]
-        return list(dict.fromkeys(match[2] for match in fields if match[2] and not match[2].isdigit()))
-
-    def named(self) -> list[str]:
-        """Return the words of the command line that name existing files."""
-        return [word.rpartition("=")[2] for word in (self._shell_words() if self._shell else self._words)]
-
-    def _is_input(self, name: str) -> bool:
-        return not self._is_in_place or self.inputs is None or name in self.inputs
-
-    def _shell_words(self) -> Iterable[str]:
-        return shlex.shlex(self._words[0], posix=True, punctuation_chars=True)
+        return bool(self._definition.is_text == worker.EXACT)
 
     @cached_property
     def in_place(self) -> Command:
@@ -113,6 +115,28 @@ class Command:
         other = copy.copy(self)
         other._is_in_place = True
         return other
+
+    def names(self) -> list[str]:
+        """Return the names of the arguments in the command line, in order."""
+        names = []
+        for word in self._definition.words:
+            for field in worker.FIELD.finditer(word):
+                _escaped, name, _format = field.groups()
+                is_shell_variable = self._definition.shell and worker.is_variable(field)
+                if name and not name.isdigit() and not is_shell_variable and name not in names:
+                    names.append(name)
+        return names
+
+    def named(self) -> list[str]:
+        """Return the words of the command line that may name files; of `--mesh=wing.msh`, the value."""
+        return [word.rpartition("=")[2] for word in self._single_words()]
+
+    def _single_words(self) -> Iterable[str]:
+        """Return the words of the command line, even if the shell gets it as one."""
+        if not self._definition.shell:
+            return self._definition.words
+        (line,) = self._definition.words
+        return shlex.shlex(line, posix=True, punctuation_chars=True)
 
     def sendable(
         self, args: tuple[Any, ...], kwargs: dict[str, Any]
@@ -122,130 +146,196 @@ class Command:
         Raises TypeError or ValueError for wrong arguments, FunctionError for a file that cannot be read.
         """
         kwargs = dict(kwargs)
-        files: dict[str, bytes | str | Path] = dict(kwargs.pop("pymw_files", {}))
-        args = tuple(self._plain(value, files) for value in args)
-        kwargs = {name: self._plain(value, files) for name, value in kwargs.items()}
-        self._here.line(args, kwargs)
+        files: _CallFiles = dict(kwargs.pop(_FILES_KEYWORD, {}))
+        args = tuple(self._plain_argument(value, files) for value in args)
+        kwargs = {name: self._plain_argument(value, files) for name, value in kwargs.items()}
+        self._local.line(args, kwargs)  # raises if they don't fit the command line
         large = {name: path for name, path in files.items() if isinstance(path, Path)}
-        return args, {**kwargs, "pymw_files": files | dict.fromkeys(large)} if files else kwargs, large
+        if files:
+            kwargs[_FILES_KEYWORD] = files | dict.fromkeys(large)
+        return args, kwargs, large
+
+    def _plain_argument(self, value: Any, files: _CallFiles) -> Any:
+        """Return an argument without types that other computers may lack; add the files that it names."""
+        if not isinstance(value, PurePath | FileName):
+            return _plain_value(value)
+        try:
+            if self._is_in_place:
+                return _add_digests(user_path(value), files)
+            return _add_files(str(value), user_path(value), files)
+        except OSError as error:
+            raise FunctionError(f"the file {error.filename} cannot be sent: {error.strerror}") from error
 
     def bundle(self, files: Mapping[str, str]) -> CodeBundle:
         """Return the code bundle with the program, the files that its command line names, and `files`.
 
         Raises FunctionError.
         """
-        sent = dict(files)
-        words = self._words if self._shell else [self._sent(word, sent) for word in self._words]
-        if self._shell:
-            for word in self._shell_words():
-                self._sent(word, sent)
-        programs = {platform: f"{platform}/{Path(path).name}" for platform, path in self._programs.items()}
-        sent.update((inside, self._programs[platform]) for platform, inside in programs.items())
-        runnable = {*programs.values(), *(name for name, path in sent.items() if os.access(path, os.X_OK))}
-        if not programs and words[0].startswith("./") and not self._shell:
-            runnable.add(words[0][2:])
-        found = data_files.read(sent)
-        for name in runnable & found.contents.keys():
-            first_line = found.contents[name][:1000].partition(b"\n")[0]
-            if first_line.startswith(b"#!") and first_line.endswith(b"\r"):
-                raise FunctionError(
-                    f"{name} has Windows line endings, so its interpreter can't be found: "
-                    "save it with Unix ones"
-                )
-        arguments = words, programs, sorted(runnable), self._shell, self._is_text
-        # Stored runs of `pymw map` have True in the place of EXACT.
-        identity: list[str | bytes] = [ascii((*arguments[:-1], bool(self._is_text)))]
-        for name, content in sorted(found.contents.items()):
-            identity += name, content
-        for file in found.large:
-            identity += file.name, file.sha256
+        paths = dict(files)
+        definition = self._definition_elsewhere(paths)
+        sent_files = data_files.read(paths)
+        _check_line_endings(definition.runnable, sent_files)
+        identity = _identity(definition, sent_files)
         if self._is_in_place:
-            here = {platform: str(Path(path).absolute()) for platform, path in self._programs.items()}
-            arguments = self._words, here, [], self._shell, self._is_text
-            found = DataFiles()
-        elif not sent:  # with a file, a task always has a separate folder, for the files of its call
-            found = DataFiles({"pymw_folder": b""})
-        return self._packed(arguments, found, fingerprint.of_parts(identity))
+            return self._packed(self._definition_in_place(), DataFiles(), identity)
+        if not paths:  # with a file, a task always has a separate folder, for the files of its call
+            sent_files = DataFiles({"pymw_folder": b""})
+        return self._packed(definition, sent_files, identity)
 
-    def _packed(self, arguments: object, files: DataFiles, identity: bytes) -> CodeBundle:
-        """Return the code bundle that creates the worker's command with these arguments."""
+    def _definition_in_place(self) -> _Definition:
+        programs = self._definition.programs
+        absolute = {platform: str(Path(path).absolute()) for platform, path in programs.items()}
+        return self._definition._replace(programs=absolute)
+
+    def _definition_elsewhere(self, paths: dict[str, str]) -> _Definition:
+        """Return the command for a task's own folder. Add the files that it needs to `paths`, by name."""
+        definition = self._definition
+        words = [self._word_elsewhere(word, paths) for word in self._single_words()]
+        if definition.shell:  # its line stays as it is
+            words = definition.words
+        programs = {}
+        for platform, path in definition.programs.items():
+            programs[platform] = f"{platform}/{Path(path).name}"
+            paths[programs[platform]] = path
+        runnable = {name for name, path in paths.items() if os.access(path, os.X_OK)}
+        runnable.update(programs.values())
+        if not programs and not definition.shell and words[0].startswith("./"):
+            runnable.add(words[0].removeprefix("./"))
+        return definition._replace(words=words, programs=programs, runnable=sorted(runnable))
+
+    def _word_elsewhere(self, word: str, paths: dict[str, str]) -> str:
+        """Return a word with its file's name in the task, if it names a file; add that file to `paths`."""
+        option, equals, value = word.rpartition("=")
+        path = user_path(value)
+        if worker.FIELD.search(value):
+            return word
+        is_program = word == self._definition.words[0]
+        if is_program:
+            if self._definition.programs or _is_installed_program(word, path):
+                return word
+            if not is_file(value):
+                raise FunctionError(f"cannot find the program {word}")
+        elif not self._is_input(value) or not is_file(value):
+            return word
+        name = name_inside(path)
+        paths.setdefault(name, str(path))
+        return option + equals + (f"./{name}" if is_program else name)
+
+    def _is_input(self, name: str) -> bool:
+        return not self._is_in_place or self.inputs is None or name in self.inputs
+
+    def _packed(self, definition: _Definition, files: DataFiles, identity: bytes) -> CodeBundle:
+        """Return the code bundle whose function is the worker's command with this definition."""
         entry = re.sub(r"\W", "_", self.__name__, flags=re.ASCII)
         if not entry.isidentifier() or keyword.iskeyword(entry):
             entry = f"run_{entry}"
-        source = f"import {_MODULE}\n\n{entry} = {_MODULE}.Command{arguments!a}\n".encode()
-        modules = {f"{_MODULE}.py": pkgutil.get_data("pymw_worker", "command.py")}
+        source = f"import {_MODULE}\n\n{entry} = {_MODULE}.Command{tuple(definition)!a}\n"
         try:
             data = bundle.pack(
                 bundle.SOURCE,
                 entry,
                 _PYTHON,
-                source,
-                modules=modules,
+                source.encode(),
+                modules={f"{_MODULE}.py": worker_source("pymw_worker.command").encode()},
                 files=files.contents,
                 file_facts=files.facts,
             )
         except FormatError as error:
             raise FunctionError(f"the command {self.__name__} cannot be sent: {error}") from error
-        digest, nothing = bundle.read(data).digest, frozenset[str]()
-        return _Bundle(
-            entry, bundle.SOURCE, _PYTHON, data, digest, identity, nothing, _PYTHON, large=files.large
+        return _CommandBundle(
+            entry=entry,
+            form=bundle.SOURCE,
+            python=_PYTHON,
+            data=data,
+            digest=bundle.read(data).digest,
+            identity=identity,
+            modules=frozenset(),
+            asked=_PYTHON,
+            large=files.large,
         )
 
-    def _plain(self, value: Any, files: dict[str, bytes | str | Path]) -> Any:
-        """Return an argument without types that other computers may lack; add the files that it names."""
-        if isinstance(value, PurePath | FileName):
-            path = user_path(value)
-            try:
-                if not self._is_in_place:
-                    return _add_files(str(value), path, files)
-                for name, file in data_files.all_files({str(path): path}):
-                    files[name] = data_files.sha256(file)  # so that a run notices changes
-                return str(path)
-            except OSError as error:
-                raise FunctionError(f"the file {error.filename} cannot be sent: {error.strerror}") from error
-        if isinstance(value, _PLAIN):
-            return value
-        item = getattr(value, "item", None)  # a numpy number
-        value = item() if callable(item) and getattr(value, "ndim", None) == 0 else value
-        return value if isinstance(value, _PLAIN) else str(value)
 
-    def _sent(self, word: str, files: dict[str, str]) -> str:
-        """Record the file that a word names, if any; return the word with the file's name in the task."""
-        option, equals, named = word.rpartition("=")
-        path = user_path(named)
-        is_program = word == self._words[0]
-        if is_program and (self._programs or not os.path.dirname(word) or shutil.which(path.name) == word):  # noqa: PTH120
-            return word  # computers have it installed
-        is_input = is_program or self._is_input(named)
-        if worker.FIELD.search(named) or not is_input or not is_file(named):
-            if is_program and not worker.FIELD.search(named):
-                raise FunctionError(f"cannot find the program {word}")
-            return word
-        inside = name_inside(path)
-        files.setdefault(inside, str(path))
-        return option + equals + ("./" if is_program else "") + inside
+def _words_of(line: str | Iterable[Any], shell: bool) -> list[str]:
+    """Return the words of a command line; for the shell, the whole line as one. Raises ValueError."""
+    if isinstance(line, str):
+        words = [line] if shell else _split(line)
+    else:
+        words = [os.fspath(word) if isinstance(word, PathLike) else str(word) for word in line]
+    if not words or not words[0].strip():
+        raise ValueError("the command is empty: it must begin with a program, such as ./sim")
+    if shell and len(words) > 1:
+        raise ValueError("a command for the shell must be one string")
+    return words
 
 
-def _add_files(typed: str, path: Path, files: dict[str, bytes | str | Path]) -> str:
+def _is_installed_program(word: str, path: Path) -> bool:
+    """Return whether the first word names a program that other computers have: `sort` or `/usr/bin/sort`."""
+    return not os.path.dirname(word) or shutil.which(path.name) == word  # noqa: PTH120  Path drops "./"
+
+
+def _check_line_endings(runnable: list[str], files: DataFiles) -> None:
+    for name in runnable:
+        first_line = files.contents.get(name, b"")[:1000].partition(b"\n")[0]
+        if first_line.startswith(b"#!") and first_line.endswith(b"\r"):
+            raise FunctionError(
+                f"{name} has Windows line endings, so its interpreter can't be found: save it with Unix ones"
+            )
+
+
+def _identity(definition: _Definition, files: DataFiles) -> bytes:
+    """Return the key of a command with its files."""
+    # Stored runs of `pymw map` have True in the place of EXACT.
+    as_stored = definition._replace(is_text=bool(definition.is_text))
+    parts: list[str | bytes] = [ascii(tuple(as_stored))]
+    for name, content in sorted(files.contents.items()):
+        parts += name, content
+    for file in files.large:
+        parts += file.name, file.sha256
+    return fingerprint.of_parts(parts)
+
+
+def _plain_value(value: Any) -> Any:
+    """Return a number or string for an argument that is not a file."""
+    if isinstance(value, _PLAIN_TYPES):
+        return value
+    is_numpy_scalar = callable(getattr(value, "item", None)) and getattr(value, "ndim", None) == 0
+    if is_numpy_scalar:
+        value = value.item()
+    return value if isinstance(value, _PLAIN_TYPES) else str(value)
+
+
+def _add_digests(path: Path, files: _CallFiles) -> str:
+    """Add the digest of a file, or those of a folder, so that a run notices changes; return the path."""
+    for name, file in data_files.all_files({str(path): path}):
+        files[name] = data_files.sha256(file)
+    return str(path)
+
+
+def _add_files(as_typed: str, path: Path, files: _CallFiles) -> str:
     """Add a file, or those of a folder; return its name in the task. Raises OSError, FunctionError."""
-    inside, size = name_inside(path), 0
-    small = {}
-    for name, file in data_files.all_files({inside: path}):
-        if (nbytes := file.stat().st_size) >= data_files.LARGE:
+    name_in_task = name_inside(path)
+    small_files = {}
+    total_size = 0
+    for name, file in data_files.all_files({name_in_task: path}):
+        size = file.stat().st_size
+        if size >= data_files.LARGE:
             files[name] = file
             continue
-        small[name] = file
-        if (size := size + nbytes) > _MAX_FOLDER:
+        small_files[name] = file
+        total_size += size
+        if total_size > _MAX_FOLDER:
             raise FunctionError(
                 f"the folder {path} has more than 1 GB to send: name the files that tasks read"
             )
-    files.update((name, file.read_bytes()) for name, file in small.items())
+    for name, file in small_files.items():
+        files[name] = file.read_bytes()
     if path.is_dir():
-        files[f"{inside}/"] = b""  # it may be empty
-    typed = typed.replace(os.sep, "/")
-    if inside == path.as_posix() and not typed.startswith("~"):
-        return typed
-    return inside + "/" * typed.endswith("/")
+        files[f"{name_in_task}/"] = b""  # it may be empty
+    # Programs such as rsync tell "./a" and "a/" from "a", so the user's spelling stays where it can.
+    as_typed = as_typed.replace(os.sep, "/")
+    if name_in_task == path.as_posix() and not as_typed.startswith("~"):
+        return as_typed
+    return f"{name_in_task}/" if as_typed.endswith("/") else name_in_task
 
 
 def is_file(name: str) -> bool:
@@ -262,7 +352,8 @@ def is_folder(name: str) -> bool:
 def _split(line: str) -> list[str]:
     """Split a command line like a shell, but without expansion."""
     words = shlex.shlex(line, posix=True, punctuation_chars=False)
-    words.whitespace_split, words.commenters = True, ""
+    words.whitespace_split = True
+    words.commenters = ""
     if os.name == "nt":
         words.escape = ""  # paths contain backslashes
     try:

@@ -11,7 +11,7 @@ from types import CellType, FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.large_data.stored_data import bounds_of, owner_of
+from pymw.programs.large_data.array_memory import bounds_of, owner_of
 from pymw.programs.own_modules.module_origin import is_own
 
 _OPEN = (list, tuple, dict, set, frozenset, deque, SimpleNamespace, partial, MethodType, CellType)

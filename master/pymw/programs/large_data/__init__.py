@@ -1,1 +1,15 @@
-"""Keeps large arrays once for all tasks: on this computer, and on those of volunteers."""
+"""Keeps a large array once for all tasks, instead of once for each.
+
+    table = numpy.load("genotypes.npy")            # 2 GB
+    for marker in markers:
+        master.submit(associate, table, marker)
+
+On this computer, all processes map one copy:
+    mapped_data.py       pickles an array as a reference to its copy, and loads that in a task
+    stored_data.py       makes the copies, and makes a new one when the program has changed its array
+    data_file.py         the files that hold them
+    array_memory.py      where the elements of an array are
+    written_pages.py     asks Linux whether an array was written to, which is faster than comparing it
+Volunteers download it once:
+    shared_arguments.py  moves it from the arguments of the calls into their code bundle
+"""

@@ -6,6 +6,7 @@ import copyreg
 import decimal
 import functools
 import gc
+import importlib.util
 import json
 import logging
 import pickle
@@ -15,6 +16,8 @@ import re
 import subprocess
 import sys
 import warnings
+import zipfile
+import zipimport
 from collections.abc import Iterator
 from itertools import count
 from pathlib import Path
@@ -347,6 +350,33 @@ def test_a_module_gets_its_settings_when_the_task_imports_it(package: Any) -> No
     assert called(False) is False
     assert called(True) == 7
     in_tasks.leave()
+
+
+def test_modules_in_one_zip_file_get_only_their_own_settings(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """An embedded Python has its standard library in a zip file, whose modules all share one loader."""
+    names = ["zipped_before", "zipped_painter", "zipped_inner", "zipped_after"]
+    with zipfile.ZipFile(tmp_path / "library.zip", "w") as archive:
+        for name in names:
+            imports = "import zipped_inner\n" if name == "zipped_painter" else ""
+            archive.writestr(f"{name}.py", f"{imports}volume = 3\n")
+    monkeypatch.syspath_prepend(tmp_path / "library.zip")
+
+    def look() -> list[Any]:
+        assert importlib.util.find_spec("zipped_painter")  # as libraries do that only ask whether it is there
+        return [importlib.import_module(name) for name in names]
+
+    try:
+        modules = with_settings(look, (("zipped_painter", "volume", "attribute"), 7))()
+        assert [module.volume for module in modules] == [3, 7, 3, 3]
+    finally:
+        in_tasks.leave()
+        for name in names:
+            sys.modules.pop(name, None)
+    assert capsys.readouterr().err == ""
+    loaders = {loader for module in modules for loader in (module.__loader__, module.__spec__.loader)}
+    assert [type(loader) for loader in loaders] == [zipimport.zipimporter]
 
 
 def test_a_setting_that_a_computer_refuses_is_named(capsys: pytest.CaptureFixture[str]) -> None:

@@ -67,8 +67,10 @@ class Finder:
     def _execute_and_call_back(self, loader: Loader, module: ModuleType) -> None:
         _unwrap(loader)
         loader.exec_module(module)
-        callback = self.callbacks.pop(module.__name__)
-        callback(module)
+        # It may be another module: those of a zip file share their loader, and a search need not import.
+        callback = self.callbacks.pop(module.__name__, None)
+        if callback is not None:
+            callback(module)
 
 
 finder = Finder()

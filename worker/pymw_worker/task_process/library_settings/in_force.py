@@ -179,21 +179,34 @@ class _Finder(object):
                 continue
             spec = finder.find_spec(name, path, target)
             if spec is not None:
-                self._wrap_loader(spec, settings)
+                if hasattr(spec.loader, "exec_module"):
+                    spec.loader = _Loader(spec.loader, self._process, settings)
                 return spec
         return None
 
-    def _wrap_loader(self, spec, settings):
-        execute = getattr(spec.loader, "exec_module", None)
-        if execute is None or isinstance(spec.loader, type):  # a class loads the built-in and frozen modules
-            return
 
-        def exec_module(module):
-            execute(module)
-            if self._process.settings is settings:
-                self._process.write_module(module.__name__)
+class _Loader(object):
+    """Stands in for the loader of one module, and writes the module's settings after executing it.
 
-        spec.loader.exec_module = exec_module
+    The real loader must not be changed: all modules of a zip file share one, as does the standard library of
+    an embedded Python.
+    """
+
+    def __init__(self, loader, process, settings):
+        self._loader = loader
+        self._process = process
+        self._settings = settings
+
+    def __getattr__(self, name):
+        return getattr(self._loader, name)
+
+    def exec_module(self, module):
+        """Execute the module, which sees only its real loader."""
+        name = module.__spec__.name
+        module.__loader__ = module.__spec__.loader = self._loader
+        self._loader.exec_module(module)
+        if self._process.settings is self._settings:
+            self._process.write_module(name)
 
 
 def _complain(name):

@@ -171,14 +171,15 @@ class Future(concurrent.futures.Future[T]):
     def state(self) -> str:
         """The task's state: "finished", "failed", "cancelled", "running" or "waiting".
 
-        The last two are followed by a colon and the reason, if the interface knows it.
+        The last two are followed by a colon and the reason, if the interface knows it. A task that a
+        volunteer's computer downloads or has queued is still waiting, although `running()` is true.
         """
         if self._state == CANCELLED:
             return "cancelled"
         if self._state == FINISHED:
             return "finished" if self._exception is None else "failed"
-        reason = self.owner.why(self)
-        return ("running" if self._state == RUNNING else "waiting") + (reason and f": {reason}")
+        is_running, reason = self.owner.where(self)
+        return ("running" if is_running else "waiting") + (reason and f": {reason}")
 
     @property
     def progress(self) -> float:
@@ -211,6 +212,10 @@ class Future(concurrent.futures.Future[T]):
         if self.finished is None or self.started is None:
             return None
         return max(0.0, self.finished - self.started)
+
+    def running(self) -> bool:
+        """Return whether a worker has the task."""
+        return self._state == RUNNING
 
     def done(self) -> bool:
         """Return whether the task has ended, was cancelled, or failed."""
@@ -373,9 +378,9 @@ class Owner:
         """Return how much of a running task is done, 0 to 1."""
         return 0.0
 
-    def why(self, task: Future[Any]) -> str:
-        """Return why a task has not ended; "" if that is unknown."""
-        return ""
+    def where(self, task: Future[Any]) -> tuple[bool, str]:
+        """Return whether an unfinished task is being computed, and where or why not; "" if unknown."""
+        return task.running(), ""
 
     def output(self, task: Future[Any]) -> tuple[str, str]:
         """Return the end of what a running task has written to stdout and stderr."""

@@ -127,7 +127,7 @@ class Master(concurrent.futures.Executor):
             return counts
 
         self._dispatcher.leave_stages_to_progress_bar()
-        return progress_display.start(state, self._dispatcher.delay)
+        return progress_display.start(state, self._dispatcher.shares)
 
     def _make_dispatcher(self, match: Match | None) -> Dispatcher:
         interface = self._interface

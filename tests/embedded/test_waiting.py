@@ -5,14 +5,16 @@ import shutil
 import sqlite3
 import time
 from collections.abc import Callable, Iterator
+from contextlib import closing
 
 import pymw
 import pytest
+from pymw.boinc.embedded.backend import EmbeddedBackend
 from pymw.boinc.embedded.http import serve
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import waiting_reasons
-from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli import main as commands
@@ -78,10 +80,53 @@ def test_the_reason_names_the_computer_its_deadline_and_its_silence(
 ) -> None:
     submit(delay_bound=3600)
     new_client().ask()
-    assert why(project).startswith("computer 1 has it; its deadline is ")
+    assert why(project).startswith("computer 1 is computing it; its deadline is ")
     assert why(project).endswith(" UTC")
     change(project, "UPDATE host SET last_rpc = ?", time.time() - 7200)
     assert "computer 1 has it and was not heard of for 2 hours; its deadline is" in why(project)
+
+
+def test_a_computer_downloads_queues_and_computes_the_tasks_that_it_has(
+    project: Project, running: None, new_client: NewClient, submit: Submit
+) -> None:
+    layer = project.stage(b"numpy", "large")
+    submit("first", inputs=(Input(layer, "layer", sticky=True),))
+    client = new_client(ncpus=1)
+    client.ask()
+    assert why(project, "first") == "computer 1 is downloading its packages or data"
+    submit("second")
+    submit("third")
+
+    def layer_has(status: int) -> str:
+        return f"<file_info>\n<name>{layer}</name>\n<status>{status}</status>\n</file_info>\n"
+
+    def stages() -> list[tuple[str, bool | None]]:
+        return sorted((each.kind, each.is_running) for each in project.reasons(client_names()).values())
+
+    def client_names() -> list[str]:
+        return [name.removesuffix("_0") for name in client.tasks]
+
+    client.ask(1e6, layer_has(0))
+    assert stages() == [("computing", True), ("downloading", False), ("queued-there", False)]
+    client.ask(0, layer_has(1))
+    assert why(project, "first") == "queued on computer 1, behind other tasks"
+    account = project.account()
+    assert (account.count("running"), account.count("waiting")) == (1, 2)
+    assert [share.line for share in account.waits] == ["2 tasks: queued on computer 1, behind other tasks"]
+    (computed,) = [name for name, reason in project.reasons(client_names()).items() if reason.is_running]
+    client.finish(f"{computed}_0")
+    client.ask(0, layer_has(1))
+    assert why(project, "first").startswith("computer 1 is computing it")
+
+
+def test_the_builds_of_the_server_are_reported(project: Project, running: None, submit: Submit) -> None:
+    submit()
+    project.note_builds({"x86_64-pc-linux-gnu": "no network", "windows_x86_64": ""})
+    assert why(project) == "the server is building the app version for windows_x86_64"
+    with closing(EmbeddedBackend(project.folder)) as backend:
+        assert backend.obstacle().kind == waiting_reasons.BUILDING
+    project.note_builds({"x86_64-pc-linux-gnu": "no network", "windows_x86_64": "no disk"})
+    assert why(project) == "the server could not build the app version for x86_64-pc-linux-gnu: no network"
 
 
 def test_a_suspended_task_is_reported(
@@ -93,7 +138,7 @@ def test_a_suspended_task_is_reported(
     client.ask(0, message("wu_0", TaskMessages(0.5, suspended=600)))
     assert why(project).startswith("suspended by the volunteer of computer 1 since ")
     client.ask(0, message("wu_0", TaskMessages(0.6)))
-    assert why(project).startswith("computer 1 has it")
+    assert why(project).startswith("computer 1 is computing it, 60 % done; ")
 
 
 def test_failures_on_all_computers_and_wrong_clocks_are_reported(
@@ -127,7 +172,7 @@ def test_waiting_for_a_second_computer_is_reported(
         "waiting for a second computer to agree: every computer has had it; it waits for another one until "
     )
     new_client().ask()
-    assert why(project).startswith("waiting for a second computer to agree: computer 2 has it")
+    assert why(project).startswith("waiting for a second computer to agree: computer 2 is computing it")
 
 
 @pytest.mark.parametrize("by_url", [False, True])

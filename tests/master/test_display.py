@@ -1,11 +1,13 @@
 """progress=True shows how far all tasks are."""
 
 import io
+import re
 import time
 
 import pymw
 import pytest
-from pymw.dispatching import progress_display
+from pymw.boinc.protocol.waiting_reasons import Reason, Share
+from pymw.dispatching import account, progress_display
 from rich.console import Console
 
 from tests.master.inline import Inline
@@ -30,12 +32,14 @@ def test_a_notebook_has_a_bar_below_its_cell_which_stays_at_the_end() -> None:
             shown.append(data)
 
     state = dict(STATE)
-    bar = progress_display.NotebookBar(lambda: state, lambda *_, **__: Handle(), lambda: "<no> server")
+    shares = [Share(Reason("stopped", "<no> server"), 2), Share(Reason("up", "uploading", fraction=0.25), 3)]
+    bar = progress_display.NotebookBar(lambda: state, lambda *_, **__: Handle(), lambda: shares)
     _until(lambda: shown)
     assert 'max="10" value="5"' in shown[0]["text/html"] and "&lt;no&gt; server" in shown[0]["text/html"]
+    assert 'value="25" style="width: 20em"></progress> 3 tasks: uploading' in shown[0]["text/html"]
     state.update(running=0, waiting=0, finished=9)
     bar.stop()
-    assert shown[-1]["text/plain"].startswith("10 of 10 tasks, 1 failed, 0:00:")
+    assert re.fullmatch(r"10 of 10 tasks, 1 failed, \d+ s", shown[-1]["text/plain"])
 
 
 def test_without_a_terminal_changes_are_printed_as_lines(
@@ -43,7 +47,9 @@ def test_without_a_terminal_changes_are_printed_as_lines(
 ) -> None:
     monkeypatch.setattr(progress_display, "_LINE_PERIOD", 0.01)
     state = dict(STATE)
-    lines = progress_display.start(lambda: state)
+    lines = progress_display.start(
+        lambda: state, lambda: [Share(account.RUNNING, 3), Share(account.IN_LINE, 2)]
+    )
     _until(lambda: "5 of 10" in capsys.readouterr().err)
     time.sleep(0.05)  # some periods without a change
     assert capsys.readouterr().err == ""

@@ -22,20 +22,20 @@ The threads share the queue, the limits, the set `_running` and the counts, unde
 
 from __future__ import annotations
 
-import itertools
 import logging
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterable
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from pymw import results
-from pymw.boinc.protocol import waiting_reasons
-from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.protocol.waiting_reasons import Share
+from pymw.dispatching import account
 from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_queue import Limits, TaskQueue
@@ -45,6 +45,7 @@ from pymw.interfaces.base import Interface, Task
 from pymw.programs.bundles.task_folder import TaskFolders
 from pymw.system import interrupts, program_end
 from pymw.tasks import ending
+from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
 
 Settled = tuple[Task, Any, BaseException | None, Ending]
@@ -56,9 +57,6 @@ _START_TIMEOUT = 10.0  # seconds
 _END_TIMEOUT = 5.0  # seconds for the thread to end: the interface may be slow to take a task
 _MATCH_PAUSE = 1.0  # seconds until a scheduler that found no match is called again
 _MAX_HANDED_OVER = 100_000  # tasks in one call of the interface
-_SAMPLE = 100  # tasks that are checked for why they have not ended
-_QUEUED = Reason("queued", "all workers are busy with other tasks")
-_RUNNING = Reason("running", "a worker has it")
 # Another attempt would end in the same way.
 _HOPELESS = (ending.UNLOADABLE, ending.UNRETURNABLE, ending.UNREAD)
 
@@ -68,6 +66,7 @@ class Dispatcher(Owner):
 
     Attributes:
         counts: Its tasks by outcome.
+        function_counts: The same for each function, by its name.
         keeps_running: Whether a task counts as running as soon as the interface has it.
     """
 
@@ -82,6 +81,7 @@ class Dispatcher(Owner):
             files: Keeps the output files of tasks; None for the default folder.
         """
         self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
+        self.function_counts: defaultdict[str, FunctionCounts] = defaultdict(FunctionCounts)
         self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
@@ -95,7 +95,7 @@ class Dispatcher(Owner):
         self.is_to_finish = False
         self.keeps_running = False
         self._thread = threading.Thread(target=self._work, name="pymw dispatcher", daemon=True)
-        interface.task_counts = self.counts
+        interface.function_counts = self.function_counts
         interface.preparation.display = partial(StageDisplay, interface.preparation.reason)
         interface.open(self)
         try:
@@ -124,11 +124,16 @@ class Dispatcher(Owner):
             if task.options.outputs:
                 self._files.count(task)
             self._queue.put(task)
-            self._open += 1
-            self.counts["submitted"] += 1
+            self._count_new(work.name)
             self._tell()
         if self._refused.get(work) is not None:
             self._hold_back([work])
+
+    def _count_new(self, function: str) -> None:
+        """Count a submitted task. Call it with the lock held."""
+        self._open += 1
+        self.counts["submitted"] += 1
+        self.function_counts[function].submitted += 1
 
     @property
     def is_open(self) -> bool:
@@ -145,38 +150,21 @@ class Dispatcher(Owner):
         with self._lock:
             return {"waiting": len(self._queue), "running": len(self._running), **self.counts}
 
-    def delay(self) -> str:
-        """Return the interface's long step, and the fixable reasons why tasks are waiting."""
-        stage = self.preparing()
-        lines = [stage.text if stage else "", self._interface.delay()]
-        return "\n".join(filter(None, lines))
+    def shares(self) -> list[Share]:
+        """Return how many of the unfinished tasks have each kind of reason."""
+        with self._lock:
+            queued, handed_over = len(self._queue), list(self._running)
+        if self._closing:  # the interface may be closed
+            return []
+        return account.shares(self._interface, handed_over, queued)
 
     def why_all(self) -> str:
         """Return why tasks have not ended: one line for each kind of reason."""
-        with self._lock:
-            queued, running = len(self._queue), len(self._running)
-            sample = list(itertools.islice(self._running, _SAMPLE))
-        found = self._interface.reasons(sample)
-        in_line = self._in_line()
-        reasons = [found.get(task) or (_RUNNING if task.running() else in_line) for task in sample]
-        if all(reason == in_line for reason in reasons):
-            return waiting_reasons.summary([in_line], running + queued) if running + queued else ""
-        lines = [waiting_reasons.summary(reasons, running)]
-        if queued:
-            lines.append(waiting_reasons.summary([in_line], queued))
-        return "\n".join(lines)
-
-    def preparing(self) -> Reason | None:
-        """Return the long step that the interface is in; None if there is none."""
-        return self._interface.preparation.reason()
+        return "\n".join(share.line for share in self.shares())
 
     def leave_stages_to_progress_bar(self) -> None:
         """Stop showing long steps separately, because the program's progress bar includes them."""
         self._interface.preparation.display = nullcontext
-
-    def _in_line(self) -> Reason:
-        """Return the reason of tasks that no worker has, and of which the interface knows nothing."""
-        return self.preparing() or _QUEUED
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait until all tasks are settled; return False if the timeout ends first."""
@@ -244,7 +232,7 @@ class Dispatcher(Owner):
 
     def abandon(self, task: Task) -> None:
         self.drop(task)
-        self._count(cancelled=1)
+        self._count({(task.work.name, "cancelled"): 1})
 
     def drop(self, task: Task) -> None:
         """Remove a settled task from the queue or the interface."""
@@ -267,15 +255,12 @@ class Dispatcher(Owner):
     def progress(self, task: Task) -> float:
         return self._interface.progress(task)
 
-    def why(self, task: Task) -> str:
+    def where(self, task: Task) -> tuple[bool, str]:
         with self._lock:
-            is_running = task in self._running
-        if not is_running:
-            return self._in_line().text
-        reason = self._interface.reasons([task]).get(task)
-        if reason is None and not task.running():
-            reason = self.preparing()
-        return reason.text if reason else ""
+            is_handed_over = task in self._running
+        reason = account.reasons(self._interface, [task])[task] if is_handed_over else None
+        reason = reason or account.in_line(self._interface)
+        return bool(reason.is_running), "" if reason is account.RUNNING else reason.text
 
     def output(self, task: Task) -> tuple[str, str]:
         return self._interface.output(task)
@@ -333,9 +318,10 @@ class Dispatcher(Owner):
 
     def settle(self, settled: list[Settled]) -> None:
         """Settle the futures of tasks that have ended."""
-        finished = failed = 0
+        ended: Counter[tuple[str, str]] = Counter()
         raised: BaseException | None = None
         for task, value, error, end in settled:
+            work = task.work  # an Executor's task drops it when it has ended
             try:
                 settled_now = task.settle(value, error, end)
             except BaseException as cause:  # Exceptions are logged by concurrent.futures
@@ -345,16 +331,17 @@ class Dispatcher(Owner):
                 else:
                     log.exception("a callback of the program (add_done_callback) failed")
             if settled_now:
-                finished += error is None
-                failed += error is not None
-        self._count(finished=finished, failed=failed)
+                ended[work.name, "finished" if error is None else "failed"] += 1
+        self._count(ended)
         if raised is not None:
             raise raised
 
-    def _count(self, **ended: int) -> None:
+    def _count(self, ended: Mapping[tuple[str, str], int]) -> None:
+        """Count tasks that have ended, given their numbers by function and outcome."""
         with self._lock:
-            for how, number in ended.items():
+            for (function, how), number in ended.items():
                 self.counts[how] += number
+                self.function_counts[function].add(how, number)
                 self._open -= number
             if self._open == 0:
                 self._idle.notify_all()

@@ -1,4 +1,4 @@
-"""Shows how far a master's tasks are."""
+"""Shows how far a master's tasks are, and what they wait for: in a terminal, a notebook or a log."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ import html
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterable
-from datetime import timedelta
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any
 
 from rich.console import Console, RenderableType
@@ -20,35 +21,87 @@ from rich.progress import (
     TimeElapsedColumn,
     TimeRemainingColumn,
 )
+from rich.progress_bar import ProgressBar
+from rich.table import Table
 from rich.text import Text
 
-from pymw.terminal import visible
+from pymw.boinc.protocol.waiting_reasons import Share
+from pymw.dispatching import account
+from pymw.durations import duration
+from pymw.errors import PyMWError
+from pymw.terminal import in_a_line
 
 _PERIOD = 0.2  # seconds
 _NOTEBOOK_PERIOD = 0.5
 _LINE_PERIOD = 5.0
+_SHARES_PERIOD = 0.5  # counting by reason looks at every task
+_MOST_WAITS = 4  # lines below the bar
+_BAR_WIDTH = 30  # characters, of a step's bar
 
 State = Callable[[], dict[str, int]]
-Delay = Callable[[], str]
+Shares = Callable[[], Sequence[Share]]
+
+
+@dataclass(frozen=True, slots=True)
+class Line:
+    """A line of text, with a bar if `fraction` of its step is known to be done."""
+
+    text: str
+    fraction: float | None = None
+
+    def for_terminal(self) -> RenderableType:
+        """Return it for rich."""
+        if self.fraction is None:
+            return Text(self.text)
+        row = Table.grid(padding=(0, 1))
+        row.add_row(ProgressBar(1.0, self.fraction, _BAR_WIDTH), Text(self.text))
+        return row
+
+    def for_notebook(self) -> str:
+        """Return it as HTML."""
+        if self.fraction is None:
+            return html.escape(self.text)
+        return f"{_html_bar(round(100 * self.fraction), 100)} {html.escape(self.text)}"
+
+
+def _html_bar(done: int, total: int) -> str:
+    return f'<progress max="{total}" value="{done}" style="width: 20em"></progress>'
+
+
+@dataclass(frozen=True, slots=True)
+class _Snapshot:
+    """What a display shows.
+
+    Attributes:
+        others: The numbers of running, failed and cancelled tasks that are not 0, in words.
+        waits: Why tasks wait.
+    """
+
+    ended: int
+    total: int
+    others: list[str]
+    waits: list[Line]
 
 
 class _Bars(Progress):
     """A progress bar, and below it why tasks are waiting."""
 
-    delay = ""
+    waits: Sequence[Line] = ()
 
     def get_renderables(self) -> Iterable[RenderableType]:
         yield from super().get_renderables()
-        if self.delay:
-            yield Text(self.delay)
+        for line in self.waits:
+            yield line.for_terminal()
 
 
 class _Follower:
     """A thread that redraws the counts of a master, and why its tasks wait, until `stop`."""
 
-    def __init__(self, state: State, delay: Delay, period: float) -> None:
+    def __init__(self, state: State, shares: Shares, period: float) -> None:
         self._state = state
-        self._delay = delay
+        self._ask_shares = shares
+        self._shares: Sequence[Share] = ()
+        self._next_shares = 0.0
         self._period = period
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._follow, name="pymw display", daemon=True)
@@ -66,20 +119,31 @@ class _Follower:
     def _draw(self) -> None:
         raise NotImplementedError
 
-    def _counts(self) -> tuple[int, dict[str, int], str]:
-        """Return the number of ended tasks, all counts, and why the other tasks wait."""
+    def _snapshot(self) -> _Snapshot:
+        if time.monotonic() >= self._next_shares:
+            with suppress(PyMWError):  # the master is closing its interface
+                self._shares = self._ask_shares()
+            self._next_shares = time.monotonic() + _SHARES_PERIOD
         state = self._state()
         ended = state["finished"] + state["failed"] + state["cancelled"]
-        delay = visible(self._delay()) if ended < state["submitted"] else ""
-        if delay:
-            state = {**state, "running": 0}  # they are with the project, which says more of them
-        return ended, state, delay
+        unfinished = state["submitted"] - ended
+        shares = self._shares if unfinished else ()
+        running = min(unfinished, sum(share.count for share in shares if share.reason.is_running))
+        numbers = {"running": running, "failed": state["failed"], "cancelled": state["cancelled"]}
+        others = [f"{number} {name}" for name, number in numbers.items() if number]
+        waits = [Line(in_a_line(share.line), share.reason.fraction) for share in shares if _is_news(share)]
+        return _Snapshot(ended, state["submitted"], others, waits[:_MOST_WAITS])
+
+
+def _is_news(share: Share) -> bool:
+    """Return whether a reason says more than the counts do."""
+    return share.reason.is_fixable or not (share.reason.is_running or share.reason == account.IN_LINE)
 
 
 class Display(_Follower):
     """A progress bar on stderr."""
 
-    def __init__(self, state: State, console: Console, delay: Delay = str) -> None:
+    def __init__(self, state: State, console: Console, shares: Shares = list) -> None:
         self._bars = _Bars(
             TextColumn("tasks"),
             BarColumn(),
@@ -92,7 +156,7 @@ class Display(_Follower):
         )
         self._bar = self._bars.add_task("tasks", total=None, more="")
         self._bars.start()
-        super().__init__(state, delay, _PERIOD)
+        super().__init__(state, shares, _PERIOD)
 
     def stop(self) -> None:
         """Draw the last state, and leave it there."""
@@ -101,18 +165,19 @@ class Display(_Follower):
         self._bars.stop()
 
     def _draw(self) -> None:
-        ended, state, self._bars.delay = self._counts()
-        self._bars.update(self._bar, completed=ended, total=state["submitted"] or None, more=_more(state))
+        now = self._snapshot()
+        self._bars.waits = now.waits
+        self._bars.update(self._bar, completed=now.ended, total=now.total or None, more=", ".join(now.others))
 
 
 class NotebookBar(_Follower):
     """A progress bar below a notebook's cell, drawn through IPython's `display`."""
 
-    def __init__(self, state: State, show: Callable[..., Any], delay: Delay = str) -> None:
+    def __init__(self, state: State, show: Callable[..., Any], shares: Shares = list) -> None:
         self._began = time.monotonic()
         self._last = {"text/plain": "tasks"}
         self._handle = show(self._last, raw=True, display_id=True)
-        super().__init__(state, delay, _NOTEBOOK_PERIOD)
+        super().__init__(state, shares, _NOTEBOOK_PERIOD)
 
     def stop(self) -> None:
         """Draw the last state, and leave it there."""
@@ -120,14 +185,15 @@ class NotebookBar(_Follower):
         self._draw()
 
     def _draw(self) -> None:
-        ended, state, delay = self._counts()
-        total, seconds = state["submitted"], time.monotonic() - self._began
-        words = f"{ended} of {total} tasks{_more(state, ', ')}, {timedelta(seconds=int(seconds))}"
-        if 0 < ended < total:
-            words += f", about {timedelta(seconds=int(seconds * (total - ended) / ended))} left"
-        bar = f'<progress max="{total or 1}" value="{ended}" style="width: 20em"></progress>'
-        lines = [f"{bar} {words}", *map(html.escape, delay.splitlines())]
-        shown = {"text/html": "<br>".join(lines), "text/plain": "\n".join([words, *delay.splitlines()])}
+        now, seconds = self._snapshot(), time.monotonic() - self._began
+        parts = [f"{now.ended} of {now.total} tasks", *now.others, duration(int(seconds))]
+        if 0 < now.ended < now.total:
+            seconds_left = seconds * (now.total - now.ended) / now.ended
+            parts.append(f"about {duration(round(seconds_left))} left")
+        words = ", ".join(parts)
+        lines = [f"{_html_bar(now.ended, now.total or 1)} {words}", *map(Line.for_notebook, now.waits)]
+        plain = [words, *(line.text for line in now.waits)]
+        shown = {"text/html": "<br>".join(lines), "text/plain": "\n".join(plain)}
         if shown != self._last:
             self._last = shown
             self._handle.update(shown, raw=True)
@@ -136,30 +202,32 @@ class NotebookBar(_Follower):
 class Lines(_Follower):
     """A line of progress every few seconds, for logs and pipes. Short programs print none."""
 
-    def __init__(self, state: State, delay: Delay = str) -> None:
+    def __init__(self, state: State, shares: Shares = list) -> None:
         self._last = ""
-        super().__init__(state, delay, _LINE_PERIOD)
+        super().__init__(state, shares, _LINE_PERIOD)
 
     def _draw(self) -> None:
-        ended, state, delay = self._counts()
-        line = f"tasks: {ended} of {state['submitted']} have ended{_more(state, ', ')}"
-        line += "; " + delay.replace("\n", "; ") if delay else ""
+        now = self._snapshot()
+        counts = ", ".join([f"tasks: {now.ended} of {now.total} have ended", *now.others])
+        line = "; ".join([counts, *(wait.text for wait in now.waits)])
         if line != self._last:
             print(line, file=sys.stderr, flush=True)
         self._last = line
 
 
-def _more(state: dict[str, int], before: str = "") -> str:
-    """Return the numbers of running, failed and cancelled tasks that are not 0."""
-    parts = [f"{state[name]} {name}" for name in ("running", "failed", "cancelled") if state[name]]
-    return before + ", ".join(parts) if parts else ""
+def notebook_display(console: Console) -> Callable[..., Any] | None:
+    """Return IPython's `display` if the program runs in a notebook."""
+    if not console.is_jupyter:
+        return None
+    from IPython.display import display  # noqa: PLC0415  it is there, as this is a notebook
+
+    show: Callable[..., Any] = display
+    return show
 
 
-def start(state: State, delay: Delay = str) -> Display | NotebookBar | Lines:
+def start(state: State, shares: Shares = list) -> Display | NotebookBar | Lines:
     """Start showing a master's progress: as a bar in a notebook or terminal, else as lines on stderr."""
     console = Console(file=sys.stderr)
-    if console.is_jupyter:
-        from IPython.display import display  # noqa: PLC0415  it is there, as this is a notebook
-
-        return NotebookBar(state, display, delay)
-    return Display(state, console, delay) if console.is_terminal else Lines(state, delay)
+    if show := notebook_display(console):
+        return NotebookBar(state, show, shares)
+    return Display(state, console, shares) if console.is_terminal else Lines(state, shares)

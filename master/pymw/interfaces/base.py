@@ -16,6 +16,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.shared_arguments import SharedArguments
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
+from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -74,8 +75,8 @@ class Interface(OriginalMethods, ABC):
     """PYTHONHASHSEED for the workers of a run, set before `open`; None: use hash_seed.of_program."""
     label: str = ""
     """The run's or program's name, for people who see its tasks elsewhere; set before `open`."""
-    task_counts: Mapping[str, int] = {}
-    """The master's current numbers of submitted, finished, failed and cancelled tasks; set before `open`."""
+    function_counts: Mapping[str, FunctionCounts] = {}
+    """The master's current numbers of tasks, by the name of their function; set before `open`."""
     must_start_early: bool = False
     """Whether it cannot start any more tasks once the program has begun to exit."""
     chunk_width: int = 0
@@ -225,10 +226,6 @@ class Interface(OriginalMethods, ABC):
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         """Return why these tasks have not ended, as far as that is known."""
         return {}
-
-    def delay(self) -> str:
-        """Return the fixable reasons why its tasks are waiting, as of the last check; "" for none."""
-        return ""
 
     def records(self, task: Task) -> bytes:
         """Return the records of a running task's reports so far (pymw_worker/reports.py)."""

@@ -6,6 +6,7 @@ the arguments of a task are a small file. Results are untrusted, so they are nev
 
 from __future__ import annotations
 
+import copy
 import logging
 import threading
 import time
@@ -33,6 +34,7 @@ from pymw.results.worker_files import Outputs
 from pymw.tasks import agreement as agreements
 from pymw.tasks import ending
 from pymw.tasks.agreement import Agreement, Function
+from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -116,7 +118,8 @@ class BOINCInterface(Interface):
         self._cancelled: list[str] = []  # the project has not been told about these yet
         self._batches = {self._batch}
         self._last_number = 0
-        self._told = (0, 0)  # ended and submitted tasks, as the project knows them
+        # The counts that the project has; None once it has changed them itself, at the end of a job.
+        self._told: dict[str, FunctionCounts] | None = None
         self._making = threading.RLock()
         self._submitting: Collection[str] = frozenset()  # jobs that the project is about to receive
         self._error: PyMWError | None = None  # once set, the project is unusable
@@ -349,9 +352,6 @@ class BOINCInterface(Interface):
             if name in reasons
         }
 
-    def delay(self) -> str:
-        return self._delays.summary
-
     def records(self, task: Task) -> bytes:
         return self._messages_of(task).records
 
@@ -442,10 +442,10 @@ class BOINCInterface(Interface):
 
     def _tell_progress(self) -> None:
         """Tell the project how far the program is: it sees only jobs, and not the calls that wait for one."""
-        ended = sum(self.task_counts.get(how, 0) for how in ("finished", "failed", "cancelled"))
-        progress = ended, self.task_counts.get("submitted", 0)
-        if progress != self._told and self._backend.note_calls(self._batch, *progress):
-            self._told = progress
+        # The master's threads change the counts meanwhile.
+        counts = {name: copy.copy(each) for name, each in dict(self.function_counts).items()}
+        if counts and counts != self._told and self._backend.note_calls(self._batch, counts):
+            self._told = counts
 
     def _compare(self) -> None:
         """Ask the user's functions which results agree."""
@@ -487,6 +487,7 @@ class BOINCInterface(Interface):
             end.records = end.records or messages.records
             reports.append((task, end))
         if reports:
+            self._told = None
             self.listener.ended(reports)
 
     def _report_started(self) -> None:

@@ -284,6 +284,8 @@ class JobMaker:
             ),
             platforms=tuple(plan.platforms),
             layers_disk=plan.disk,
+            function=task.work.name,
+            calls=max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1,
             command_line=f"{line} {self._arguments}".strip(),
             demand=dataclasses.replace(
                 demand,

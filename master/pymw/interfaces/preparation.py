@@ -125,4 +125,5 @@ class Preparation(Progress):
             transfer = max(self._transfers, key=lambda each: each.total or 0, default=None)
         step = transfer.described() if transfer else stage.step
         text = f"{stage.text}: {step}" if step else stage.text
-        return Reason(stage.text, text, stage.is_fixable, transfer.fraction if transfer else None)
+        fraction = transfer.fraction if transfer else None
+        return Reason(stage.text, text, stage.is_fixable, fraction, is_running=False)

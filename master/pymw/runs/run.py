@@ -203,8 +203,7 @@ class RunDispatcher(Dispatcher):
         task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
         with interrupts.delayed:
             with self._lock:
-                self._open += 1
-                self.counts["submitted"] += 1
+                self._count_new(task.work.name)
             if stored.state == store.FAILED and error is None:
                 self.keep([(task, value, None, end)])
             else:

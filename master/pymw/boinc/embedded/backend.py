@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -26,6 +26,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
+from pymw.tasks.counts import FunctionCounts
 
 log = logging.getLogger(__name__)
 _LOOK_SECONDS = 60.0  # between checks for lost jobs
@@ -111,9 +112,9 @@ class EmbeddedBackend(Backend):
             yield from messages
             has_more = bool(messages)
 
-    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
         with suppress(ProjectError):  # a page is not worth a program's tasks
-            return self._project.note_calls(batch, ended, calls)
+            return self._project.note_calls(batch, functions)
         return False
 
     def comparisons(self, batch: str) -> list[Comparison]:

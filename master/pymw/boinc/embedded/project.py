@@ -15,7 +15,7 @@ import secrets
 import sqlite3
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from functools import partial
@@ -33,7 +33,9 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import (
     accounts,
     app_versions,
+    builds,
     database,
+    functions,
     input_files,
     job_queries,
     messages,
@@ -63,6 +65,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
+from pymw.tasks.counts import FunctionCounts, total
 from pymw.terminal import typed
 
 T = TypeVar("T")
@@ -374,10 +377,22 @@ class Project:
         with self._reading() as db:
             return messages.since(db, last, prefix)
 
-    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
-        """Record the progress of a batch's program, for the web pages; return whether the batch exists."""
+    def note_calls(self, batch: str, counts: Mapping[str, FunctionCounts]) -> bool:
+        """Record a program's numbers of tasks by function, for people; return whether its batch exists."""
+        sums = total(counts.values())
         with self._writing() as db:
-            return tallies.note_calls(db, batch, ended, calls)
+            functions.note(db, batch, counts)
+            return tallies.note_calls(db, batch, sums.ended, sums.submitted)
+
+    def account(self) -> waiting.Account:
+        """Return where the project's tasks are: their numbers by function, and why they wait."""
+        with self._reading() as db:
+            return waiting.account(db, self.settings, time.time(), self._stopped())
+
+    def note_builds(self, problems: Mapping[str, str]) -> None:
+        """Record the platforms that the server builds, each with the cause of its failure or ""."""
+        with self._writing() as db:
+            builds.record(db, problems)
 
     def comparisons(self, batch: str) -> list[PendingComparison]:
         """Return the results that the program of a batch must compare: some of them, if there are many."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -26,10 +26,12 @@ from pymw.boinc.protocol.jobs import (
 )
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts, Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.protocol.waiting_reasons import NEW, Reason
 from pymw.errors import ProjectError, PyMWError
 from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
+from pymw.tasks.counts import FunctionCounts
 
+_NO_JOB = "pymw_none"  # a name that no program gives to a job
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
@@ -56,6 +58,7 @@ class Job:
         data: names of staged data files. The application opens them as data_name(0) and so on.
         layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
         layers_disk: bytes that its layers take on a computer.
+        function, calls: as in Workunit.
     """
 
     name: str
@@ -67,6 +70,8 @@ class Job:
     layers: tuple[Input, ...] = ()
     platforms: tuple[str, ...] = ()
     layers_disk: int = 0
+    function: str = ""
+    calls: int = 1
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit, given the name of its staged arguments file."""
@@ -108,6 +113,8 @@ class Job:
             gpu=demand.gpu,
             gpu_memory=demand.gpu_memory,
             platforms=self.platforms,
+            function=self.function,
+            calls=self.calls,
         )
 
 
@@ -246,7 +253,7 @@ class Backend(ABC):
         """Return the new messages of a batch's running tasks, with the jobs' names."""
         return ()
 
-    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
         """Let the project's pages show the progress of a batch's program; return False if they don't."""
         return False
 
@@ -265,6 +272,14 @@ class Backend(ABC):
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why these jobs have not ended, as far as the project knows."""
         return {}
+
+    def obstacle(self) -> Reason | None:
+        """Return why a new job would go to no computer now; None if it would, or if that is unknown.
+
+        Its kind is waiting_reasons.BUILDING while the server builds an app version that is needed.
+        """
+        reason = self.reasons([_NO_JOB]).get(_NO_JOB)
+        return None if reason is None or reason.kind == NEW else reason
 
     def lost(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs must be submitted again, because the project no longer has them.

@@ -6,7 +6,7 @@ import functools
 import hashlib
 import json
 import secrets
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from pymw_worker import manifest, names
@@ -110,6 +110,8 @@ class Workunit:
         runtime: the one that the app version must have; "" for a Python. Its replicas go to any platforms.
         platforms: only app versions of these may run it; empty: all may.
         gpu, gpu_memory: what its graphics card must be for, "" if it needs none; and its least bytes.
+        function, calls: the name of the function that it calls, and how often. They are only for people, and
+            not a part of its text.
     """
 
     name: str
@@ -134,6 +136,8 @@ class Workunit:
     platforms: tuple[str, ...] = ()
     gpu: str = ""
     gpu_memory: int = 0
+    function: str = field(default="", compare=False)
+    calls: int = field(default=1, compare=False)
 
     def on(self, platform: str) -> Workunit:
         """Return it with only the inputs for the app version of a platform."""
@@ -192,6 +196,7 @@ class Workunit:
     def text(self) -> str:
         """Return the workunit as JSON. Equal workunits have equal texts."""
         fields = asdict(self)
+        del fields["function"], fields["calls"]  # servers of earlier versions could not read them
         for name, usual in _ADDED.items():
             if fields[name] == usual:  # the text stays as it was before the field existed, for resubmissions
                 del fields[name]

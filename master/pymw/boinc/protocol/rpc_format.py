@@ -9,12 +9,15 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict
+from urllib.parse import quote, unquote
 
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.jobs import VERSION, Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements, escape
 from pymw.errors import ProjectError
+from pymw.tasks.counts import FunctionCounts
 
 LONGEST_LINE = 3500  # bytes of a command line for create_work, whose lines also contain file names
 _MODE = "local_staged"  # for input files that are already in the project
@@ -48,6 +51,7 @@ def job(workunit: Workunit) -> str:
         element("runtime", workunit.runtime) if workunit.runtime else "",
         element("gpu", workunit.gpu) + element("gpu_memory", workunit.gpu_memory) if workunit.gpu else "",
         _platforms(workunit.platforms),
+        function_element(workunit.function) + element("calls", workunit.calls) if workunit.function else "",
     )
 
 
@@ -84,7 +88,38 @@ def read_job(text: str) -> Workunit:
         gpu=job_fields.name("gpu"),
         gpu_memory=job_fields.integer("gpu_memory", 0, 0, 2**53),
         platforms=tuple(job_fields.get("platforms", "").split()),
+        function=read_function(job_fields),
+        calls=job_fields.integer("calls", 1, 1),
     )
+
+
+def function_element(name: str) -> str:
+    """Write the name of a function, which may have any characters."""
+    return element("function", quote(name, errors="replace"))
+
+
+def read_function(fields: Fields) -> str:
+    """Read what `function_element` wrote; "" if there is none."""
+    return unquote(fields.get("function", "").strip())
+
+
+def counts(functions: Mapping[str, FunctionCounts]) -> str:
+    """Write a program's numbers of tasks, by function."""
+    parts = []
+    for name, numbers in functions.items():
+        fields = [element(field, number) for field, number in asdict(numbers).items()]
+        parts.append(block("counts", function_element(name), *fields))
+    return block("functions", *parts)
+
+
+def read_counts(text: str) -> dict[str, FunctionCounts]:
+    """Read the content of what `counts` wrote."""
+    functions = {}
+    for _, content in elements(text):
+        fields = Fields(content)
+        numbers = {field: fields.integer(field, high=2**53) for field in asdict(FunctionCounts())}
+        functions[read_function(fields)] = FunctionCounts(**numbers)
+    return functions
 
 
 def _input_file(file: Input) -> str:

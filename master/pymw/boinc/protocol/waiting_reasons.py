@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum
 from itertools import chain
+from typing import TypeVar
 
 from pymw_packager.names import BROWSER_PAGE
 from pymw_packager.warn_once import WarnOnce
@@ -16,8 +18,13 @@ from pymw.durations import duration
 from pymw.errors import PyMWError
 from pymw.terminal import in_a_line
 
+T = TypeVar("T")
+
 DAY = 86_400.0
 NATIVE = "native"
+# Kinds of reasons that other modules look for.
+BUILDING = "building"
+NEW = "new"
 _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
@@ -40,12 +47,31 @@ class Reason:
         text: for people; it continues the words "the task waits: ".
         is_fixable: whether the user or the project's owner should fix it.
         fraction: how much of this step is done, from 0 to 1; None if that is not measured.
+        is_running: whether a computer is computing the task now; None if that is so whenever one has it.
     """
 
     kind: str
     text: str
     is_fixable: bool = False
     fraction: float | None = None
+    is_running: bool | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Build:
+    """An app version that the server builds; `problem` is why that has failed, or ""."""
+
+    platform: str
+    problem: str = ""
+
+
+class Stage(str, Enum):
+    """What a computer does with a task that it has."""
+
+    HELD = ""  # it may be computing it: the project does not know more
+    DOWNLOADING = "downloading"
+    QUEUED = "queued"
+    COMPUTING = "computing"
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +87,7 @@ class Situation:
         next_try: unix time from which on a computer gets tasks again, if all have made many errors.
         runtime: which these app versions have, if only they count; NATIVE for a normal Python.
         url: of the project, as clients know it; "" if that is not known.
+        builds: the app versions that the server builds and has not added yet, in their order.
     """
 
     stopped: str = ""
@@ -71,16 +98,23 @@ class Situation:
     next_try: float | None = None
     runtime: str = ""
     url: str = ""
+    builds: Sequence[Build] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """A computer that has a task, with unix times; `suspended` is since when, if at all."""
+    """A computer that has a task, with unix times; `suspended` is since when, if at all.
+
+    Attributes:
+        progress: from 0 to 1, as the task has reported it.
+    """
 
     computer: int
     deadline: float
     last_request: float
     suspended: float | None = None
+    stage: Stage = Stage.HELD
+    progress: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,75 +166,107 @@ def no_folder(folder: object) -> str:
 
 def obstacles(project: Situation, now: float) -> Iterator[Reason]:
     """Return all reasons why no tasks are being sent, in the order to fix them."""
-    kind = f"{project.runtime} " if project.runtime else ""
-    option = f" --runtime {project.runtime}" if project.runtime not in ("", NATIVE) else ""
     if project.stopped:
         yield Reason("stopped", project.stopped, True)
     has_only_browsers = {*chain(*project.computers)} == {BROWSER}
-    if project.runtime == NATIVE and (not project.versions or has_only_browsers):
+    will_have_versions = project.versions or project.builds
+    if project.runtime == NATIVE and (not will_have_versions or has_only_browsers):
         yield Reason("runtime", _FORGOTTEN_RUNTIME, True)
     if not project.versions:
-        text = f"the project has no {kind}app version: build one with pymw-package{option}"
-        yield Reason("version", text, True)
+        yield _of_builds(project.builds) or _no_version(project)
     if project.last_request is None:
         invitation = f"no browser has joined yet: open {project.url}{BROWSER_PAGE} and press its button"
         text = invitation if set(project.versions) == {BROWSER} else no_computer(project.url)
         yield Reason("computers", text, True)
         return
-    if project.versions and project.computers and set(project.versions).isdisjoint(chain(*project.computers)):
-        platforms = ", ".join(sorted({platforms[0] for platforms in project.computers if platforms})[:5])
-        text = (
-            f"no {kind}app version for any known computer ({platforms}): build one with pymw-package{option}"
-        )
-        yield Reason("version", text, True)
+    usable = set(chain(*project.computers))
+    if project.versions and project.computers and usable.isdisjoint(project.versions):
+        builds = [build for build in project.builds if build.platform in usable]
+        yield _of_builds(builds) or _no_version(project)
     if not project.stopped and now - project.last_request > project.silence:
-        text = (
-            f"no computer has asked for {duration(now - project.last_request)}; one that has missed the "
-            f"server {_waits(project.url)}"
-        )
+        silence = duration(now - project.last_request)
+        text = f"no computer has asked for {silence}; one that has missed the server {_waits(project.url)}"
         yield Reason("silence", text, True)
     if project.next_try is not None and project.next_try > now:
         text = f"every computer has failed many tasks, and is tried again at {moment(project.next_try, now)}"
         yield Reason("errors", text, True)
 
 
+def _of_builds(builds: Sequence[Build]) -> Reason | None:
+    """Return the state of the builds of which one would be enough; None if there are none."""
+    for build in builds:
+        if not build.problem:
+            return Reason(BUILDING, f"the server is building the app version for {build.platform}")
+    return Reason("build", failed_build(builds[0]), True) if builds else None
+
+
+def failed_build(build: Build) -> str:
+    """Return the message that a build has failed."""
+    return f"the server could not build the app version for {build.platform}: {in_a_line(build.problem)}"
+
+
+def _no_version(project: Situation) -> Reason:
+    """Return that an app version is missing, and nothing is building it."""
+    kind = f"{project.runtime} " if project.runtime else ""
+    option = f" --runtime {project.runtime}" if project.runtime not in ("", NATIVE) else ""
+    lack = f"the project has no {kind}app version"
+    if project.versions:
+        own_platforms = {platforms[0] for platforms in project.computers if platforms}
+        lack = f"no {kind}app version for any known computer ({', '.join(sorted(own_platforms)[:5])})"
+    return Reason("version", f"{lack}: build one with pymw-package{option}", True)
+
+
 def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
-    """Return why a job has not ended. `job` is None if the project does not have it yet."""
+    """Return where a job is, and why. `job` is None if the project does not have it yet."""
+    reason = _of_job(project, job, now)
+    return replace(reason, is_running=bool(reason.is_running))
+
+
+def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     general = next(obstacles(project, now), None)
     if general is not None and (general.kind == "stopped" or job is None):
         return general
     if job is None:
-        return Reason("new", "it is on its way to the project")
+        return Reason(NEW, "it is on its way to the project")
     if job.is_unchecked:
         return Reason("comparison", "its results have come, and the project has yet to check them")
-    rest = _of_holders(project, job.holders, now) if job.holders else general or _of_unsent(job, now)
-    if job.errors and job.problem and rest.kind != "clock":
+    if job.holders:
+        # Of several computers, the one that is furthest, or else the most recently seen.
+        holders = sorted(job.holders, key=lambda each: (each.progress, each.last_request), reverse=True)
+        reasons = [_of_holder(project, holder, now) for holder in holders]
+        reason = max(reasons, key=lambda each: (bool(each.is_running), not each.is_fixable))
+    else:
+        reason = general or _of_unsent(job, now)
+    if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
-        text = f"{rest.text}; the last attempt failed: {problem}"
+        text = f"{reason.text}; the last attempt failed: {problem}"
         # Programs warn once for each fixable kind, and must learn of a failure whatever they wait for.
-        rest = Reason(rest.kind if rest.is_fixable else "failed", text, True)
+        reason = replace(
+            reason, kind=reason.kind if reason.is_fixable else "failed", text=text, is_fixable=True
+        )
     if job.quorum > 1 and job.successes:
         ordinal = _ORDINALS.get(job.successes + 1, "further")
-        text = f"waiting for a {ordinal} computer to agree: {rest.text}"
-        return Reason(f"agreement-{rest.kind}", text, rest.is_fixable)
-    return rest
+        text = f"waiting for a {ordinal} computer to agree: {reason.text}"
+        return replace(reason, kind=f"agreement-{reason.kind}", text=text)
+    return reason
 
 
-def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Reason:
-    """Return the reason that names the most recently seen of these computers."""
-    holder = max(holders, key=lambda each: each.last_request)
-    name, deadline = f"computer {holder.computer}", moment(holder.deadline, now)
+def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
+    name, deadline = f"computer {holder.computer}", f"its deadline is {moment(holder.deadline, now)}"
     if now - holder.last_request > project.silence:
         silence = duration(now - holder.last_request)
-        text = f"{name} has it and was not heard of for {silence}; its deadline is {deadline}"
-        return Reason("vanished", text, True)
+        return Reason("vanished", f"{name} has it and was not heard of for {silence}; {deadline}", True)
     if holder.suspended is not None:
-        text = (
-            f"suspended by the volunteer of {name} since {moment(holder.suspended, now)}; its deadline is "
-            f"{deadline}"
-        )
-        return Reason("suspended", text, True)
-    return Reason("computing", f"{name} has it; its deadline is {deadline}")
+        since = moment(holder.suspended, now)
+        return Reason("suspended", f"suspended by the volunteer of {name} since {since}; {deadline}", True)
+    if holder.stage is Stage.DOWNLOADING:
+        return Reason("downloading", f"{name} is downloading its packages or data")
+    if holder.stage is Stage.QUEUED:
+        return Reason("queued-there", f"queued on {name}, behind other tasks")
+    if holder.stage is Stage.HELD:
+        return Reason("computing", f"{name} has it; {deadline}", is_running=True)
+    done = f", {100 * holder.progress:.0f} % done" if holder.progress else ""
+    return Reason("computing", f"{name} is computing it{done}; {deadline}", is_running=True)
 
 
 def _of_unsent(job: JobFacts, now: float) -> Reason:
@@ -218,20 +284,65 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
     return Reason("tried", f"every computer has had it; it waits for another one{until}", True)
 
 
-def summary(reasons: Iterable[Reason], total: int = 0) -> str:
-    """Return why tasks wait, a line for each kind of reason: fixable ones first, then frequent ones.
+@dataclass(frozen=True, slots=True)
+class Share:
+    """The tasks that have one kind of reason.
 
-    If the reasons are a sample, `total` is the number of all tasks.
+    Attributes:
+        reason: that of one of them.
+        is_estimate: whether `count` comes from a sample.
+        is_example: whether the others' reasons have other texts, as with other computers.
     """
-    kinds: dict[str, list[Reason]] = {}
-    for reason in reasons:
-        kinds.setdefault(reason.kind, []).append(reason)
-    lines = []
-    for same in sorted(kinds.values(), key=lambda same: (not same[0].is_fixable, -len(same))):
-        count = max(total, len(same)) if len(kinds) == 1 else len(same)
-        example = "" if len({reason.text for reason in same}) == 1 else "for example, "
-        lines.append(f"{count} task{'s' if count != 1 else ''}: {example}{same[0].text}")
-    return "\n".join(lines)
+
+    reason: Reason
+    count: int
+    is_estimate: bool = False
+    is_example: bool = False
+
+    @property
+    def line(self) -> str:
+        """The number of tasks and their reason, for people."""
+        tasks = f"{'about ' * self.is_estimate}{self.count} task{'s' * (self.count != 1)}"
+        return f"{tasks}: {'for example, ' * self.is_example}{self.reason.text}"
+
+
+class Census:
+    """Counts tasks by their kind of reason. Finding a reason costs time, so large groups are sampled."""
+
+    def __init__(self) -> None:
+        self._shares: dict[tuple[str, bool], Share] = {}
+
+    def add(self, sample: Sequence[tuple[Reason, int]], total: int) -> None:
+        """Count a group of `total` tasks, given some of its reasons, each with its number of tasks."""
+        sampled = sum(count for _, count in sample)
+        is_estimate = sampled != total and len({reason.kind for reason, _ in sample}) > 1
+        seen = counted = 0
+        for reason, count in sample:
+            seen += count
+            # Rounding the sum so far, and not each part, keeps the total.
+            part = round(seen * total / sampled) - counted
+            counted += part
+            self._add(Share(reason, part, is_estimate))
+
+    def _add(self, new: Share) -> None:
+        key = new.reason.kind, bool(new.reason.is_running)
+        known = self._shares.get(key)
+        if known is not None:
+            is_example = known.is_example or known.reason.text != new.reason.text
+            new = Share(
+                known.reason, known.count + new.count, known.is_estimate or new.is_estimate, is_example
+            )
+        self._shares[key] = new
+
+    def shares(self) -> list[Share]:
+        """Return the counts: fixable reasons first, then frequent ones."""
+        shares = [share for share in self._shares.values() if share.count]
+        return sorted(shares, key=lambda share: (not share.reason.is_fixable, -share.count))
+
+
+def spread(items: Sequence[T], most: int) -> Sequence[T]:
+    """Return at most `most` of the items, at even distances."""
+    return items[:: -(-len(items) // most) or 1]
 
 
 def size(nbytes: float) -> str:
@@ -257,7 +368,7 @@ def with_card(reason: Reason, needed: tuple[str, int] | None) -> Reason:
         f"it goes to the next computer that asks for work for {card(*needed)}; clients don't ask while "
         "their cards are busy, excluded, or suspended, as they are by default while the computer is in use"
     )
-    return Reason("card", text)
+    return replace(reason, kind="card", text=text)
 
 
 def moment(then: float, now: float) -> str:
@@ -267,11 +378,7 @@ def moment(then: float, now: float) -> str:
 
 
 class Delays:
-    """Finds out why a program's jobs are waiting, and warns once of each fixable reason.
-
-    Attributes:
-        summary: The fixable reasons as of the last check; "" if there are none.
-    """
+    """Finds out why a program's jobs are waiting, and warns once of each fixable reason."""
 
     def __init__(self, ask: Callable[[Sequence[str]], dict[str, Reason]]) -> None:
         """Use `ask` to get the project's reasons for jobs by name."""
@@ -280,20 +387,18 @@ class Delays:
         self._next = time.monotonic() + _CHECK_PERIOD
         self._known: dict[str, Reason] = {}
         self._until = 0.0
-        self.summary = ""
 
     def look(self, names: Sequence[str]) -> None:
         """Check some of the jobs that have not ended, if the last check is old enough."""
         now = time.monotonic()
         if not names:
-            self._next, self.summary = now + _CHECK_PERIOD, ""
+            self._next = now + _CHECK_PERIOD
         elif now >= self._next:
             self._next = now + _CHECK_PERIOD
-            reasons = self.of(names[:_CHECKED_JOBS])
-            fixable = [reason for reason in reasons.values() if reason.is_fixable]
-            self.summary = summary(fixable, len(names) if len(fixable) == len(reasons) else 0)
-            for reason in fixable:
-                self._warnings.warn(f"tasks are waiting: {reason.text}", topic=reason.kind)
+            for reason in self.of(names[:_CHECKED_JOBS]).values():
+                # A program that seems to hang must say why, even if waiting is all that helps.
+                if reason.is_fixable or reason.kind == BUILDING:
+                    self._warnings.warn(f"tasks are waiting: {reason.text}", topic=reason.kind)
 
     def of(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why these jobs are waiting, as far as the project knows."""
@@ -305,5 +410,5 @@ class Delays:
             try:
                 known.update(self._ask(new))
             except PyMWError as error:
-                known.update(dict.fromkeys(new, Reason("unreachable", str(error), True)))
+                known.update(dict.fromkeys(new, Reason("unreachable", str(error), True, is_running=False)))
         return {name: known[name] for name in names if name in known}

@@ -10,7 +10,7 @@ import logging
 import re
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
@@ -45,6 +45,7 @@ from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
 from pymw.errors import ProjectError, PyMWError
 from pymw.tasks import agreement as agreements
+from pymw.tasks.counts import FunctionCounts
 
 log = logging.getLogger(__name__)
 
@@ -179,9 +180,9 @@ class RemoteBackend(DescribedBackend):
             log.info("cannot get messages of running tasks now: %s", error)
             return []
 
-    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
         try:
-            return self.learns and self._quick_rpc.note_calls(f"{batch}_1", ended, calls)
+            return self.learns and self._quick_rpc.note_calls(f"{batch}_1", functions)
         except (Unreachable, Rejected):  # servers of earlier versions lack the call
             return False
 

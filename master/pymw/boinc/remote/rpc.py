@@ -26,6 +26,7 @@ from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient, Reply, multipart
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
+from pymw.tasks.counts import FunctionCounts, total
 from pymw.terminal import in_a_line
 
 T = TypeVar("T")
@@ -194,7 +195,10 @@ class Rpc:
         for fields in replies.elements_named(content, "reason"):
             sentence = in_a_line(html.unescape(fields.text("text", _LONGEST_REASON)))
             is_fixable = fields.integer("can_be_mended") == 1
-            reasons[fields.name("job_name")] = Reason(fields.name("kind"), sentence, is_fixable)
+            # Servers of earlier versions don't say whether a computer that has a job also runs it.
+            is_running = fields.integer("is_running") == 1 if "is_running" in fields else None
+            reason = Reason(fields.name("kind"), sentence, is_fixable, is_running=is_running)
+            reasons[fields.name("job_name")] = reason
         return reasons
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
@@ -202,9 +206,15 @@ class Rpc:
         names = element("result_name", result) + element("earlier", agrees_with)
         self._query("end_comparison", names)
 
-    def note_calls(self, batch: str, ended: int, calls: int) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
         """Tell an embedded project how far a batch's program is; return whether it has the batch."""
-        arguments = element("batch_name", batch), element("ended", ended), element("calls", calls)
+        sums = total(functions.values())
+        arguments = (
+            element("batch_name", batch),
+            element("ended", sums.ended),
+            element("calls", sums.submitted),
+            rpc_format.counts(functions),
+        )
         return Fields(self._call("note_calls", *arguments)).integer("success") == 1
 
     def output(self, result: str, number: int, file: IO[bytes], max_nbytes: int) -> None:

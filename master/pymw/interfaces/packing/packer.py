@@ -13,6 +13,7 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from pymw_worker.errors import Unloadable
@@ -31,6 +32,7 @@ from pymw.tasks.options import Options
 _PROCESSORS = 2  # assumed for a computer if the number is unknown
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
+_UNPACKED = Reason("unpacked", "it goes into a job when earlier calls have shown how many fit into one")
 
 log = logging.getLogger("pymw")
 
@@ -67,7 +69,7 @@ class Packer(Interface):
         super().open(listener)
         if self.hash_seed is not None:
             self._interface.hash_seed = self.hash_seed
-        self._interface.task_counts = self.task_counts
+        self._interface.function_counts = self.function_counts
         self._interface.open(self)
 
     def room(self) -> int:
@@ -143,12 +145,18 @@ class Packer(Interface):
         return self._interface.progress(self._jobs.get(task, (task, 0))[0])
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
-        jobs = {task: self._jobs.get(task, (task, 0))[0] for task in tasks}
-        reasons = self._interface.reasons(list(dict.fromkeys(jobs.values())))
-        return {task: reasons[job] for task, job in jobs.items() if job in reasons}
-
-    def delay(self) -> str:
-        return self._interface.delay()
+        """Return the reasons of the tasks' jobs. A call without a job waits as the jobs before it do."""
+        with self._lock:
+            untaken = next((job for group in self._all_groups() for job in group.untaken), None)
+            jobs = {task: self._job_of(task, untaken) for task in tasks}
+        asked = [job for job in dict.fromkeys(jobs.values()) if job is not None]
+        of_jobs = self._interface.reasons(asked)
+        reasons = {}
+        for task, job in jobs.items():
+            reason = _UNPACKED if job is None else of_jobs.get(job)
+            if reason is not None:
+                reasons[task] = reason if task.running() else replace(reason, is_running=False)
+        return reasons
 
     def records(self, task: Task) -> bytes:
         """Return the task's reports; nothing for a call that shares a job."""
@@ -215,6 +223,12 @@ class Packer(Interface):
         for by_digest in list(self._groups.values()):
             for groups in by_digest.values():
                 yield from groups
+
+    def _job_of(self, task: Task, untaken: Task | None) -> Task | None:
+        """Return the job of a task; `untaken` for a call that has none yet."""
+        if task in self._jobs:
+            return self._jobs[task][0]
+        return untaken if not task.done() and _may_share(task) else task
 
     def _group(self, task: Task) -> Group:
         """Return the group of tasks that this one may share a job with."""

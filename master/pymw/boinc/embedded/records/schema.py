@@ -10,7 +10,7 @@ import sqlite3
 from collections.abc import Iterator
 
 from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GUI
-from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 
 SCHEMA = 2
 OLDEST = 1  # stores account keys as plain text: see database.upgrade
@@ -216,6 +216,89 @@ WHEN (SELECT instr(job, '"gpu":') FROM workunit WHERE id = NEW.workunit) BEGIN
     UPDATE result SET card = '*' WHERE id = NEW.id;
 END;
 """
+# What a computer does with a result (waiting_reasons.Stage), and since when it computes it. An earlier server
+# leaves the stage empty.
+ACTIVE = "stage IN ('', 'computing')"
+_STAGES = f"""
+ALTER TABLE result ADD COLUMN stage TEXT NOT NULL DEFAULT '';
+ALTER TABLE result ADD COLUMN started REAL;
+CREATE INDEX result_active ON result (workunit) WHERE {_RUNNING} AND {ACTIVE};
+CREATE INDEX result_received ON result (host, received) WHERE received IS NOT NULL;
+"""
+# For BOINC an exception is a successful result, and the earlier triggers count it so. These correct them.
+_RAISED = f"""
+ALTER TABLE workunit ADD COLUMN raised INTEGER NOT NULL DEFAULT 0;
+CREATE INDEX workunit_without_value ON workunit (id) WHERE error_mask != 0 OR raised;
+CREATE TRIGGER raised_found AFTER UPDATE OF canonical ON workunit
+WHEN NOT NEW.raised AND (SELECT problem FROM result WHERE id = NEW.canonical) != '' BEGIN
+    UPDATE workunit SET raised = 1 WHERE id = NEW.id;
+END;
+CREATE TRIGGER raised_counted AFTER UPDATE OF raised ON workunit BEGIN
+    UPDATE tally SET succeeded = succeeded - 1, failed = failed + 1;
+    UPDATE batch_tally SET done = done - 1, failed = failed + 1 WHERE batch = NEW.batch;
+END;
+CREATE TRIGGER raised_gone AFTER DELETE ON workunit WHEN OLD.raised BEGIN
+    UPDATE tally SET succeeded = succeeded + 1, failed = failed - 1;
+    UPDATE batch_tally SET done = done + 1, failed = failed - 1 WHERE batch = OLD.batch;
+END;
+CREATE TRIGGER raised_received AFTER UPDATE OF received ON result
+WHEN NEW.received IS NOT NULL AND OLD.received IS NULL AND NEW.{_GOOD} AND NEW.problem != '' BEGIN
+    INSERT INTO hourly VALUES (CAST(NEW.received / {HOUR} AS INTEGER), -1, 1)
+    ON CONFLICT (hour) DO UPDATE SET good = good - 1, bad = bad + 1;
+    INSERT INTO minutely VALUES (CAST(NEW.received / 60 AS INTEGER), -1, 1)
+    ON CONFLICT (minute) DO UPDATE SET good = good - 1, bad = bad + 1;
+END;
+UPDATE workunit SET raised = 1 WHERE canonical IN (SELECT id FROM result WHERE problem != '');
+"""
+
+
+def program_of(row: str) -> str:
+    """Return the SQL for the program of a workunit's row: a program's jobs are named PROGRAM_NUMBER."""
+    return (
+        f"CASE {row}.function WHEN '' THEN {row}.batch ELSE rtrim(rtrim({row}.name, '0123456789'), '_') END"
+    )
+
+
+def _of_function(row: str) -> str:
+    return f"program = {program_of(row)} AND function = {row}.function"
+
+
+# The counts are in calls. Cancelled jobs count nowhere: programs also cancel those that they replace.
+_CANCELLED = f"error_mask & {ErrorMask.CANCELLED:d} != 0"
+_FUNCTIONS = f"""
+ALTER TABLE workunit ADD COLUMN function TEXT NOT NULL DEFAULT '';
+ALTER TABLE workunit ADD COLUMN calls INTEGER NOT NULL DEFAULT 1;
+CREATE TABLE function_tally (
+    program TEXT NOT NULL, function TEXT NOT NULL, batch TEXT NOT NULL, jobs INTEGER NOT NULL,
+    tasks INTEGER NOT NULL, done INTEGER NOT NULL, failed INTEGER NOT NULL, created REAL NOT NULL,
+    ended REAL NOT NULL, reported INTEGER, PRIMARY KEY (program, function)
+) WITHOUT ROWID;
+INSERT INTO function_tally
+    SELECT batch, '', batch, count(*), total(NOT {_CANCELLED}), total(canonical IS NOT NULL AND NOT raised),
+        total(raised OR (error_mask != 0 AND NOT {_CANCELLED})), min(created), {_NOW}, NULL
+    FROM workunit GROUP BY batch;
+CREATE TRIGGER function_tally_made AFTER INSERT ON workunit BEGIN
+    INSERT INTO function_tally
+    VALUES ({program_of("NEW")}, NEW.function, NEW.batch, 1, NEW.calls, 0, 0, NEW.created, NEW.created, NULL)
+    ON CONFLICT (program, function) DO UPDATE SET jobs = jobs + 1, tasks = tasks + NEW.calls;
+END;
+CREATE TRIGGER function_tally_ended AFTER UPDATE OF canonical, error_mask ON workunit
+WHEN OLD.canonical IS NULL AND OLD.error_mask = 0 AND (NEW.canonical IS NOT NULL OR NEW.error_mask != 0) BEGIN
+    UPDATE function_tally SET
+        tasks = tasks - NEW.calls * (NEW.{_CANCELLED}),
+        done = done + NEW.calls * (NEW.canonical IS NOT NULL),
+        failed = failed + NEW.calls * (NEW.canonical IS NULL AND NOT NEW.{_CANCELLED}),
+        ended = {_NOW} WHERE {_of_function("NEW")};
+END;
+CREATE TRIGGER function_tally_raised AFTER UPDATE OF raised ON workunit BEGIN
+    UPDATE function_tally SET done = done - NEW.calls, failed = failed + NEW.calls
+    WHERE {_of_function("NEW")};
+END;
+CREATE TRIGGER function_tally_gone AFTER DELETE ON workunit BEGIN
+    UPDATE function_tally SET jobs = jobs - 1 WHERE {_of_function("OLD")};
+    DELETE FROM function_tally WHERE {_of_function("OLD")} AND jobs = 0;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -257,6 +340,10 @@ CREATE TABLE IF NOT EXISTS notice (
     "result_problem_of_host": _PROBLEMS,
     "minutely_received": _LIVE,
     "result.card": _CARDS,
+    "build": "CREATE TABLE build (platform TEXT NOT NULL, problem TEXT NOT NULL);",
+    "result.stage": _STAGES,
+    "workunit.raised": _RAISED,
+    "function_tally": _FUNCTIONS,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

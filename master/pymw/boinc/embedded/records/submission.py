@@ -18,7 +18,8 @@ from pymw.errors import ProjectConflict
 
 _INSERT = """
 INSERT INTO workunit (name, batch, content, job, created, target_nresults, min_quorum, max_error_results,
-    max_total_results, delay_bound, memory_bound) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    max_total_results, delay_bound, memory_bound, function, calls)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT (name) DO NOTHING"""
 _PORTION = "SELECT id FROM workunit WHERE batch = ? AND id > ? ORDER BY id LIMIT 200"
 _IN = "IN (SELECT value FROM json_each(?))"
@@ -42,6 +43,7 @@ def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: f
         *(workunit.name, workunit.batch, digest, workunit.text(), now),
         *(workunit.target_nresults, workunit.min_quorum, workunit.max_error_results),
         *(workunit.max_total_results, workunit.delay_bound, workunit.memory_bound),
+        *(workunit.function, workunit.calls),
     )
     inserted = db.execute(_INSERT, row)
     if not inserted.rowcount:

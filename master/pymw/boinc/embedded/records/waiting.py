@@ -1,28 +1,86 @@
-"""Finds out why workunits wait."""
+"""Finds out where workunits are, and why they wait."""
 
 from __future__ import annotations
 
 import dataclasses
+import math
 import sqlite3
 from collections.abc import Iterable, Sequence
 
 from pymw_packager import names
 
-from pymw.boinc.embedded.records import app_versions, hosts, messages
+from pymw.boinc.embedded.records import app_versions, builds, functions, hosts, messages
+from pymw.boinc.embedded.records.functions import FunctionSummary
 from pymw.boinc.embedded.scheduling import pauses, workload
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol import jobs, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
-from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
+from pymw.boinc.protocol.waiting_reasons import DAY, Census, Holder, JobFacts, Reason, Share, Situation, Stage
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
 _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
 _RESULTS = """
-SELECT result.*, host.last_rpc FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ?
-ORDER BY result.id"""
+SELECT result.*, host.last_rpc, (SELECT max(progress) FROM message WHERE result = result.id) AS progress
+FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ? ORDER BY result.id"""
+
+_SAMPLE = 50  # workunits of each group whose reasons are looked up
+_OPEN = "SELECT name, calls FROM workunit WHERE canonical IS NULL AND error_mask = 0"
+_HELD = f"""{_OPEN} AND id IN (
+    SELECT workunit FROM result WHERE state = {State.IN_PROGRESS:d} AND NOT ({functions.IS_RUNNING}))"""
+# Retries are sent first, and so are the oldest jobs: the sample takes both ends of the queue.
+_UNSENT = f"""{_OPEN} AND id IN (
+    SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
+        WHERE state = {State.UNSENT:d} ORDER BY retry, id LIMIT {_SAMPLE})
+    UNION SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
+        WHERE state = {State.UNSENT:d} ORDER BY retry DESC, id DESC LIMIT {_SAMPLE}))
+AND NOT EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.IN_PROGRESS:d})"""
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Account:
+    """Where the tasks of a project are.
+
+    Attributes:
+        functions: Their numbers, for each function of each program.
+        waits: Why those that wait do so.
+    """
+
+    functions: Sequence[FunctionSummary]
+    waits: Sequence[Share]
+
+    def count(self, state: str) -> int:
+        """Return how many tasks are "waiting", "running", "done" or "failed"."""
+        return sum(getattr(function, state) for function in self.functions)
+
+
+def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Account:
+    """Return where the project's tasks are. `stopped` is why the server does not run, or ""."""
+    since = math.inf if stopped else active_since(settings, now)
+    summaries = functions.summaries(db, since)
+    unexplained = sum(function.waiting for function in summaries)
+    census = Census()
+    held = db.execute(_HELD, {"since": since}).fetchall()
+    held_calls = min(unexplained, sum(row["calls"] for row in held))
+    # The calls that are still in a program wait for the same as the jobs that no computer has.
+    groups = (
+        (waiting_reasons.spread(held, _SAMPLE), held_calls),
+        (db.execute(_UNSENT).fetchall(), unexplained - held_calls),
+    )
+    for rows, total in groups:
+        calls = {row["name"]: row["calls"] for row in rows}
+        reasons = of_workunits(db, settings, calls, now, stopped)
+        census.add(
+            [(reason, calls[name]) for name, reason in reasons.items() if not reason.is_running], total
+        )
+    return Account(summaries, census.shares())
+
+
+def active_since(settings: Settings, now: float) -> float:
+    """Return the unix time before which a computer's last request counts as too long ago."""
+    return now - pauses.silence(settings.next_rpc_delay)
 
 
 def of_project(db: sqlite3.Connection, settings: Settings, now: float) -> Reason | None:
@@ -63,6 +121,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         silence=pauses.silence(settings.next_rpc_delay),
         next_try=hosts.next_try(db, settings, now - DAY),
         url=settings.url,
+        builds=() if stopped else builds.unfinished(db),
     )
 
 
@@ -75,6 +134,8 @@ def _platforms(db: sqlite3.Connection, runtime: str | None = None) -> list[str]:
 def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> Situation:
     """Return the situation of jobs with this runtime; "" for a Python."""
     versions = _platforms(db, runtime)
+    if runtime:  # the server only builds app versions with a Python
+        situation = dataclasses.replace(situation, builds=(), runtime=runtime if situation.builds else "")
     if len(versions) == len(situation.versions):
         return situation
     return dataclasses.replace(situation, versions=versions, runtime=runtime or waiting_reasons.NATIVE)
@@ -89,6 +150,8 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
             row["deadline"],
             row["last_rpc"] or row["sent"],
             messages.suspended_since(db, row["id"]),
+            Stage(row["stage"]),
+            row["progress"] or 0.0,
         )
         for row in rows
         if row["state"] == State.IN_PROGRESS

@@ -10,7 +10,7 @@ from functools import partial
 
 from pymw_packager.names import APP
 
-from pymw.boinc.embedded.records import removal, submission, tallies
+from pymw.boinc.embedded.records import functions, removal, submission, tallies
 from pymw.boinc.embedded.records.removal import Leftovers
 from pymw.boinc.embedded.rpc import batches
 from pymw.boinc.embedded.rpc.batches import BatchState
@@ -112,7 +112,10 @@ def _end_comparison(fields: Fields, db: sqlite3.Connection, now: float) -> tuple
 
 def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
     ended, calls = (fields.integer(name, high=2**53) for name in ("ended", "calls"))
-    exists = tallies.note_calls(db, fields.name("batch_name"), ended, calls)
+    batch = fields.name("batch_name")
+    exists = tallies.note_calls(db, batch, ended, calls)
+    # A program's first batch is PROGRAM_1.
+    functions.note(db, batch.removesuffix("_1"), rpc_format.read_counts(fields.get("functions", "")))
     return element("success", int(exists)), Leftovers()
 
 

@@ -165,6 +165,7 @@ def query_reasons(settings: Settings, db: sqlite3.Connection, layout: Layout, re
             element("kind", reason.kind),
             element("text", html.escape(reason.text)),
             element("can_be_mended", int(reason.is_fixable)),
+            element("is_running", int(bool(reason.is_running))),
         )
         for name, reason in reasons.items()
     )

@@ -20,6 +20,7 @@ _RESULTS = 10_000  # that are read of one request
 _LEAST_ON = 0.05  # of the time: a new client may report far too little
 _ELEMENTS = 30_000  # the same, with all else that is in it
 _MESSAGES = 1000
+_PRESENT = 1  # the status of a file that a client has downloaded
 _PREFERENCES = re.compile(
     "<(cpu_usage_limit|max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20})>([^<]*)</"
 )
@@ -101,6 +102,7 @@ class SchedulerRequest:
             `instances` idle ones.
         others: names of the tasks that it has besides those it reports; None if it does not list them.
         files: the project's sticky files that it has.
+        downloads: those of them that have not arrived yet.
         trickles: how many trickle-up messages it sends.
         messages: those about running tasks, with the tasks' names, oldest first.
         multiple_clients: whether several clients may run on this computer; each counts as a computer.
@@ -122,6 +124,7 @@ class SchedulerRequest:
     reports: list[ReportedResult] = field(default_factory=list)
     others: set[str] | None = None
     files: list[str] = field(default_factory=list)
+    downloads: frozenset[str] = frozenset()
     trickles: int = 0
     messages: list[tuple[str, TaskMessages]] = field(default_factory=list)
     multiple_clients: bool = False
@@ -161,6 +164,7 @@ def _read(text: str) -> SchedulerRequest:
     fields = Fields("")
     reports, alternatives, files = list[ReportedResult](), list[str](), list[str]()
     others: set[str] | None = None
+    downloads = set[str]()
     trickles, messages = 0, list[tuple[int, str, TaskMessages]]()
     for tag, inner in islice(markup.elements(content), _ELEMENTS):
         if tag == "result" and len(reports) < _RESULTS:
@@ -172,7 +176,10 @@ def _read(text: str) -> SchedulerRequest:
             listed = markup.elements(inner)
             others = {Fields(part).name() for child, part in listed if child == "other_result"}
         elif tag == "file_info":
-            files.append(Fields(inner).name())
+            file = Fields(inner)
+            files.append(file.name())
+            if file.integer("status", _PRESENT, -(2**31)) != _PRESENT:
+                downloads.add(file.name())
         elif tag == "msg_from_host":
             trickles += 1
             if trickles <= _MESSAGES and (about := Fields(inner)).get("variety", "").strip() == live.VARIETY:
@@ -197,6 +204,7 @@ def _read(text: str) -> SchedulerRequest:
         reports=reports,
         others=others,
         files=[name for name in files if name],
+        downloads=frozenset(downloads),
         trickles=trickles,
         messages=[(name, message) for _, name, message in sorted(messages, key=itemgetter(0))],
         multiple_clients=fields.integer("allow_multiple_clients") != 0,

@@ -31,7 +31,16 @@ from dataclasses import replace
 from pymw_platforms import BROWSER
 
 from pymw.boinc.embedded.http.uploads import Digest
-from pymw.boinc.embedded.records import accounts, app_versions, bans, hosts, messages, problems, tallies
+from pymw.boinc.embedded.records import (
+    accounts,
+    app_versions,
+    bans,
+    hosts,
+    messages,
+    problems,
+    stages,
+    tallies,
+)
 from pymw.boinc.embedded.records.accounts import Account
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.hosts import Host, TooManyHosts
@@ -196,6 +205,7 @@ class Scheduler:
             )
         else:
             parts.append(self._work(db, request, host, pause.minimum, now))
+        stages.note(db, host.id, _as_client(request), now)
         return block("scheduler_reply", *parts)
 
     def _pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
@@ -347,6 +357,12 @@ def _workload(
     workload = Workload(processors, tasks, request.computer.on_fraction)
     workload.unknown = unknown
     return workload
+
+
+def _as_client(request: SchedulerRequest) -> stages.Client:
+    places = {cards.type: cards.number for cards in request.computer.cards}
+    places[""] = request.computer.processors
+    return stages.Client(places, set(request.files), request.downloads, request.has_other_projects)
 
 
 def _client_identity(account: Account, host: Host) -> str:

@@ -1,0 +1,23 @@
+"""The app versions that the running server is building, or has failed to build."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping
+
+from pymw.boinc.protocol.waiting_reasons import Build
+
+# A version that is built counts as unfinished until the server has added it.
+_UNFINISHED = """
+SELECT platform, problem FROM build WHERE platform NOT IN (SELECT platform FROM app_version) ORDER BY rowid"""
+
+
+def record(db: sqlite3.Connection, builds: Mapping[str, str]) -> None:
+    """Replace the list of builds: platforms in their order, each with the cause of its failure or ""."""
+    db.execute("DELETE FROM build")
+    db.executemany("INSERT INTO build VALUES (?, ?)", builds.items())
+
+
+def unfinished(db: sqlite3.Connection) -> list[Build]:
+    """Return the builds that have not given the project an app version."""
+    return [Build(row["platform"], row["problem"]) for row in db.execute(_UNFINISHED)]

@@ -9,7 +9,7 @@ import logging
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -41,6 +41,10 @@ QUICK_LEVEL = 12
 _SECONDS_TO_END = 10.0
 # Seconds until failed builds are tried again; each round doubles them. The network or the disk may be back.
 FIRST_DELAY, LONGEST_DELAY = 30.0, 600.0
+_ERROR = "pymw-package: "  # begins a line of its errors
+_AGAIN = "the server tries again"
+
+OnEnd = Callable[[str, str], object]
 
 log = logging.getLogger(__name__)
 
@@ -67,13 +71,18 @@ def build_for_browsers(output: Path, key: Path | None) -> bool:
 
 
 @contextmanager
-def building(names: Sequence[str], output: Path, key: Path | None) -> Iterator[None]:
+def building(
+    names: Sequence[str], output: Path, key: Path | None, on_end: OnEnd = lambda name, problem: None
+) -> Iterator[None]:
     """Build app versions that trust the key while the block runs; log the progress.
 
     A build that lacks the network, the disk or memory is repeated. Any other error is logged once.
+
+    Args:
+        on_end: is called after each attempt, with the app version's name and the cause of its failure or "".
     """
     builder = _Builder(output, key)
-    thread = threading.Thread(target=builder.build_all, args=(names,), name="builder")
+    thread = threading.Thread(target=builder.build_all, args=(names, on_end), name="builder")
     thread.start()
     try:
         yield
@@ -93,12 +102,14 @@ class _Builder:
         self._stopped = threading.Event()
         self._process: subprocess.Popen[str] | None = None
 
-    def build_all(self, names: Sequence[str]) -> None:
+    def build_all(self, names: Sequence[str], on_end: OnEnd) -> None:
         """Build until all exist or have failed for good, the owner has built others, or `stop` is called."""
         delay = FIRST_DELAY
         while names:
             for number, name in enumerate(names, 1):
-                self.build(name, f" ({number} of {len(names)})")
+                problem = self.build(name, f" ({number} of {len(names)})")
+                if not self._stopped.is_set():
+                    on_end(name, problem)
             if self._stopped.is_set() or not (names := self._missing(names)):
                 return
             log.warning("no app version yet for %s; trying again in %g s", ", ".join(names), delay)
@@ -109,11 +120,11 @@ class _Builder:
         wanted = set(names) - self._given_up
         return [name for name in missing(self._output, has_versions=False) if name in wanted]
 
-    def build(self, name: str, position: str = "") -> None:
-        """Build one app version, and log its steps and errors."""
+    def build(self, name: str, position: str = "") -> str:
+        """Build one app version, and log its steps and errors; return why it has failed, or ""."""
         with self._lock:
             if self._stopped.is_set():
-                return
+                return ""
             log.info("building the app version for %s%s", name, position)
             try:
                 self._process = process = subprocess.Popen(
@@ -127,17 +138,25 @@ class _Builder:
                 )
             except OSError as error:  # as when memory is short
                 log.error("the build cannot be started: %s", error)
-                return
+                return f"the build cannot be started: {error}; {_AGAIN}"
         assert process.stdout is not None and process.stderr is not None
+        cause = ""
         # The report on stdout can be larger than a pipe, so the two streams are read at the same time.
         with process, ThreadPoolExecutor(1) as reader:
             report = reader.submit(process.stdout.read)
             for line in process.stderr:
-                is_error = line.startswith("pymw-package: ") and not self._stopped.is_set()
+                is_error = line.startswith(_ERROR) and not self._stopped.is_set()
                 log.log(logging.ERROR if is_error else logging.INFO, "%s", line.rstrip())
-        if _has_lasting_error(report.result()):
-            self._given_up.add(name)
-            log.warning("%s gets no app version: remove the cause above, then start the server again", name)
+                if is_error:
+                    cause = line.removeprefix(_ERROR).rstrip().rstrip(".")
+        if process.returncode == 0:
+            return ""
+        cause = cause or f"the build ended with the exit status {process.returncode}"
+        if not _has_lasting_error(report.result()):
+            return f"{cause}; {_AGAIN}"
+        self._given_up.add(name)
+        log.warning("%s gets no app version: remove the cause above, then start the server again", name)
+        return f"{cause}; remove the cause, then start the server again"
 
     def stop(self) -> None:
         """End the running build, which removes what it has begun."""

@@ -90,7 +90,7 @@ def test_a_computer_downloads_queues_and_computes_the_tasks_that_it_has(
     project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:
     layer = project.stage(b"numpy", "large")
-    submit("first", inputs=(Input(layer, "layer", sticky=True),))
+    project.submit([Workunit(name="first", inputs=(Input(layer, "layer", sticky=True),), rsc_fpops_est=1e10)])
     client = new_client(ncpus=1)
     client.ask()
     assert why(project, "first") == "computer 1 is downloading its packages or data"

@@ -8,7 +8,8 @@ import logging
 import os
 import sys
 import time
-from contextlib import suppress
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext, suppress
 from logging.handlers import TimedRotatingFileHandler
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -92,9 +93,30 @@ def serve(options: argparse.Namespace) -> int:
         missing = []
         _invite(settings.url)
         _check_address(settings.url, listening.port, layout)
-    with usual.building(missing, layout.apps, key):
+    with _building(missing, layout, key):
         server.serve(layout, listening, options.browsers)
     return OK
+
+
+def _building(platforms: Sequence[str], layout: Layout, key: Path | None) -> AbstractContextManager[None]:
+    """Build app versions while the block runs, and keep their state in the project for programs to read."""
+    if layout.is_served():  # this server is about to be refused: the builds belong to the running one
+        return nullcontext()
+    problems = dict.fromkeys(platforms, "")
+
+    def record() -> None:
+        try:
+            with Project.open(layout.folder) as project:
+                project.note_builds(problems)
+        except ProjectError as error:
+            logging.getLogger(__name__).warning("programs cannot be told about the builds: %s", error)
+
+    def on_end(platform: str, problem: str) -> None:
+        problems[platform] = problem
+        record()
+
+    record()
+    return usual.building(platforms, layout.apps, key, on_end)
 
 
 def _invite(url: str) -> None:

@@ -8,12 +8,13 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pymw
 import pytest
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.packing.calls_per_job import Sizes
+from pymw.interfaces.packing.calls_per_job import Group, Sizes
 from pymw.interfaces.packing.job import PackedJob as Job
 from pymw.interfaces.packing.job import each_agrees
 from pymw.tasks import ending
@@ -42,6 +43,7 @@ class FakeVolunteer(Interface):
     job_seconds = 600.0
     limit = 0
     start_seconds = 0.5
+    processors = 0  # unknown
 
     def __init__(self, seconds: float = 1.0, lost: Callable[[list[Any]], bool] = lambda _: False) -> None:
         self.seconds, self.lost = seconds, lost
@@ -88,6 +90,7 @@ class FakeVolunteer(Interface):
         if self.lost(given):
             return Ending(ending.LOST, message="it failed on too many computers", facts={"host": "1"})
         facts = {"elapsed": str(self.start_seconds + self.seconds * len(given)), "host": "1"}
+        facts["processors"] = str(self.processors)
         try:
             data = values.dumps(called(*args, **kwargs))
         except Exception as error:
@@ -187,7 +190,7 @@ def test_a_small_map_takes_three_jobs_with_one_volunteer() -> None:
 
 
 def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._LONG_CALLS", 0)
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._LONG_CALLS", 1e-9)
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(square, range(24))
@@ -195,6 +198,34 @@ def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest
         interface.listener.started(next(iter(interface.sent)), "computer 1")
         until(lambda: len(interface.sent) > 5)
         master.cancel()
+
+
+@pytest.mark.parametrize("start_seconds", [4, 20, 45])
+def test_a_slow_start_does_not_make_a_job_of_each_tiny_call(start_seconds: float) -> None:
+    """Three generations of 60 calls, on a busy computer with many processors."""
+    interface = FakeVolunteer(seconds=0.005)
+    interface.start_seconds, interface.processors = start_seconds, 16
+    jobs = []
+    with pymw.Master(interface) as master:
+        for _ in range(3):
+            before = interface.jobs
+            master.map(square, range(60))
+            interface.finish(master)
+            jobs.append(interface.jobs - before)
+    assert jobs[0] <= 32 and jobs[2] <= 6
+
+
+def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_a_job() -> None:
+    group = Group(None, Options(), Sizes(may_stop=True))  # type: ignore[arg-type]
+    group.waiting.extend(SimpleNamespace(done=lambda: False, call=b"") for _ in range(60))  # type: ignore[misc]
+
+    def jobs_after(seconds: float) -> int:
+        group._quiet_since = time.monotonic() - seconds
+        while group.next(600, 0, 1, 2):
+            group.sent.add(object())  # type: ignore[arg-type]
+        return len(group.sent)
+
+    assert [jobs_after(seconds) for seconds in (30, 90, 150, 300)] == [2, 6, 18, 60]
 
 
 def test_few_calls_are_shared_out() -> None:

@@ -18,6 +18,9 @@ TRIAL = 10.0
 _TRIAL_PART, _MAX_TRIAL_CALLS = 100, 1000
 
 _LEAST = 15.0  # seconds; shorter jobs cost more than other computers gain from them
+# A job's time includes the start of Python, which takes long on a busy computer and cannot be told from the
+# time of the calls. So a job is planned to last this many times as long as the fastest one, within a limit.
+_OF_FASTEST, _MOST_FOR_START = 4, 120.0
 _GROWTH = 16  # the maximum ratio of a job's calls to those of the largest finished one
 _SHORT = 60.0  # seconds; but jobs that seem shorter than this may grow faster
 _START = 3.0  # seconds that the start of a job may take
@@ -36,6 +39,8 @@ FILLING, _MAX_FILLING = 0.1, 2.0  # seconds
 # Seconds in which computers have jobs and end none, after which the calls are assumed to be long. A client
 # with other projects needs 40 seconds to report even the shortest job.
 _LONG_CALLS = 60.0
+# The computers may only be busy, or unpacking. So the jobs multiply by this in each such time, not at once.
+_MORE_IF_LONG, _MOST_PERIODS = 3, 20
 _ARGUMENTS = 16 << 20  # maximum bytes in a job
 _PIECES = 10  # jobs that replace a failed one
 
@@ -46,14 +51,15 @@ class Sizes:
     Attributes:
         is_learning: Whether the next jobs may be larger than the last result of `next`.
         has_failed: Whether a job with several calls has failed.
+        may_stop: Whether a job may return before making all of its calls.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
-        """With `may_stop`, a job may return before making all of its calls."""
         self.is_learning, self.has_failed = True, False
-        self._may_stop = may_stop
+        self.may_stop = may_stop
         self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
         self._most = _MAX_CALLS
+        self._fastest = math.inf  # the seconds of the shortest job
 
     def next(self, seconds: float, size_limit: int, waiting: int, processors: int) -> int:
         """Return the number of calls for the next job.
@@ -66,10 +72,11 @@ class Sizes:
         """
         pace, each = self.pace, self.pace.seconds
         if not each:
-            return max(1, min(_MAX_TRIAL_CALLS, waiting // _TRIAL_PART)) if self._may_stop else 1
+            return max(1, min(_MAX_TRIAL_CALLS, waiting // _TRIAL_PART)) if self.may_stop else 1
         share = waiting * each / (_PARTS * max(1, processors))
         # A job with one short call mostly shows how long a busy computer takes to start Python.
         least = _SHORT if pace.largest == 1 and each < _START else _LEAST
+        least = max(least, min(_MOST_FOR_START, _OF_FASTEST * self._fastest))
         wanted = min(self._most, waiting, pace.calls_in(min(seconds, max(share, least))))
         if size_limit:
             wanted = min(wanted, int(size_limit / 2 / max(1.0, pace.size)))
@@ -79,7 +86,9 @@ class Sizes:
 
     def note(self, calls: int, seconds: float, size: int) -> None:
         """Record a job that returned a value of `size` bytes."""
-        self.pace.note(calls, max(_SHORTEST, seconds or _UNMEASURED), size)
+        seconds = max(_SHORTEST, seconds or _UNMEASURED)
+        self.pace.note(calls, seconds, size)
+        self._fastest = min(self._fastest, seconds)
         self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
 
     def note_failure(self, calls: int) -> None:
@@ -97,18 +106,17 @@ class Group:
         speed: The computers' speed, relative to a typical one.
     """
 
-    def __init__(self, bundle: CodeBundle, options: Options, may_stop: bool) -> None:
-        """With `may_stop`, a job may return before making all of its calls."""
+    def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes) -> None:
+        """Start with what `sizes` has learned, perhaps from an earlier map of the function."""
         self.options = options
         self.waiting: deque[Task] = deque()
         self.sent: set[Task] = set()
         self.untaken: set[Task] = set()
-        self.sizes = Sizes(may_stop)
+        self.sizes = sizes
         self.speed = 1.0
-        self._may_stop = may_stop
         self._failed: deque[list[Task]] = deque()  # calls of failed jobs, for smaller ones
         self._made = self._last_call = time.monotonic()
-        self._long_after = math.inf  # the time from which the calls count as long
+        self._quiet_since = math.inf  # since when computers have had jobs, and have ended none
         self._has_begun = False
         self._single = bundle
         self._several: CodeBundle | None = None
@@ -137,11 +145,9 @@ class Group:
         """Take the calls for the next job, sized as by Sizes.next; none if there are enough jobs."""
         self._has_begun = True
         calls = self.sizes.next(seconds, size_limit, len(self.waiting), processors)
-        if self.sizes.is_learning and time.monotonic() < self._long_after:
-            is_enough = len(self.sent) >= _WHILE_LEARNING * max(1, computers)
-        else:
-            is_enough = len(self.untaken) >= _FOR_OTHERS + _UNTAKEN * processors
-        if is_enough:
+        if len(self.untaken) >= _FOR_OTHERS + _UNTAKEN * processors:
+            return []
+        if self.sizes.is_learning and len(self.sent) >= self._jobs_while_learning(computers):
             return []
         while self._failed:
             if tasks := [task for task in self._failed.popleft() if not task.done()]:
@@ -155,12 +161,18 @@ class Group:
                 size += len(task.call or b"")
         return taken
 
+    def _jobs_while_learning(self, computers: int) -> int:
+        """Return how many unfinished jobs there may be while the right size is unknown."""
+        periods = max(0.0, time.monotonic() - self._quiet_since) / _LONG_CALLS
+        growth: int = _MORE_IF_LONG ** int(min(periods, _MOST_PERIODS))
+        return _WHILE_LEARNING * max(1, computers) * growth
+
     def time_limit(self, calls: int) -> float | None:
         """Return the seconds after which a job with this many calls must not start another one; None: never.
 
         That is twice its expected time: if a computer is slow, other computers make the remaining calls.
         """
-        return max(TRIAL, 2 * calls * self.sizes.pace.seconds) if self._may_stop else None
+        return max(TRIAL, 2 * calls * self.sizes.pace.seconds) if self.sizes.may_stop else None
 
     def give_back(self, tasks: list[Task]) -> None:
         """Return calls to the queue for which a job had no time."""
@@ -169,13 +181,13 @@ class Group:
     def note_taken(self, job: Task) -> None:
         """Record that a computer has a job."""
         self.untaken.discard(job)
-        self._long_after = min(self._long_after, time.monotonic() + _LONG_CALLS)
+        self._quiet_since = min(self._quiet_since, time.monotonic())
 
     def note_end(self, job: Task) -> None:
         """Record that a job has ended, or is no longer needed."""
         self.sent.discard(job)
         self.untaken.discard(job)
-        self._long_after = time.monotonic() + _LONG_CALLS
+        self._quiet_since = time.monotonic()
 
     def take_all(self) -> list[Task]:
         """Take all calls that are not in a job."""

@@ -22,7 +22,7 @@ from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, ResultsDisagree
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.packing.calls_per_job import FILLING, Group
+from pymw.interfaces.packing.calls_per_job import FILLING, Group, Sizes
 from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
@@ -31,6 +31,7 @@ from pymw.tasks.options import Options
 
 _PROCESSORS = 2  # assumed for a computer if the number is unknown
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
+_REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
 _UNPACKED = Reason("unpacked", "it goes into a job when earlier calls have shown how many fit into one")
 
@@ -56,6 +57,7 @@ class Packer(Interface):
         # By function, and the digest of its bundle. The groups of one list differ in their options.
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, list[Group]]]
         self._groups = weakref.WeakKeyDictionary()
+        self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
         self._single: deque[Task] = deque()  # waiting for a separate job
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
         self._groups_of: dict[Task, Group] = {}  # by job
@@ -238,8 +240,16 @@ class Packer(Interface):
             if group.options.job_key == task.options.job_key:
                 return group
         may_stop = not self._interface.compares_results()
-        groups.append(Group(task.bundle, task.options, may_stop))
+        groups.append(Group(task.bundle, task.options, self._sizes_of(task.bundle.digest, may_stop)))
         return groups[-1]
+
+    def _sizes_of(self, digest: str, may_stop: bool) -> Sizes:
+        """Return what is known of a code bundle's calls: a program may map one function again and again."""
+        sizes = self._sizes.pop((digest, may_stop), None) or Sizes(may_stop)
+        self._sizes[digest, may_stop] = sizes
+        if len(self._sizes) > _REMEMBERED:
+            del self._sizes[next(iter(self._sizes))]
+        return sizes
 
     def _note_computer(self, worker: Any, processors: int) -> None:
         """Record a computer, whose name may be "7" or "computer 7", and its processors (0 if unknown)."""

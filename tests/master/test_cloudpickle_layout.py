@@ -39,7 +39,7 @@ def test_a_type_variable_is_reduced_to_its_parts_or_to_its_name() -> None:
 
 
 def test_it_has_the_functions_that_the_worker_replaces() -> None:
-    assert loading._CLOUDPICKLE == layout.HOME
+    assert loading._CLOUDPICKLE == layout.MODULE
     assert [name for name in loading._REPLACED if not hasattr(cloudpickle.cloudpickle, name)] == [
         "named_tuple"
     ]

@@ -18,7 +18,7 @@ class Remote(Inline):
 def test_options_that_do_not_change_the_code_share_its_bundle(monkeypatch):
     made = []
     pickled = code_bundle.pickled
-    monkeypatch.setattr(code_bundle, "pickled", lambda *args: made.append(args) or pickled(*args))
+    monkeypatch.setattr(code_bundle, "pickled", lambda *args, **kw: made.append(args) or pickled(*args, **kw))
     master = pymw.Master(Remote(room=0))
     for priority in range(300):
         master.options(priority=priority, retries=priority % 3, timeout=priority + 1).submit(abs, 1)

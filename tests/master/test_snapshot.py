@@ -12,9 +12,9 @@ from typing import Any
 
 import numpy as np
 import pytest
-from pymw.programs.graph import parts
+from pymw.programs.graph import array_views, parts
 from pymw.programs.graph.names import names_of
-from pymw.programs.graph.reach import Reach
+from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
 
@@ -184,16 +184,16 @@ def names(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> di
 
 @pytest.mark.parametrize(("function", "change"), CHANGES)
 def test_a_change_of_whatever_a_function_refers_to_is_noticed(names: Any, function: str, change: str) -> None:
-    snapshot = Reach(eval(function, names)).watch
+    snapshot = take_snapshot(eval(function, names)).watch
     assert snapshot.is_unchanged()
     exec(f"def now():\n    {change}\nnow()", names)
     assert not snapshot.is_unchanged()
-    assert Reach(eval(function, names)).watch.is_unchanged()
+    assert take_snapshot(eval(function, names)).watch.is_unchanged()
 
 
 @pytest.mark.parametrize("names", ["module"], indirect=True)
 def test_the_first_value_in_a_cache_is_a_change(names: Any) -> None:
-    watch = Reach(names["uses_cached"]).watch
+    watch = take_snapshot(names["uses_cached"]).watch
     names["cached"](1)
     assert not watch.is_unchanged()
 
@@ -202,7 +202,7 @@ def test_what_is_used_without_a_change_stays_the_same(names: Any) -> None:
     names["cached"](1)
     for name, function in list(names.items()):
         if name.startswith("uses_") and name not in ("uses_later", "uses_array", "uses_big"):
-            snapshot = Reach(function).watch
+            snapshot = take_snapshot(function).watch
             function()
             names["other"] = names.get("other", 0) + 1
             assert snapshot.is_unchanged(), name
@@ -211,7 +211,7 @@ def test_what_is_used_without_a_change_stays_the_same(names: Any) -> None:
 def test_functions_that_refer_to_nothing_that_can_change_are_not_pickled_again(
     names: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    snapshots = [Reach(names[name]).watch for name in ("uses_number", "uses_later")]
+    snapshots = [take_snapshot(names[name]).watch for name in ("uses_number", "uses_later")]
     monkeypatch.setattr(
         "pymw.programs.changes.watch.Watch._digest_now", lambda *_: pytest.fail("it was pickled")
     )
@@ -236,7 +236,7 @@ def test_what_could_not_be_pickled_has_changed_once_it_can_be() -> None:
             raise ValueError("not now")
 
     held = [Odd()]
-    watch = Reach(held).watch
+    watch = take_snapshot(held).watch
     held.clear()
     assert not watch.is_unchanged()
 
@@ -254,7 +254,7 @@ def test_large_functions_are_not_kept() -> None:
         work = works.get(functools.partial(len, data), Options())
         work.pack((), {})
         assert works.get(work.function, Options()) is work, "as long as a task needs it"
-    assert len(works._functions) + len(works._passing) == 1
+    assert len(works._kept) + len(works._in_use) == 1
 
 
 @pytest.mark.parametrize(
@@ -321,8 +321,12 @@ def warnings_of(names: dict[str, Any], source: str, arguments: str = "()") -> li
 def test_computed_names_reach_all_variables_or_give_a_warning(names: Any, line: str, is_said: bool) -> None:
     said = warnings_of(names, f"def task(name): {line}")
     assert ["that it computes" in one for one in said] == [True] * is_said
-    assert (("pymw_test_program", (), "ROWS") in Reach(names["task"], may_guess=True).used) == is_said
-    assert ("pymw_test_program", (), "ROWS") not in Reach(names["task"]).readings, "volunteers don't get it"
+    assert (
+        ("pymw_test_program", (), "ROWS") in take_snapshot(names["task"], may_guess=True).variables.readable
+    ) == is_said
+    assert ("pymw_test_program", (), "ROWS") not in take_snapshot(names["task"]).variables.pickled, (
+        "volunteers don't get it"
+    )
 
 
 @pytest.mark.parametrize("names", ["module"], indirect=True)
@@ -388,9 +392,9 @@ def test_overlap_is_found_exactly_if_a_write_to_one_view_changes_another() -> No
         views = [whole[tuple(cut)] for cut in cuts]
         for view in views:
             view[:] += 1
-        (arrays,) = parts.arrays_in([("views", views)]).values()
+        (arrays,) = array_views.arrays_in([("views", views)]).values()
         outcomes.add(is_shared := bool(whole.max() > 1))
-        assert (parts.overlapping(arrays) is not None) == is_shared
+        assert (array_views.overlapping(arrays) is not None) == is_shared
     assert outcomes == {True, False}
 
 

@@ -14,7 +14,7 @@ import numpy as np
 import pymw
 import pytest
 from numpy.random import normal
-from pymw.programs.graph.reach import Reach
+from pymw.programs.graph.traversal import take_snapshot
 
 from tests.master.interfaces.tasks import SOON
 
@@ -102,7 +102,7 @@ def test_python_s_and_numpy_s_own_generators_differ_from_task_to_task(master, dr
 
 
 def has_state(function):
-    return Reach(function).is_anew
+    return take_snapshot(function).function_has_state
 
 
 def test_most_functions_need_no_program_state():

@@ -22,7 +22,7 @@ from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.multicore import MulticoreInterface
-from pymw.programs.graph.reach import Reach
+from pymw.programs.graph.traversal import take_snapshot
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 
@@ -40,7 +40,7 @@ class _Pool(Executor):
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)
         self._made_with = workers, variables, options
-        self._initializer = Reach((options.get("initializer"), options.get("initargs"))).watch
+        self._initializer = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
             self._interface.be_for_joblib(variables)
 

@@ -26,8 +26,10 @@ from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
 from pymw.programs.graph.call_arguments import Call
-from pymw.programs.graph.program import Program, name_of
-from pymw.programs.graph.reach import Reach, Roots
+from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
+from pymw.programs.graph.program import PickleCache, Program, name_of
+from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Audience
 from pymw.programs.own_modules.module_origin import is_own, top_of
@@ -56,18 +58,19 @@ class CodeBundle:
         entry: The function's name.
         form: `bundle.PICKLE` or `bundle.SOURCE`.
         python: The versions of Python that can run it, in the format of the launcher's `--python`.
-        digest: SHA-256 of the manifest, in hexadecimal.
-        identity: The key of the function itself.
-        modules: The names of the user's modules in it, and of the modules that it requires.
-        asked: The versions that the program asked for; "" if the source determines them.
-        large: The data files that are sent beside it.
+        data: The file.
+        digest: SHA-256 of the file's manifest, in hexadecimal.
+        identity: The key of the function with its variables and settings, but without modules and files.
+        modules: The names of the user's modules in the file, and of the modules that it requires.
+        requested_python: The versions that the program asked for; "" if the source determines them.
+        large: The data files that are sent beside the file.
         sends_installed: See Modules.
         stored: The large data that the function refers to.
-        speaks_of: The packages that its pickle names, or that it imports when it is called.
+        named_packages: The packages that its pickle names, or that it imports when it is called.
         function: The function itself.
-        for_settings: The imports of the program's settings, by package.
+        settings_imports: The imports that the program's settings cause, by the package that they are for.
         without_arguments: The function's own bundle, if this one also has large arguments.
-        program: The pickled program.
+        program: The function's variables, for a bundle with a pickle.
         settings: The settings that count for its key.
     """
 
@@ -78,13 +81,13 @@ class CodeBundle:
     digest: str
     identity: bytes = field(repr=False)
     modules: frozenset[str] = field(repr=False)
-    asked: str = ""
+    requested_python: str = ""
     large: tuple[LargeFile, ...] = field(default=(), repr=False)
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
-    speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
+    named_packages: frozenset[str] = field(default=frozenset(), repr=False)
     function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
-    for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
+    settings_imports: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
     program: Program | None = field(default=None, repr=False, compare=False)
     settings: Settings = field(default=(), repr=False, compare=False)
@@ -100,8 +103,12 @@ class CodeBundle:
 
     def lasting_key(self) -> bytes | None:
         """Return a key that is equal under all versions of Python; None if the source is unknown."""
-        identity = self.program and fingerprint.of_program(self.program, self.settings, by_source=True)
-        return self.key_of(self.data, identity, fingerprint.of_module, "") if identity else None
+        if self.program is None:
+            return None
+        identity = fingerprint.of_program(self.program, self.settings, by_source=True)
+        if identity is None:
+            return None
+        return self.key_of(self.data, identity, fingerprint.of_module, python="")
 
     def key_of(
         self,
@@ -110,20 +117,35 @@ class CodeBundle:
         of_module: Callable[[bytes], bytes] | None = None,
         python: str | None = None,
     ) -> bytes:
-        """Return the key of a function with a bundle's files; `of_module` keys the texts of modules."""
+        """Return the key of a function with the modules and data files of a bundle.
+
+        Args:
+            data: The bundle's file.
+            identity: The key of the function itself.
+            of_module: Returns the key of a module's text. By default every byte of it counts.
+            python: The versions of Python that count; by default this bundle's.
+        """
         if python is None:
-            # If the source determines the versions, the key already covers them; older runs have this here.
-            python = self.python if self.form == bundle.PICKLE else self.asked or "3.6-"
-        box = container.read(data, bundle.KIND)
-        parts = [self.entry, self.form, python, box.facts.get("requires", ""), identity]
-        digests = {name: member.digest for name, member in box.members.items() if name != "function"}
-        for name in digests:
+            python = self._python_for_key()
+        archive = container.read(data, bundle.KIND)
+        digests = {}
+        for name, member in archive.members.items():
             if of_module and name.startswith(_MODULES) and name.endswith(".py"):
-                digests[name] = of_module(box.read(name)).hex()
-        digests.update((f"{_FILES}{file.name}", file.sha256) for file in self.large)
+                digests[name] = of_module(archive.read(name)).hex()
+            elif name != "function":
+                digests[name] = member.digest
+        for file in self.large:
+            digests[f"{_FILES}{file.name}"] = file.sha256
+        parts = [self.entry, self.form, python, archive.facts.get("requires", ""), identity]
         for name, digest in sorted(digests.items()):
             parts += [name, digest]
         return fingerprint.of_parts(parts)
+
+    def _python_for_key(self) -> str:
+        if self.form == bundle.PICKLE:
+            return self.python
+        # Versions that the source determines are covered by the source. Older runs have this range instead.
+        return self.requested_python or "3.6-"
 
     @property
     def required(self) -> frozenset[str]:
@@ -138,9 +160,11 @@ class CodeBundle:
 
     def changed(self, members: Mapping[str, bytes], facts: Mapping[str, str] | None = None) -> CodeBundle:
         """Return the bundle with these members and facts of its file added or replaced."""
-        box = container.read(self.data, bundle.KIND)
-        members = {name: box.read(name) for name in box.members} | dict(members)
-        data = container.pack(bundle.KIND, {**box.facts, **(facts or {})}, members)
+        archive = container.read(self.data, bundle.KIND)
+        all_members = {name: archive.read(name) for name in archive.members}
+        all_members.update(members)
+        all_facts = {**archive.facts, **(facts or {})}
+        data = container.pack(bundle.KIND, all_facts, all_members)
         return replace(self, data=data, digest=bundle.read(data).digest)
 
     def wrapped(self, source: str, wrapper: bytes) -> CodeBundle:
@@ -153,8 +177,8 @@ class CodeBundle:
         function = bundle.read(self.data).function()
         if self.form == bundle.SOURCE:
             return self.changed({"function": function + source.encode()})
-        # A pickle begins with two bytes for its protocol, and ends with one for STOP.
-        return self.changed({"function": function[:2] + wrapper + function[2:-1] + TUPLE1 + REDUCE + STOP})
+        protocol, instructions = function[:2], function[2:].removesuffix(STOP)
+        return self.changed({"function": protocol + wrapper + instructions + TUPLE1 + REDUCE + STOP})
 
     def pack(self, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None) -> Call:
         """Pickle the arguments of one call.
@@ -176,6 +200,11 @@ class CodeBundle:
         """Return the number of bytes before the contents of its files, such as their list."""
         members = container.read(self.data, bundle.KIND).members.values()
         return len(self.data) - sum(int(member.stored) for member in members)
+
+    @property
+    def unpacked_size(self) -> int:
+        """Return the number of bytes in its files, before any compression."""
+        return sum(int(member.size) for member in container.read(self.data, bundle.KIND).members.values())
 
     def signed(self, key: task_keys.TaskKey) -> CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
@@ -219,22 +248,26 @@ class CodeBundle:
 
         Raises FunctionError.
         """
-        box, code = container.read(self.data, bundle.KIND), bundle.read(self.data)
+        archive = container.read(self.data, bundle.KIND)
+        contents = bundle.read(self.data)
         needed = Modules(self.sends_installed)
-        needed.shipped.update((path, code.module(path)) for path in code.modules())
-        needed.required.update(code.requires)
-        needed.compiled.update(filter(None, box.facts.get("imports", "").split(",")))
+        needed.shipped.update((path, contents.module(path)) for path in contents.modules())
+        needed.required.update(contents.requires)
+        needed.compiled.update(filter(None, archive.facts.get("imports", "").split(",")))
         names = sorted(names)
         needed.need(names)
-        # A table among the arguments may need the module that has registered an accessor with pandas.
-        needed.find(one for name in names for one in self.for_settings.get(top_of(name), ()))
+        for name in names:  # a table among the arguments may need the module that has registered an accessor
+            needed.find(self.settings_imports.get(top_of(name), ()))
+
         python = self.python
-        if self.form == bundle.SOURCE and not self.asked:
-            python = _versions(code.function().decode(), needed)
-        names = [name for name in box.members if name.startswith(_FILES)]
-        files = DataFiles({one[len(_FILES) :]: box.read(one) for one in names}, self.large, code.file_facts)
-        made = _packed(needed, files, self.entry, self.form, python, code.function())
-        return replace(self, **made | {"modules": made["modules"] | self.modules})
+        if self.form == bundle.SOURCE and not self.requested_python:
+            python = _versions_for(contents.function().decode(), needed)
+        file_names = [name for name in archive.members if name.startswith(_FILES)]
+        small_files = {name.removeprefix(_FILES): archive.read(name) for name in file_names}
+        files = DataFiles(small_files, self.large, contents.file_facts)
+        larger = _pack(needed, files, self.entry, self.form, python, contents.function())
+        modules = larger.modules | self.modules
+        return replace(self, python=python, data=larger.data, digest=larger.digest, modules=modules)
 
 
 def pickled(
@@ -245,8 +278,8 @@ def pickled(
     sends_installed: bool = False,
     settings: Settings = (),
     audience: Audience | None = None,
-    roots: Roots = Roots(),  # noqa: B008  it is immutable
-    known: dict[Any, Any] | None = None,
+    dependencies: Dependencies = NO_DEPENDENCIES,
+    cache: PickleCache | None = None,
 ) -> CodeBundle:
     """Bundle a function with cloudpickle, for workers with one minor version of Python.
 
@@ -260,55 +293,79 @@ def pickled(
         sends_installed: See Modules.
         settings: The program's settings.
         audience: The workers; by default volunteers.
-        roots: The needs of its calls' arguments.
-        known: The parts of the program that earlier bundles have read, to use them as they were then.
+        dependencies: The parts of the program that the arguments of its calls need.
+        cache: The variables that earlier bundles have pickled, to send them as they were then.
 
     Raises:
         FunctionError: The function cannot be sent.
     """
-    needed, audience = Modules(sends_installed), audience or Audience()
-    named = frozenset([needed.add(module) for module in modules])
-    entry, as_text, known = name_of(function), python != HERE, {} if known is None else known
+    entry = name_of(function)
+    audience = audience or Audience()
+    cache = cache or PickleCache()
+    needed = Modules(sends_installed)
+    named_modules = frozenset([needed.add(module) for module in modules])
+    extra = [dependencies, Dependencies(modules=named_modules)]
     try:
-        reach, packed = _reach(function, [roots, Roots(modules=named)], settings, audience, as_text, known)
-        program = Program(reach, audience, known)
-        data, stored = program.dumps(function, packed.pickles)
+        snapshot, sent_settings = _read_program(function, extra, settings, audience, python != HERE, cache)
+        program = Program(snapshot, audience, cache)
+        data, stored = program.pickle_function(function, sent_settings.pickles)
     except Warning:  # the program has made it an error
         raise
     except (Exception, SystemExit) as error:
         reason = call_arguments.reason(error)
         raise FunctionError(f"the function {entry} cannot be pickled: {reason}") from error
-    packages = frozenset(program.packages)
+
     needed.find(program.imports)
-    needed.find(one for package in ("builtins", *packages) for one in packed.imports.get(package, ()))
-    if older_workers.needs_more(data, needed.shipped.values()):
-        data = older_workers.with_pickle(data)
-    data = data if audience.is_private else older_workers.with_state(data)
-    matter = values.that_matter(packed.settings)
-    return CodeBundle(
-        **_packed(needed, data_files.read(files), entry, bundle.PICKLE, python, data),
-        identity=(audience.is_stored and fingerprint.of_program(program, matter)) or b"",
+    for package in ("builtins", *program.packages):
+        needed.find(sent_settings.imports.get(package, ()))
+    data = _for_older_workers(data, needed, audience)
+    packed = _pack(needed, data_files.read(files), entry, bundle.PICKLE, python, data)
+
+    settings_in_key = values.that_matter(sent_settings.settings)
+    identity = fingerprint.of_program(program, settings_in_key) if audience.is_stored else None
+    return replace(
+        packed,
+        identity=identity or b"",
         sends_installed=sends_installed,
         stored=stored,
-        speaks_of=packages,
+        named_packages=frozenset(program.packages),
         function=function,
         program=program,
-        settings=matter,
-        for_settings=packed.imports,
+        settings=settings_in_key,
+        settings_imports=sent_settings.imports,
     )
 
 
-def _reach(
-    function: Any, roots: list[Roots], settings: Settings, audience: Audience, as_text: bool, known: Any
-) -> tuple[Reach, PackedSettings]:
-    """Return what a function reaches, and the modules that the settings of its libraries import."""
-    reach = Reach(function, roots, as_text, audience.is_private, known)
-    packed = PackedSettings(settings, audience, reach)
-    libraries = {"builtins", *map(top_of, reach.libraries)}
-    more = {one.module for name in libraries for one in packed.imports.get(name, ()) if is_own(one.module)}
-    if more - reach.modules.keys():
-        reach = Reach(function, [*roots, Roots(modules=frozenset(more))], as_text, audience.is_private, known)
-    return reach, packed
+def _read_program(
+    function: Any,
+    extra: list[Dependencies],
+    settings: Settings,
+    audience: Audience,
+    as_text: bool,
+    cache: PickleCache,
+) -> tuple[Snapshot, PackedSettings]:
+    """Return what a function reaches, and the settings that concern it."""
+    may_guess = audience.is_private
+    snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
+    sent_settings = PackedSettings(settings, audience, snapshot)
+    # A setting may lead to more of the program, such as the module of a function that a library now calls.
+    own_modules: set[str] = set()
+    for package in {"builtins", *map(top_of, snapshot.modules.libraries)}:
+        imported = (statement.module for statement in sent_settings.imports.get(package, ()))
+        own_modules.update(filter(is_own, imported))
+    if own_modules - snapshot.modules.imported.keys():
+        extra = [*extra, Dependencies(modules=frozenset(own_modules))]
+        snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
+    return snapshot, sent_settings
+
+
+def _for_older_workers(data: bytes, needed: Modules, audience: Audience) -> bytes:
+    """Return a function's pickle with the parts of the worker that earlier releases lack."""
+    if older_workers.needs_more(data, needed.shipped.values()):
+        data = older_workers.with_pickle(data)
+    if not audience.is_private:
+        data = older_workers.with_state(data)
+    return data
 
 
 def from_source(
@@ -335,30 +392,40 @@ def from_source(
     names = [needed.add(module) for module in modules]
     source = source_of(function, dep_funcs, names, needed)
     identity = fingerprint.of_parts([(_CODING + source).encode()])
-    versions = python or _versions(source, needed)
+    versions = python or _versions_for(source, needed)
     data = (_CODING + older_workers.adapted(source, versions)).encode()
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_source(data)
-    made = _packed(needed, data_files.read(files), name_of(function), bundle.SOURCE, versions, data)
-    return CodeBundle(**made, identity=identity, asked=python)
+    packed = _pack(needed, data_files.read(files), name_of(function), bundle.SOURCE, versions, data)
+    return replace(packed, identity=identity, requested_python=python)
 
 
-def _packed(
+def _pack(
     needed: Modules, files: DataFiles, entry: str, form: str, python: str, function: bytes
-) -> dict[str, Any]:
-    """Make a bundle's file; return the fields of CodeBundle that describe it. Raises FunctionError."""
-    version = cloudpickle.__version__ if form == bundle.PICKLE else None
-    contents = needed.shipped, files.contents, needed.required, version, needed.compiled, files.facts
+) -> CodeBundle:
+    """Write a bundle's file, and return it as a CodeBundle without an identity. Raises FunctionError."""
+    cloudpickle_version = cloudpickle.__version__ if form == bundle.PICKLE else None
     try:
-        data = bundle.pack(form, entry, python, function, *contents)
-        made = {"data": data, "digest": bundle.read(data).digest, "large": files.large}
+        data = bundle.pack(
+            form,
+            entry,
+            python,
+            function,
+            needed.shipped,
+            files.contents,
+            needed.required,
+            cloudpickle_version,
+            needed.compiled,
+            files.facts,
+        )
+        digest = bundle.read(data).digest
     except FormatError as error:
         raise FunctionError(f"the function {entry} cannot be bundled: {error}") from error
     modules = frozenset(needed.followed) | needed.required
-    return {"entry": entry, "form": form, "python": python, "modules": modules, **made}
+    return CodeBundle(entry, form, python, data, digest, identity=b"", modules=modules, large=files.large)
 
 
-def _versions(source: str, needed: Modules) -> str:
+def _versions_for(source: str, needed: Modules) -> str:
     """Return the versions of Python that support everything in a function's source and its modules."""
     from pymw.programs.bundles import oldest_python  # noqa: PLC0415  only needed for source, and imports much
 

@@ -250,7 +250,7 @@ class Command:
             digest=bundle.read(data).digest,
             identity=identity,
             modules=frozenset(),
-            asked=_PYTHON,
+            requested_python=_PYTHON,
             large=files.large,
         )
 

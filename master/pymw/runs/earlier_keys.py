@@ -19,11 +19,11 @@ from typing import Any, ClassVar
 
 from pymw_worker import bundle, container
 from pymw_worker.task_process.library_settings.place import Place
-from pymw_worker.task_process.program_state import CALLED
 
 from pymw.programs import syntax
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.graph.variables import CALLED
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import program_text, statements, values
 
@@ -56,7 +56,7 @@ def _has_same_files(stored: bytes, now: bytes) -> bool:
 
 def _identity(code: CodeBundle, stored: bytes | None) -> bytes:
     assert code.program is not None
-    function, reach = code.program.sent[CALLED], code.program.reach
+    function, variables = code.program.sent[CALLED], code.program.snapshot.variables
     calls = _calls_in(bundle.read(stored).function()) if stored else []
     assigned, settings = set(), []
     for call in calls:
@@ -67,7 +67,9 @@ def _identity(code: CodeBundle, stored: bytes | None) -> bytes:
         elif call.name == "With":
             places = [place for _, data in call.args[1] for place, _ in _Reader(io.BytesIO(data)).load()]
             settings = [(place, _setting(place)) for place in places if _mattered(place)]
-    if stored and not assigned.issuperset(name for _, _, name in reach.changed & reach.used):
+    if stored and not assigned.issuperset(
+        variable.name for variable in variables.reassigned & variables.readable
+    ):
         raise LookupError("the program assigns more than it did")
     return fingerprint.as_released((function, tuple(settings)) if settings else function)
 

@@ -16,7 +16,7 @@ from pymw.interfaces.multicore.shared_objects import is_shared, is_shared_array
 from pymw.programs import code_bundle
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import parts
-from pymw.programs.graph.reach import Reach
+from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import Audience
 from pymw.programs.pickles import pickling, synchronizers
 from pymw.programs.user_function import UserFunction
@@ -60,7 +60,9 @@ class Initializer:
         self, function: Callable[..., object], args: tuple[Any, ...], context: BaseContext | None
     ) -> None:
         given = parts.of(args)
-        self._leave_out([*filter(is_shared, given), *filter(_is_unsendable, Reach(function).assigned())])
+        self._leave_out(
+            [*filter(is_shared, given), *filter(_is_unsendable, take_snapshot(function).overwritten_values())]
+        )
         work = UserFunction(function, Options(), audience=Audience(is_local=True, is_stored=False))
         call: bytes | None = None
         if not (any(map(is_shared, given)) or (any(map(is_shared_array, given)) and _forks(context))):

@@ -1,4 +1,4 @@
-"""Tells cheaply whether a value still pickles to the same bytes."""
+"""Tells whether a value still pickles to the same bytes, without keeping them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ import cloudpickle
 
 
 class Hash:
-    """A file that keeps only the hash of what a pickler writes. Large arrays are not copied."""
+    """A file that keeps only the hash of what a pickler writes.
+
+    Pickle hands a large array's own memory to `write`, so every byte of it is hashed, but none is copied.
+    """
 
     def __init__(self) -> None:
         self._hash = hashlib.sha256()
@@ -20,9 +23,14 @@ class Hash:
         self._hash.update(pickle.PickleBuffer(data).raw())
 
     def of(self, value: Any, pickler: pickle.Pickler | None = None) -> bytes | None:
-        """Return the hash of a value's pickle; None if it has none. By default cloudpickle writes it here."""
+        """Return the hash of a value's pickle; None if it cannot be pickled.
+
+        A given pickler must have this object as its file. The default is cloudpickle's.
+        """
+        if pickler is None:
+            pickler = cloudpickle.Pickler(self)
         try:
-            (pickler or cloudpickle.Pickler(self)).dump(value)
+            pickler.dump(value)
         except (Exception, SystemExit):  # a value's own code may call sys.exit()
             return None
         return self._hash.digest()

@@ -1,4 +1,13 @@
-"""Recognizes immutable objects: the same object always has the same meaning."""
+"""Recognizes immutable objects, which need not be pickled again to know that they are unchanged.
+
+    SHAPE = (3, 3)
+    BOUNDS = ([0, 0], [1, 1])
+    master.submit(sample)
+    BOUNDS[1][0] = 5         # a tuple is only as immutable as its parts
+    master.submit(sample)
+
+An object of any type that this module does not know counts as mutable.
+"""
 
 from __future__ import annotations
 
@@ -25,14 +34,14 @@ from types import (
 from typing import Any
 
 ATOMS = frozenset([type(None), bool, int, float, str, bytes])
-_SIMPLE = ATOMS | {
+_WITHOUT_PARTS = ATOMS | {
     *(complex, range, type(...), type(NotImplemented), object, CodeType, Decimal, Fraction, re.Pattern),
     *(date, datetime, time, timedelta, timezone),
     *(PosixPath, PurePosixPath, PureWindowsPath, WindowsPath),
     *(ClassMethodDescriptorType, GetSetDescriptorType, MemberDescriptorType),
     *(MethodDescriptorType, WrapperDescriptorType),
 }
-_CACHED = type(functools.lru_cache(len))
+_CACHED_FUNCTION = type(functools.lru_cache(len))
 
 
 def parts(value: Any) -> Iterable[Any] | None:
@@ -41,19 +50,20 @@ def parts(value: Any) -> Iterable[Any] | None:
     It does not change if its parts don't.
     """
     kind = type(value)
-    if kind in _SIMPLE:
+    if kind in _WITHOUT_PARTS:
         return ()
     if kind is tuple or kind is frozenset:
         return value  # type: ignore[no-any-return]
     if kind is slice:
         return value.start, value.stop, value.step
     if issubclass(kind, Enum):
-        return tuple(one for name, one in vars(value).items() if name != "__objclass__")
+        return tuple(attribute for name, attribute in vars(value).items() if name != "__objclass__")
     if kind is MethodType:
-        return () if home_of(value) else (value.__func__, value.__self__)
-    if kind is BuiltinFunctionType:  # a method of an object, or a function of a module
-        return () if isinstance(value.__self__, ModuleType | None) or home_of(value) else (value.__self__,)
-    if kind is staticmethod or kind is classmethod or kind is _CACHED:
+        return () if as_global_of_its_module(value) else (value.__func__, value.__self__)
+    if kind is BuiltinFunctionType:
+        is_function_of_module = isinstance(value.__self__, ModuleType | None)
+        return () if is_function_of_module or as_global_of_its_module(value) else (value.__self__,)
+    if kind is staticmethod or kind is classmethod or kind is _CACHED_FUNCTION:
         return (value.__wrapped__,)
     if kind is property:
         return value.fget, value.fset, value.fdel
@@ -72,24 +82,28 @@ def walk(value: Any, parts: Callable[[Any], Iterable[Any] | None] = parts) -> It
     seen: dict[int, Any] = {}
     waiting = [value]
     while waiting:
-        one = waiting.pop()
-        if id(one) not in seen:
-            seen[id(one)] = one
-            inside = parts(one)
+        obj = waiting.pop()
+        if id(obj) not in seen:
+            seen[id(obj)] = obj
+            inside = parts(obj)
             waiting += inside or ()
-            yield one, inside is not None
+            yield obj, inside is not None
 
 
-def home_of(obj: Any) -> tuple[ModuleType, str] | None:
+def as_global_of_its_module(obj: Any) -> tuple[ModuleType, str] | None:
     """Return the module that holds an object and defines its class, and the object's name there; or None.
 
     The object may be a method of one. For example, `random` and `numpy.random` have one generator for each
     process, and random.gauss is a method of it.
     """
-    home = sys.modules.get(type(getattr(obj, "__self__", obj)).__module__)
-    if not isinstance(home, ModuleType) or home.__name__ in ("builtins", "__main__"):
+    instance = getattr(obj, "__self__", obj)
+    module = sys.modules.get(type(instance).__module__)
+    if not isinstance(module, ModuleType) or module.__name__ in ("builtins", "__main__"):
         return None
-    return next(((home, name) for name, value in list(vars(home).copy().items()) if value is obj), None)
+    for name, value in vars(module).copy().items():
+        if value is obj:
+            return module, name
+    return None
 
 
 def _is_of_numpy(kind: type) -> bool:

@@ -1,4 +1,4 @@
-"""Packs the arguments of a call into bytes, quickly: a master sends thousands a second."""
+"""Pickles the arguments of a call by themselves, and explains why some cannot be sent."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 from pymw.errors import ArgumentError, FunctionError
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.pickles import pickling
-from pymw.programs.pickles.pickling import References
+from pymw.programs.pickles.references import References
 
-_NONE: frozenset[str] = frozenset()
+_NO_MODULES: frozenset[str] = frozenset()
 
 
 class Call(NamedTuple):
@@ -31,6 +31,13 @@ def are_atoms(values: Iterable[Any]) -> bool:
     return ATOMS.issuperset(map(type, values))
 
 
+def has_only_atoms(args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> bool:
+    """Return whether plain pickle can take a call's arguments. A master sends thousands of these a second."""
+    if not are_atoms(args):
+        return False
+    return not kwargs or (are_atoms(kwargs.values()) and are_atoms(kwargs.keys()))
+
+
 def pack(
     entry: str,
     args: tuple[Any, ...],
@@ -40,23 +47,25 @@ def pack(
     as_text: bool = False,
 ) -> Call:
     """Pickle the arguments of a call of `entry`, as pickling.dumps does. Raises ArgumentError."""
-    if are_atoms(args) and (not kwargs or (are_atoms(kwargs.values()) and are_atoms(kwargs))):
-        return Call(pickle.dumps((args, dict(kwargs)), 2 if plain else 5), _NONE)
+    call = args, dict(kwargs)
+    if has_only_atoms(args, kwargs):
+        protocol = pickling.PLAIN_PROTOCOL if plain else 5
+        return Call(pickle.dumps(call, protocol), _NO_MODULES)
     try:
-        packed, references = pickling.dumps((args, dict(kwargs)), plain, as_text, shares_locks=True)
+        data, references = pickling.dumps(call, plain, as_text, shares_locks=True)
     except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
-        raise explained(entry, args, kwargs, plain, as_text, error) from error
-    return Call(packed, missing(references, bundled_modules))
+        raise argument_error(entry, args, kwargs, plain, as_text, error) from error
+    return Call(data, missing_modules(references, bundled_modules))
 
 
-def missing(references: References, bundled_modules: frozenset[str]) -> frozenset[str]:
+def missing_modules(references: References, bundled_modules: frozenset[str]) -> frozenset[str]:
     """Return the modules that a pickle needs besides those of a bundle."""
-    if references.functions or not bundled_modules.issuperset(references.modules):
-        return frozenset(references.names() - bundled_modules)
-    return _NONE
+    if not references.functions and bundled_modules.issuperset(references.modules):
+        return _NO_MODULES
+    return frozenset(references.needed_modules() - bundled_modules)
 
 
-def explained(
+def argument_error(
     entry: str,
     args: tuple[Any, ...],
     kwargs: Mapping[str, Any],
@@ -64,16 +73,17 @@ def explained(
     as_text: bool,
     error: BaseException,
 ) -> ArgumentError:
-    """Return an error that names the argument, found by pickling them one after the other."""
-    named = [(f"argument {number}", value) for number, value in enumerate(args, 1)]
-    for name, value in named + [(f"the argument {name}", value) for name, value in kwargs.items()]:
+    """Return an error that names the argument, which is found by pickling one after the other."""
+    arguments = {f"argument {number}": value for number, value in enumerate(args, 1)}
+    arguments |= {f"the argument {name}": value for name, value in kwargs.items()}
+    for name, value in arguments.items():
         try:
             pickling.dumps(value, plain, as_text, shares_locks=True)
         except (Exception, SystemExit) as cause:
-            return ArgumentError(
-                f"{name} of {entry}, of type {type(value).__name__}, cannot be sent: {reason(cause)}"
-                + ("" if isinstance(cause, FunctionError) else "; send plain values to rebuild it from")
-            )
+            message = f"{name} of {entry}, of type {type(value).__name__}, cannot be sent: {reason(cause)}"
+            if not isinstance(cause, FunctionError):  # that has its own remedy
+                message += "; send plain values to rebuild it from"
+            return ArgumentError(message)
     return ArgumentError(
         f"the arguments of {entry} cannot be sent together: {reason(error)}; pass plain values instead"
     )

@@ -13,7 +13,7 @@ from typing import Any
 import cloudpickle
 
 _private = cloudpickle.cloudpickle
-HOME = cloudpickle.Pickler.__module__
+MODULE = cloudpickle.Pickler.__module__
 make_function = _private._make_function  # takes the arguments of types.FunctionType
 make_module = _private.dynamic_subimport  # takes a name and the variables
 import_module = _private.subimport
@@ -38,27 +38,47 @@ def of_type_variable(variable: Any, by_value: bool) -> Any:
     return _private._typevar_reduce(variable)
 
 
-def function_attributes(reduced: Any) -> dict[str, Any]:
+def has_attributes(reduction: Any) -> bool:
+    """Return whether a reduction has that form, in which a function or class is taken apart."""
+    return len(reduction) == 6
+
+
+def has_class_attributes(reduction: Any) -> bool:
+    """Return whether a class's reduction is cloudpickle's own, from which `class_attributes` can read."""
+    if not has_attributes(reduction):
+        return False
+    _, _, state, *_ = reduction
+    return type(state) is tuple
+
+
+def function_attributes(reduction: Any) -> dict[str, Any]:
     """Return the attributes that a reduced function gets; "__globals__" has its variables."""
-    attributes: dict[str, Any] = reduced[2][1]
+    _, _, state, *_ = reduction
+    attributes: dict[str, Any]
+    _, attributes = state
     return attributes
 
 
-def class_attributes(reduced: Any) -> dict[str, Any]:
+def class_attributes(reduction: Any) -> dict[str, Any]:
     """Return the attributes that a reduced class gets after it is made."""
-    attributes: dict[str, Any] = reduced[2][0]
+    _, _, state, *_ = reduction
+    attributes: dict[str, Any]
+    attributes, _ = state
     return attributes
 
 
-def class_body(reduced: Any) -> dict[str, Any]:
+def class_body(reduction: Any) -> dict[str, Any]:
     """Return the attributes with which a reduced class is made; not for an Enum."""
-    attributes: dict[str, Any] = reduced[1][3]
-    return attributes
+    _, arguments, *_ = reduction
+    body: dict[str, Any]
+    _metaclass, _name, _bases, body, *_ = arguments
+    return body
 
 
-def with_class_attributes(reduced: Any, attributes: dict[str, Any]) -> Any:
+def with_class_attributes(reduction: Any, attributes: dict[str, Any]) -> Any:
     """Return a reduced class that gets other attributes."""
-    return *reduced[:2], (attributes, {}), *reduced[3:]
+    make, arguments, _, *rest = reduction
+    return make, arguments, (attributes, {}), *rest
 
 
 def of_code(code: CodeType) -> Any:

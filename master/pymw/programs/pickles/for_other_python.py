@@ -1,6 +1,11 @@
 """Pickles the program's functions and classes for another version of Python, by their source text.
 
-`pymw_worker.task_process.other_python` creates them again there.
+    def square(x):
+        return x * x
+
+    master.options(runtime="wasi").submit(square, 3)  # that Python cannot run this one's bytecode
+
+`pymw_worker.task_process.other_python` compiles the function's file there, and picks its code object.
 """
 
 from __future__ import annotations
@@ -21,9 +26,10 @@ from pymw.programs import syntax
 from pymw.programs.pickles import cloudpickle_layout, own_annotations
 from pymw.tasks.options import HERE
 
-HOME = other_python.__name__
-_IS_INLINED = sys.version_info >= (3, 12)
+WORKER_MODULE = other_python.__name__
+_INLINES_COMPREHENSIONS = sys.version_info >= (3, 12)
 _COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>")
+_DATACLASS_OPTIONS = ("init", "repr", "eq", "order", "unsafe_hash", "frozen")  # each field has its kw_only
 _GENERATED = "<string>"  # the file name of methods that dataclasses and named tuples generate
 
 
@@ -31,23 +37,24 @@ def reduce_code(code: CodeType) -> Any:
     """Return how to pickle a code object. Raises FunctionError if its source is missing."""
     path = code.co_filename
     text = "".join(linecache.getlines(path))
-    wanted = other_python.marks(code)
+    marks = other_python.marks(code)
     try:
-        codes = _in_order(other_python.compiled(text, path)[0])
-        found = [one for one in codes if other_python.marks(one) == wanted]
+        module_code, *_ = other_python.compiled(text, path)
+        codes = _in_order(module_code)
+        candidates = [other for other in codes if other_python.marks(other) == marks]
     except SyntaxError:
-        found = []
-    if code not in found:
+        candidates = []
+    if code not in candidates:
         raise FunctionError(
             f"the source of {code.co_name} is needed, because the task's Python is not {HERE}, and "
             f"{path} does not have it: keep functions in a file, and restart the program after changes"
         )
-    if len(found) > 1 and _is_order_unknown(text, code.co_firstlineno):
+    if len(candidates) > 1 and _is_order_unknown(text, code.co_firstlineno):
         raise FunctionError(
             f"line {code.co_firstlineno} of {path} has several lambdas, which a Python other than {HERE} "
             "may confuse: write them on separate lines"
         )
-    return other_python.code_of, (text, path, wanted, found.index(code))
+    return other_python.code_of, (text, path, marks, candidates.index(code))
 
 
 def _in_order(module: CodeType) -> list[CodeType]:
@@ -56,21 +63,25 @@ def _in_order(module: CodeType) -> list[CodeType]:
     These versions have no code objects for comprehensions: a function defined in one belongs to the function
     around it.
     """
-    found = [module]
-    for code in found:  # the list grows meanwhile
-        found.extend(_defined_in(code))
-    return found
+    codes = [module]
+    for code in codes:  # the list grows meanwhile
+        codes.extend(_defined_in(code))
+    return codes
 
 
 def _defined_in(code: CodeType) -> Iterator[CodeType]:
     for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _defined_in(constant) if constant.co_name in _COMPREHENSIONS else (constant,)
+        if not isinstance(constant, CodeType):
+            continue
+        if constant.co_name in _COMPREHENSIONS:
+            yield from _defined_in(constant)
+        else:
+            yield constant
 
 
 def _is_order_unknown(text: str, line: int) -> bool:
     """Return whether a comprehension iterates over a lambda's result: older Pythons compile that last."""
-    if _IS_INLINED:
+    if _INLINES_COMPREHENSIONS:
         return False
     comprehensions = [
         node
@@ -85,39 +96,46 @@ def _is_order_unknown(text: str, line: int) -> bool:
     )
 
 
-def reduce_class(cls: type, reduced: Any) -> Any:
-    """Return how to pickle a class whose methods Python generated; `reduced` for other classes."""
+def reduce_class(cls: type, reduction: Any) -> Any:
+    """Return how to pickle a class whose methods Python has generated; `reduction` for other classes."""
     if _is_named_tuple(cls):
-        made: Any = cls
-        arguments = (cls.__name__, made._fields, tuple(made._field_defaults.values()), cls.__module__)
-        plain = other_python.named_tuple(*arguments)
-        own = {
-            name: value
-            for name, value in cloudpickle_layout.class_attributes(reduced).items()
-            if name not in vars(plain)
-        }
-        own |= {name: value for name in ("__doc__", "__qualname__") if (value := getattr(cls, name, None))}
-        return (
-            other_python.named_tuple,
-            arguments,
-            *cloudpickle_layout.with_class_attributes(reduced, own)[2:],
-        )
-    if "__dataclass_params__" not in vars(cls):
-        return reduced
-    attributes = cloudpickle_layout.class_attributes(reduced)
-    attributes = {name: value for name, value in attributes.items() if not is_generated(value)}
-    own = own_annotations.of(cls)
-    found = {name: field for name, field in attributes.pop("__dataclass_fields__").items() if name in own}
-    # `dataclass` recognizes these by their annotations, whose names may not be defined yet. KW_ONLY is in
-    # the fields.
-    attributes["__annotations__"] = {name: _hint(field, own[name]) for name, field in found.items()}
-    fields = {name: _settings(field) for name, field in found.items() if not _is_of_class(field)}
-    params = attributes.pop("__dataclass_params__")
-    options = {
-        name: getattr(params, name) for name in ("init", "repr", "eq", "order", "unsafe_hash", "frozen")
+        return _reduce_named_tuple(cls, reduction)
+    if "__dataclass_params__" in vars(cls):
+        return _reduce_dataclass(cls, reduction)
+    return reduction
+
+
+def _reduce_named_tuple(cls: Any, reduction: Any) -> Any:
+    """Let the worker create a plain named tuple, and give it what the program has added."""
+    arguments = (cls.__name__, cls._fields, tuple(cls._field_defaults.values()), cls.__module__)
+    generated = vars(other_python.named_tuple(*arguments))
+    attributes = cloudpickle_layout.class_attributes(reduction)
+    added = {name: value for name, value in attributes.items() if name not in generated}
+    for name in ("__doc__", "__qualname__"):
+        if value := getattr(cls, name, None):
+            added[name] = value
+    _, _, *state_and_setter = cloudpickle_layout.with_class_attributes(reduction, added)
+    return other_python.named_tuple, arguments, *state_and_setter
+
+
+def _reduce_dataclass(cls: type, reduction: Any) -> Any:
+    """Let the worker create a plain class, and apply its own `dataclass` to it."""
+    all_attributes = cloudpickle_layout.class_attributes(reduction)
+    attributes = {name: value for name, value in all_attributes.items() if not is_generated(value)}
+    annotations = own_annotations.of(cls)
+    all_fields = attributes.pop("__dataclass_fields__")
+    own_fields = {name: field for name, field in all_fields.items() if name in annotations}  # not inherited
+    # `dataclass` tells the kinds of fields by their annotations, whose names may not be defined yet.
+    attributes["__annotations__"] = {
+        name: _hint(field, annotations[name]) for name, field in own_fields.items()
     }
-    *made, set_state = cloudpickle_layout.with_class_attributes(reduced, attributes)
-    return *made, functools.partial(other_python.finish_dataclass, set_state, options, fields)
+    fields = {
+        name: _field_arguments(field) for name, field in own_fields.items() if not _is_class_variable(field)
+    }
+    parameters = attributes.pop("__dataclass_params__")
+    options = {name: getattr(parameters, name) for name in _DATACLASS_OPTIONS}
+    *without_setter, set_state = cloudpickle_layout.with_class_attributes(reduction, attributes)
+    return *without_setter, functools.partial(other_python.finish_dataclass, set_state, options, fields)
 
 
 def is_generated(value: Any) -> bool:
@@ -126,19 +144,19 @@ def is_generated(value: Any) -> bool:
     return isinstance(function, FunctionType) and function.__code__.co_filename == _GENERATED
 
 
-def _is_of_class(field: Any) -> bool:
+def _is_class_variable(field: Any) -> bool:
     return field._field_type is dataclasses._FIELD_CLASSVAR  # type: ignore[attr-defined]
 
 
 def _hint(field: Any, annotation: Any) -> Any:
     """Return an annotation for the kind of field, without any name of the program's module."""
-    if _is_of_class(field):
+    if _is_class_variable(field):
         return ClassVar[Any]
     is_argument = field._field_type is dataclasses._FIELD_INITVAR  # type: ignore[attr-defined]
     return dataclasses.InitVar(object) if is_argument else annotation
 
 
-def _settings(field: Any) -> dict[str, Any]:
+def _field_arguments(field: Any) -> dict[str, Any]:
     """Return the arguments that create a field again; without MISSING, which pickles do not preserve."""
     names = ("default", "default_factory", "init", "repr", "hash", "compare", "kw_only")
     given = {name: getattr(field, name) for name in names}

@@ -1,4 +1,11 @@
-"""The annotations of functions and classes. Since 3.14, Python evaluates them on first access."""
+"""Reads the annotations of functions and classes. Since 3.14, Python evaluates them on first access.
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
+def rows(table: DataFrame): ...
+
+master.submit(rows, table)  # cloudpickle reads rows.__annotations__, which raises NameError
+"""
 
 from __future__ import annotations
 
@@ -7,23 +14,23 @@ import sys
 from types import FunctionType
 from typing import Any, ForwardRef
 
-IS_LATE = sys.version_info >= (3, 14)
+ARE_LAZY = sys.version_info >= (3, 14)
 # Where modules and classes keep them, and the code that evaluates them. Only the result of `of` is sent.
 NAMES = ("__annotations__", "__annotations_cache__", "__annotate__", "__annotate_func__")
 
 
 def of(obj: Any) -> dict[str, Any]:
     """Return a function's or class's own annotations; a ForwardRef for those that are undefined here."""
-    if not IS_LATE:
+    if not ARE_LAZY:
         # Reading the attribute of a class without annotations would add an empty dictionary to it.
-        found = vars(obj).get("__annotations__") if isinstance(obj, type) else obj.__annotations__
-        return found if type(found) is dict else {}
+        annotations = vars(obj).get("__annotations__") if isinstance(obj, type) else obj.__annotations__
+        return annotations if type(annotations) is dict else {}
     library: Any = importlib.import_module("annotationlib")
     try:
-        found = library.get_annotations(obj)
+        annotations = library.get_annotations(obj)
     except Exception:  # for example a name that is imported only for type checkers
-        found = library.get_annotations(obj, format=library.Format.FORWARDREF)
-    return dict(found)
+        annotations = library.get_annotations(obj, format=library.Format.FORWARDREF)
+    return dict(annotations)
 
 
 def reduce_hint(hint: ForwardRef) -> Any:

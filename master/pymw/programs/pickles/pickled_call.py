@@ -7,13 +7,13 @@ from typing import Any
 
 
 class PickledCall:
-    """Pickled as the result of a call; may replace a function in the result of a reducer."""
+    """An object that is unpickled as `function(*args)`. It may also be the callable of a reduction."""
 
-    def __init__(self, call: Callable[..., Any], *args: Any) -> None:
-        self._made_by = call, args
+    def __init__(self, function: Callable[..., Any], *args: Any) -> None:
+        self._reduction = function, args
 
     def __call__(self) -> None:
-        """Never called: pickle requires a callable."""
+        """Never called: pickle only checks that the first element of a reduction is callable."""
 
     def __reduce__(self) -> Any:
-        return self._made_by
+        return self._reduction

@@ -1,4 +1,16 @@
-"""Pickles values, and records what a pickle refers to by name and therefore needs where it is loaded."""
+"""The picklers that extend cloudpickle, and record what a pickle needs where it is loaded.
+
+    import study                       # study.py has `import pymw`, and defines `simulate`
+
+    master.submit(study.simulate, 1)   # a volunteer cannot import study, because it has no PyMW
+
+cloudpickle sends only the functions and classes of __main__ by value. These picklers do that for every module
+that a worker cannot import. Each class builds on the one before it:
+
+* ProgramPickler writes what the keys of runs cover (changes/key_pickler.py).
+* WorkerPickler adds what only a worker needs.
+* graph/pickler.py refers to the program's definitions and globals, instead of copying them.
+"""
 
 from __future__ import annotations
 
@@ -7,10 +19,8 @@ import io
 import pickle
 import sys
 from collections import ChainMap
-from collections.abc import Callable, Container, Iterator, MutableMapping
+from collections.abc import Callable, Container
 from enum import Enum
-from functools import lru_cache
-from operator import attrgetter
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, ClassVar, ForwardRef, TypeVar
 
@@ -21,363 +31,264 @@ from pymw.errors import FunctionError
 from pymw.programs.changes import immutable
 from pymw.programs.graph.names import names_of
 from pymw.programs.large_data import mapped_data
-from pymw.programs.large_data.stored_data import Stored
-from pymw.programs.own_modules import source_imports
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade, is_of_master
-from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
-from pymw.programs.own_modules.shipped_modules import can_travel, needed
-from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles import (
     cloudpickle_layout,
+    ctypes_objects,
     for_other_python,
+    library_objects,
     own_annotations,
     rebuilding,
     synchronizers,
 )
-from pymw.programs.pickles.pickled_call import PickledCall
+from pymw.programs.pickles.qualified_names import is_found_as, module_name_of, module_with
+from pymw.programs.pickles.references import References
 from pymw.programs.settings import handles
 
-_METHODS = (MethodType, BuiltinFunctionType)
-_GENERATORS = {
-    ("random", "Random"),
-    ("numpy.random.mtrand", "RandomState"),
-    ("numpy.random._generator", "Generator"),
-}
-_BY_VALUE = {*sys.stdlib_module_names, "numpy"}
-_REBUILDERS = (cloudpickle_layout.HOME, for_other_python.HOME, mapped_data.__name__)  # of other objects
-_OF_FILE = ("__builtins__", "__spec__", "__loader__", "__cached__")
+PLAIN_PROTOCOL = 2  # the newest that Python 2 reads
+# Reductions call the functions of these modules, which are no dependencies of the program.
+_HELPER_MODULES = (cloudpickle_layout.MODULE, for_other_python.WORKER_MODULE, mapped_data.__name__)
+_SET_BY_IMPORT = ("__builtins__", "__spec__", "__loader__", "__cached__")
 
 
-def is_random(kind: type) -> bool:
-    """Return whether instances of a class are random number generators."""
-    return (kind.__module__, kind.__name__) in _GENERATORS
+def _reduce_type_variable(variable: Any) -> Any:
+    return cloudpickle_layout.of_type_variable(variable, is_by_value(module_name_of(variable)))
 
 
-class References:
-    """The references of a pickle.
-
-    Attributes:
-        modules: The modules that it names.
-        functions: The functions that it has by value.
-        kinds: The types of the objects that are pickled by their parts.
-        stored: The large data beside it.
-    """
-
-    def __init__(self) -> None:
-        self.modules: set[str] = set()
-        self.functions: list[FunctionType] = []
-        self.kinds: dict[type, None] = {}  # in the order of their first occurrence
-        self.stored: list[Stored] = []
-
-    def explain(self) -> None:
-        """Raise FunctionError if it includes one of PyMW's own objects: few of these can be pickled."""
-        for kind in self.kinds:
-            if is_of_pymw(_home(kind)) and kind is not PickledCall:
-                raise FunctionError(
-                    f"it refers to an object of {_home(kind)}.{kind.__qualname__}, "
-                    "which stays on this computer: use plain values instead"
-                )
-
-    def imports(self) -> Iterator[Import]:
-        """Yield the imports that functions sent by value make when they are called."""
-        for function in self.functions:
-            package = function.__globals__.get("__package__") or ""
-            yield from source_imports.of_code(function.__code__, package)
-
-    def packages(self) -> frozenset[str]:
-        """Return the packages and modules of everything that it refers to, or that functions import."""
-        return frozenset(map(top_of, {*self.modules, *(imported.module for imported in self.imports())}))
-
-    def names(self) -> set[str]:
-        """Return the user's and installed modules that it refers to, and those that functions import."""
-        names = {name for name in map(needed, self.modules) if name}
-        for imported in self.imports():
-            names.update(name for name in [imported.module, *imported.taken()] if can_travel(name))
-        return names
+_REDUCERS = {CodeType: cloudpickle_layout.of_code, TypeVar: _reduce_type_variable, **rebuilding.REDUCERS}
+if own_annotations.ARE_LAZY:
+    _REDUCERS[ForwardRef] = own_annotations.reduce_hint
 
 
-class ByValue(cloudpickle.Pickler):  # type: ignore[misc]
-    """cloudpickle, but it sends by value everything that belongs to the program, not only __main__.
+class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
+    """cloudpickle, but it sends by value everything that a worker cannot import, not only __main__.
 
     The keys in users' runs depend on what this class writes.
 
     Attributes:
-        met: The references of everything pickled so far.
-        remakes_locks: Whether each process gets new ones in the place of locks.
+        references: What the values so far refer to.
+        remakes_locks: Whether each process gets new locks in the place of the program's. Otherwise a lock is
+            refused, unless a function or class itself names it.
     """
 
     remakes_locks = True
-
-    dispatch_table: ClassVar[Any] = ChainMap(
-        {
-            CodeType: cloudpickle_layout.of_code,
-            TypeVar: lambda one: cloudpickle_layout.of_type_variable(one, is_by_value(_home(one))),
-            **synchronizers.REDUCERS,
-            **({ForwardRef: own_annotations.reduce_hint} if own_annotations.IS_LATE else {}),
-        },
-        cloudpickle.Pickler.dispatch_table,
-    )
+    dispatch_table: ClassVar[Any] = ChainMap(_REDUCERS, cloudpickle.Pickler.dispatch_table)
 
     def __init__(self, file: Any, protocol: int | None = None) -> None:
         super().__init__(file, protocol)
-        self.met = References()
+        self.references = References()
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
-        self._reducers: dict[type, Callable[[Any], Any] | None] = {}
+        self._reducers: dict[type, Callable[[Any], Any] | None] = {}  # dispatch_table itself is slow
+        self._allowed_lock_ids: set[int] = set()
         storing = mapped_data.current()
-        self._mapping = mapped_data.Reducer(storing, self.met.stored) if storing else None
-        self._own: set[int] = set()  # ids of the locks that functions and classes name
+        self._large_data = mapped_data.Reducer(storing, self.references.stored) if storing else None
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
         kind = type(obj)
         if kind is FunctionType or issubclass(kind, type):
-            return self._definition(obj)
+            return self.reduce_function_or_class(obj)
         if isinstance(obj, ModuleType):
-            return self._module(obj)
-        if (kind in _METHODS or is_random(kind)) and (found := immutable.home_of(obj)):
-            return getattr, found
-        if id(obj) in self._own or (self.remakes_locks and synchronizers.is_of_process(obj)):
-            return self.completed(obj, synchronizers.remade(obj))
-        reduced = (
-            self.by_name(obj) or self.reopened(obj) or rebuilding.of_object(obj) or self._reduced(obj, kind)
+            return self._reduce_module(obj)
+        may_be_global = kind in (MethodType, BuiltinFunctionType) or library_objects.is_random_generator(kind)
+        if may_be_global and (module_and_name := immutable.as_global_of_its_module(obj)):
+            return getattr, module_and_name
+        if id(obj) in self._allowed_lock_ids or (self.remakes_locks and synchronizers.is_per_process(obj)):
+            return self.reduce_synchronizer(obj)
+        reduction = (
+            self.reduce_library_object(obj)
+            or self.reduce_handle(obj)
+            or rebuilding.reduce_object(obj)
+            or self._default_reduction(obj)
         )
-        if not isinstance(reduced, str):
-            self.met.kinds[kind] = None
-            return reduced
-        home = _module_with(obj, reduced)
-        if kind is rebuilding.CACHED and (is_by_value(home) or not has(home, reduced, obj)):
-            return rebuilding.of_cached(obj)
-        if is_by_value(home) or not has(home, reduced, obj):
-            if (made := rebuilding.of_type_parameter(obj)) is not None:
-                return made
-            if has(home, reduced, obj):
-                return rebuilding.of_named(obj, home, reduced)
-        self.met.modules.add(home)
-        return reduced
+        if isinstance(reduction, str):
+            return self._reduce_object_with_name(obj, reduction)
+        self.references.types[kind] = None
+        return reduction
 
-    def by_name(self, obj: Any) -> Any:
-        """Return how to pickle an object that a library has as a variable; None for others."""
-        return (found := held_by_library(obj)) and (getattr, found)
+    def reduce_library_object(self, obj: Any) -> Any:
+        """Return how to pickle an object that a library has as a global; None for others."""
+        global_name = library_objects.global_name_of(obj)
+        return global_name and global_name.reduction()
 
-    def reopened(self, obj: Any) -> Any:
+    def reduce_handle(self, obj: Any) -> Any:
         """Return how to pickle a connection or the like that each process opens again; None for others."""
         return handles.reduced(obj)
 
-    def _definition(self, obj: Any) -> Any:
-        """Return how to pickle a function or class: by the name of its module, or by value."""
-        home = _home(obj)
-        if home in _REBUILDERS:
+    def reduce_synchronizer(self, obj: Any) -> Any:
+        """Return how to pickle a lock, thread-local data or a context variable."""
+        return synchronizers.reduce_as_new(obj)
+
+    def complete_class(self, cls: type, reduction: Any) -> Any:
+        """Return a class's reduction with what only workers need. Keys do not cover that."""
+        return reduction
+
+    def allow_locks_of(self, definition: Any) -> None:
+        """Accept the locks that a function or class itself refers to, even in arguments."""
+        if not self.remakes_locks:
+            self._allowed_lock_ids.update(map(id, synchronizers.used_by(definition)))
+
+    def reduce_function_or_class(self, obj: Any) -> Any:
+        """Return how to pickle a function or class; NotImplemented lets pickle write its qualified name."""
+        module_name = module_name_of(obj)
+        if module_name in _HELPER_MODULES:
             return NotImplemented
-        if (reduced := synchronizers.of_class(obj) or self.reopened(obj)) is not None:
-            return reduced
-        if not is_by_value(home):
-            reduced = super().reducer_override(obj)
-        elif synchronizers.is_record(obj):
-            return rebuilding.of_record(obj)
+        if reduction := ctypes_objects.reduce_derived_type(obj) or self.reduce_handle(obj):
+            return reduction
+        if not is_by_value(module_name):
+            reduction = super().reducer_override(obj)  # by value only if its name does not lead to it
+        elif ctypes_objects.is_structure(obj):
+            return ctypes_objects.reduce_structure(obj)
         elif isinstance(obj, type):
-            reduced = cloudpickle_layout.of_class(obj)
+            reduction = cloudpickle_layout.of_class(obj)
         else:
-            reduced = self._dynamic_function_reduce(obj)
-        if reduced is NotImplemented:
-            self.met.modules.add(home)
-            return reduced
-        if len(reduced) == 2:  # an unnamed type of Python's own, such as that of None
-            return reduced
-        if (named := self.by_name(obj)) is not None:
-            return named
-        return self._by_value(obj, reduced)
+            reduction = self._dynamic_function_reduce(obj)
+        if reduction is NotImplemented:
+            self.references.modules.add(module_name)
+            return NotImplemented
+        if not cloudpickle_layout.has_attributes(reduction):  # a type of Python's own, such as that of None
+            return reduction
+        if by_name := self.reduce_library_object(obj):
+            return by_name
+        self.allow_locks_of(obj)
+        if isinstance(obj, type):
+            return self._reduce_class_by_value(obj, reduction)
+        return self._reduce_function_by_value(obj, reduction)
 
-    def _by_value(self, obj: Any, reduced: Any) -> Any:
-        """Add what cloudpickle leaves out when it takes a function or class apart."""
-        if own_annotations.IS_LATE and isinstance(obj, type):
-            attributes = cloudpickle_layout.class_attributes(reduced)
-            attributes.pop("__annotations_cache__", None)  # exists after the first access
-            attributes["__annotations__"] = own_annotations.of(obj)
-        self.note_locks(obj)
-        if isinstance(obj, FunctionType):
-            self.met.functions.append(obj)
-            self._add_names_in_texts(obj, cloudpickle_layout.function_attributes(reduced)["__globals__"])
-            if parameters := getattr(obj, "__type_params__", ()):  # since Python 3.12; cloudpickle drops them
-                cloudpickle_layout.function_attributes(reduced)["__type_params__"] = parameters
-        elif "." in obj.__qualname__ and "<" not in obj.__qualname__ and not issubclass(obj, Enum):
-            # A.B must be found by that name.
-            cloudpickle_layout.class_body(reduced)["__qualname__"] = obj.__qualname__
-        return self.completed(obj, rebuilding.of_definition(obj, reduced))
+    def _reduce_class_by_value(self, cls: type, reduction: Any) -> Any:
+        """Add what cloudpickle's reduction of a class leaves out."""
+        if own_annotations.ARE_LAZY:
+            attributes = cloudpickle_layout.class_attributes(reduction)
+            attributes.pop("__annotations_cache__", None)  # it exists after the first access
+            attributes["__annotations__"] = own_annotations.of(cls)
+        is_nested = "." in cls.__qualname__ and "<" not in cls.__qualname__
+        if is_nested and not issubclass(cls, Enum):  # Outer.Inner must be found by that name
+            cloudpickle_layout.class_body(reduction)["__qualname__"] = cls.__qualname__
+        return self.complete_class(cls, rebuilding.reduce_generated(cls) or reduction)
 
-    def _add_names_in_texts(self, function: FunctionType, sent: dict[str, Any]) -> None:
-        """Add the global variables that a function may use by their names in a text."""
-        for name in sorted(names_of(function.__code__).globals - sent.keys()):
+    def _reduce_function_by_value(self, function: FunctionType, reduction: Any) -> Any:
+        """Add what cloudpickle's reduction of a function leaves out."""
+        self.references.functions.append(function)
+        attributes = cloudpickle_layout.function_attributes(reduction)
+        sent_globals = attributes["__globals__"]
+        for name in sorted(names_of(function.__code__).globals - sent_globals.keys()):  # named in strings
             if name in function.__globals__ and not name.startswith("__"):
-                sent[name] = function.__globals__[name]
+                sent_globals[name] = function.__globals__[name]
+        if type_parameters := getattr(function, "__type_params__", ()):  # since Python 3.12
+            attributes["__type_params__"] = type_parameters
+        return rebuilding.reduce_generated(function) or reduction
 
     def _dynamic_function_reduce(self, function: FunctionType) -> Any:
-        """Return how cloudpickle sends a function by value."""
-        plain = own_annotations.evaluated(function) if own_annotations.IS_LATE else function
-        return cloudpickle_layout.of_function(self, plain)
+        """Return how cloudpickle sends a function by value. This overrides its own method."""
+        if own_annotations.ARE_LAZY:
+            function = own_annotations.evaluated(function)
+        return cloudpickle_layout.of_function(self, function)
 
-    def note_locks(self, obj: Any) -> None:
-        """Note the locks that a function or class itself refers to: arguments may have these."""
-        if not self.remakes_locks:
-            self._own.update(map(id, synchronizers.of_definition(obj)))
+    def _reduce_object_with_name(self, obj: Any, name: str) -> Any:
+        """Return how to pickle an object whose own reduction is its name, which a worker may not have."""
+        module_name = module_with(obj, name)
+        has_that_name = is_found_as(module_name, name, obj)
+        if is_by_value(module_name) or not has_that_name:
+            if type(obj) is rebuilding.CACHED_FUNCTION:
+                return rebuilding.reduce_cached_function(obj)
+            if reduction := rebuilding.reduce_type_parameter(obj):
+                return reduction
+            if has_that_name:
+                return rebuilding.reduce_named_object(obj, module_name, name)
+        self.references.modules.add(module_name)
+        return name
 
-    def completed(self, obj: Any, reduced: Any) -> Any:
-        """Return how to pickle a class or a lock with everything else to send. Keys do not cover that."""
-        return reduced
-
-    def _module(self, module: ModuleType) -> Any:
-        """Return how to pickle a module: by its name, or by its contents if the program created it."""
+    def _reduce_module(self, module: ModuleType) -> Any:
+        """Return how to pickle a module: by its name, or by its contents if the program has created it."""
         name = module.__name__
         if sys.modules.get(name, module) is not module and is_own(name):
             # The program has loaded another file under the same name.
-            contents = {key: value for key, value in vars(module).copy().items() if key not in _OF_FILE}
-            return cloudpickle_layout.make_module, (name, contents)
+            return _reduce_module_by_contents(module, left_out=_SET_BY_IMPORT)
         if is_handmade(name):
-            contents = {key: value for key, value in vars(module).copy().items() if key != "__builtins__"}
-            return cloudpickle_layout.make_module, (name, contents)
+            return _reduce_module_by_contents(module, left_out=("__builtins__",))
         if name in sys.modules:
-            self.met.modules.add(name)
-            # Only definitions of modules that use PyMW are sent by value; lazy modules have other types.
+            self.references.modules.add(name)
+            # Of a module that uses PyMW, only the definitions are sent by value. Lazy ones have other types.
             if is_of_master(name) or type(module) is not ModuleType:
                 return cloudpickle_layout.import_module, (name,)
         return NotImplemented
 
-    def _reduced(self, obj: Any, kind: type) -> Any:
+    def _default_reduction(self, obj: Any) -> Any:
         """Return what pickle would use if this pickler had no reducer_override."""
-        if kind not in self._reducers:  # the table is a ChainMap, which is slow
-            is_connection = _home(kind) == "multiprocessing.connection"
-            self._reducers[kind] = self._connection if is_connection else self.dispatch_table.get(kind)
+        kind = type(obj)
+        if kind not in self._reducers:
+            is_pipe = module_name_of(kind) == "multiprocessing.connection"
+            self._reducers[kind] = self._reduce_pipe if is_pipe else self.dispatch_table.get(kind)
         reducer = self._reducers[kind]
-        if self._mapping is not None:
-            return self._mapping.reduced(obj, self._protocol, reducer)
+        if self._large_data is not None:
+            return self._large_data.reduced(obj, self._protocol, reducer)
         return reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
 
-    def _connection(self, connection: Any) -> Any:
+    def _reduce_pipe(self, connection: Any) -> Any:
         """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""
-        if self.remakes_locks or self._mapping is None:
+        is_argument_on_multicore = not self.remakes_locks and self._large_data is not None
+        if not is_argument_on_multicore:
             raise TypeError("only this computer can use a Connection: pass it as an argument, on multicore")
-        from multiprocessing.reduction import ForkingPickler  # noqa: PLC0415
+        from multiprocessing.reduction import ForkingPickler  # noqa: PLC0415  few programs need it
 
         return pickle.loads, (bytes(ForkingPickler.dumps(connection)),)
 
 
-class Complete(ByValue):
-    """Sends all that a task needs, including what the keys of runs leave out."""
+def _reduce_module_by_contents(module: ModuleType, left_out: tuple[str, ...]) -> Any:
+    contents = {name: value for name, value in vars(module).copy().items() if name not in left_out}
+    return cloudpickle_layout.make_module, (module.__name__, contents)
 
-    _FOR_OTHER_PYTHON: ClassVar[Any] = ChainMap(
+
+class WorkerPickler(ProgramPickler):
+    """Writes all that a task needs, including what the keys of runs leave out."""
+
+    _REDUCERS_FOR_TEXT: ClassVar[Any] = ChainMap(
         {CodeType: for_other_python.reduce_code, ForwardRef: own_annotations.reduce_hint},
-        ByValue.dispatch_table,
+        ProgramPickler.dispatch_table,
     )
 
     def __init__(self, file: Any, as_text: bool, remakes_locks: bool, known: Container[int] = ()) -> None:
         """Write to a file. See `dumps` for the arguments."""
-        if as_text:
-            self.dispatch_table = self._FOR_OTHER_PYTHON  # type: ignore[misc]
+        if as_text:  # pickle reads the table in its own __init__
+            self.dispatch_table = self._REDUCERS_FOR_TEXT  # type: ignore[misc]
         super().__init__(file)
-        self._as_text, self.remakes_locks, self._known = as_text, remakes_locks, known
+        self.remakes_locks = remakes_locks
+        self._as_text = as_text
+        self._known_class_ids = known
 
-    def _definition(self, obj: Any) -> Any:
-        if id(obj) in self._known:
+    def reduce_function_or_class(self, obj: Any) -> Any:
+        if id(obj) in self._known_class_ids:
             return program_state.find_named, (obj.__module__, obj.__qualname__)
-        return super()._definition(obj)
+        return super().reduce_function_or_class(obj)
 
-    def completed(self, obj: Any, reduced: Any) -> Any:
-        if not isinstance(obj, type):
-            return synchronizers.with_state(obj, reduced)
-        return rebuilding.completed(
-            obj, for_other_python.reduce_class(obj, reduced) if self._as_text else reduced
-        )
+    def reduce_synchronizer(self, obj: Any) -> Any:
+        return synchronizers.with_thread_state(obj, super().reduce_synchronizer(obj))
+
+    def complete_class(self, cls: type, reduction: Any) -> Any:
+        if self._as_text:
+            reduction = for_other_python.reduce_class(cls, reduction)
+        return rebuilding.complete_class(cls, reduction)
 
 
 class _PlainPickler(pickle.Pickler):
-    """Protocol 2 is the newest that Python 2 reads."""
+    """Plain pickle for any version of Python, which also records the references."""
 
     def __init__(self, file: Any) -> None:
-        super().__init__(file, 2)
-        self.met = References()
+        super().__init__(file, PLAIN_PROTOCOL)
+        self.references = References()
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, FunctionType | type):
-            self.met.modules.add(_home(obj))
+            self.references.modules.add(module_name_of(obj))
             return NotImplemented
         reducer = copyreg.dispatch_table.get(type(obj))
-        reduced = obj.__reduce_ex__(2) if reducer is None else reducer(obj)
-        if isinstance(reduced, str):
-            self.met.modules.add(_module_with(obj, reduced))
+        reduction = obj.__reduce_ex__(PLAIN_PROTOCOL) if reducer is None else reducer(obj)
+        if isinstance(reduction, str):
+            self.references.modules.add(module_with(obj, reduction))
         else:
-            self.met.kinds[type(obj)] = None
-        return reduced
-
-
-def held_by_library(obj: Any) -> tuple[ModuleType, str] | None:
-    """Return the library's module that has this same object as a variable, and its name there; or None.
-
-    A copy would be another one than dataclasses.MISSING, and often none can be made, as of loguru's logger.
-    """
-    kind = type(obj)
-    if kind is object:
-        found = _plain_objects(len(sys.modules), next(reversed(sys.modules))).get(id(obj))
-        return found if found and vars(found[0]).get(found[1]) is obj else None
-    is_definition = kind is FunctionType or issubclass(kind, type)
-    made_by = obj.__func__ if kind is MethodType else obj if is_definition else kind
-    home = getattr(made_by, "__module__", None)
-    if type(home) is not str or home == "builtins" or is_own(home) or issubclass(kind, Enum | ModuleType):
-        return None
-    if is_of_pymw(home):  # volunteers do not have it
-        return None
-    # Values such as datetime.UTC have names that other versions lack, and copies of them are as good.
-    is_compared_by_id = getattr(kind, "__eq__", None) is object.__eq__
-    is_unique = is_compared_by_id or issubclass(kind, MutableMapping | MethodType)
-    names = [top_of(home), home] if is_unique else [] if top_of(home) in _BY_VALUE else [top_of(home)]
-    for name in names:
-        module = sys.modules.get(name)
-        if module is not None and (key := _variables(module, len(vars(module))).get(id(obj))):
-            own = getattr(obj, "__name__", None)  # not one of its aliases, which are newer or older
-            key = own if type(own) is str and vars(module).get(own) is obj else key
-            if vars(module).get(key) is obj:
-                return module, key
-    return None
-
-
-@lru_cache(maxsize=1024)
-def _variables(module: ModuleType, count: int) -> dict[int, str]:
-    """Return the names of a module's variables by their values' ids; a new count ends the caching."""
-    return {id(value): name for name, value in reversed(vars(module).copy().items())}
-
-
-@lru_cache(maxsize=1)
-def _plain_objects(count: int, last: str) -> dict[int, tuple[ModuleType, str]]:
-    """Return libraries' variables whose value is an `object()`; a new module ends the caching."""
-    return {
-        id(value): (module, name)
-        for module in [*sys.modules.values()]
-        if isinstance(module, ModuleType)
-        for name, value in vars(module).copy().items()
-        if type(value) is object and not (is_own(module.__name__) or is_of_pymw(module.__name__))
-    }
-
-
-def _home(obj: Any) -> str:
-    """Return the module that defines a function or class; some built-in ones do not name it."""
-    name = getattr(obj, "__module__", None)
-    return name if isinstance(name, str) else "builtins"
-
-
-def _module_with(obj: Any, name: str) -> str:
-    """Return the module in which pickle finds an object by its name; some objects do not name it."""
-    home = getattr(obj, "__module__", None)
-    if isinstance(home, str):
-        return home
-    top = name.partition(".")[0]
-    candidates = (module for module, contents in [*sys.modules.items()] if hasattr(contents, top))
-    return next((module for module in candidates if has(module, name, obj)), "builtins")
-
-
-def has(module: str, name: str, obj: Any) -> bool:
-    """Return whether a module has this same object under a name, such as "Class.method"."""
-    try:
-        return attrgetter(name)(sys.modules[module]) is obj
-    except (AttributeError, KeyError):
-        return False
+            self.references.types[type(obj)] = None
+        return reduction
 
 
 def dumps(
@@ -387,23 +298,24 @@ def dumps(
     shares_locks: bool = False,
     known: Container[int] = (),
 ) -> tuple[bytes, References]:
-    """Pickle a value outside of a program's graph; return its references, too.
+    """Pickle a value outside of a program's graph, and return its references, too.
 
     Args:
         value: What to pickle.
         plain: Use only what Python 2 reads.
-        as_text: Send the text of functions, for another version of Python.
+        as_text: Send the source of functions, for another version of Python.
         shares_locks: Refuse locks, which the program wants to share with its tasks.
-        known: The ids of the named classes that the worker already has.
+        known: The ids of the classes that the worker already has under their qualified names.
 
     Raises FunctionError for an object of PyMW's that cannot be pickled, otherwise whatever the value's own
     code raises.
     """
     stream = io.BytesIO()
-    pickler = _PlainPickler(stream) if plain else Complete(stream, as_text, not shares_locks, known)
+    pickler = _PlainPickler(stream) if plain else WorkerPickler(stream, as_text, not shares_locks, known)
     try:
         pickler.dump(value)
-    except Exception:
-        pickler.met.explain()  # more helpful than an error about some lock
+    except Exception as error:
+        if refusal := pickler.references.refusal():  # it says more than the error about some lock
+            raise FunctionError(refusal) from error
         raise
-    return mapped_data.pickled(stream.getvalue(), pickler.met.stored), pickler.met
+    return mapped_data.pickled(stream.getvalue(), pickler.references.stored), pickler.references

@@ -130,12 +130,12 @@ def _changed_by(called: Any) -> Iterator[Place]:
         names = names_of(function.__code__)
         namespace = function.__globals__
         module = str(namespace.get("__name__"))
-        for name in sorted(names.stored):
+        for name in sorted(names.assigned_globals):
             yield from set_by_assignment((module, name))
         for name in sorted(names.read & namespace.keys()):
             value = namespace[name]
             yield from _contents((module, name))
-            for attribute in sorted(names.set.intersection(getattr(value, "__dict__", ()))):
+            for attribute in sorted(names.assigned_attributes.intersection(getattr(value, "__dict__", ()))):
                 yield from set_by_assignment((module, name, attribute))
             if type(value) is FunctionType:
                 callees = [callee for callee in _functions_of(value) if callee.__globals__ is namespace]

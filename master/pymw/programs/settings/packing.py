@@ -18,7 +18,7 @@ from pymw_worker.task_process.library_settings.place import Place
 
 from pymw.programs import notices
 from pymw.programs.graph import call_arguments
-from pymw.programs.graph.reach import Reach
+from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.notices import Audience
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
@@ -39,17 +39,21 @@ class PackedSettings:
         imports: The imports that loading them causes, by package.
     """
 
-    def __init__(self, settings: Settings, audience: Audience, reach: Reach) -> None:
+    def __init__(self, settings: Settings, audience: Audience, snapshot: Snapshot) -> None:
         self._audience = audience
-        self._as_text = reach.as_text
+        self._as_text = snapshot.as_text
         # The function's classes are only named in these pickles: a copy would replace their methods.
-        self._class_ids = {id(value) for value in reach.named.values() if isinstance(value, type)}
+        self._class_ids = {
+            id(value) for value in snapshot.definitions.by_name.values() if isinstance(value, type)
+        }
         self.settings = settings
-        if reach.names.isdisjoint(_READERS_OF_ARGV):  # so that a run can continue with another command line
+        if snapshot.code.names.isdisjoint(
+            _READERS_OF_ARGV
+        ):  # so that a run can continue with another command line
             self.settings = tuple((place, value) for place, value in settings if place != table.ARGV)
         self.imports: dict[str, list[Import]] = {}
         self.pickles = self._pickle_by_module()
-        _warn_of_unrepeated(audience, reach)
+        _warn_of_unrepeated(audience, snapshot)
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:
         entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
@@ -135,18 +139,18 @@ class PackedSettings:
         return bytes(data)
 
 
-def _warn_of_unrepeated(audience: Audience, reach: Reach) -> None:
+def _warn_of_unrepeated(audience: Audience, snapshot: Snapshot) -> None:
     """Warn of registrations in the task's libraries that neither the task nor its imports make."""
     search = values.reader.search
     for module, registration in search.unrepeated:
         library, *_, function = registration.called
-        if function in reach.names:  # this function, which may be an initializer, makes it
+        if function in snapshot.code.names:  # this function, which may be an initializer, makes it
             search.made_by_workers.add(registration.called)
         if registration.called in search.made_by_workers:
             continue
-        if registration.runs_at_import and module in reach.modules:
+        if registration.runs_at_import and module in snapshot.modules.imported:
             continue
-        if top_of(library) in map(top_of, reach.libraries):
+        if top_of(library) in map(top_of, snapshot.modules.libraries):
             audience.say(
                 f"tasks lack what {'.'.join(registration.called)} registers in {module}: make that call a "
                 "statement outside of functions, or move it into the function that the task calls"

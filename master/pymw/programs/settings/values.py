@@ -21,7 +21,7 @@ from pymw_worker.task_process.library_settings.watch import SettingWatch
 
 from pymw.programs import notices
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.graph.reach import Reach
+from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.settings import in_text, statements
 from pymw.programs.settings.in_text import Progress, TextSearch
@@ -74,7 +74,7 @@ class _Snapshot:
             if place in places and type(value) not in ATOMS and not is_default(place, value):
                 objects.append(value)
         if objects:
-            self._checks.append(Reach(tuple(objects)).watch.is_unchanged)
+            self._checks.append(take_snapshot(tuple(objects)).watch.is_unchanged)
 
     def is_unchanged(self) -> bool:
         """Return whether it is certain that no setting has changed since."""

@@ -1,0 +1,216 @@
+"""Builds the code bundle of one function, and builds it again when the program has changed.
+
+    for SCALE in (1, 2):
+        for x in range(1000):
+            master.submit(grow, x)
+
+These 2,000 tasks need two bundles. Each `submit` checks whether the last one still matches the program.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
+
+from pymw_packager.wasi.facts import PYTHON as WASI_PYTHON
+
+from pymw.errors import FunctionError
+from pymw.programs import code_bundle
+from pymw.programs.bundles import data_files, several_calls
+from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.command import Command, is_file
+from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
+from pymw.programs.graph.program import PickleCache, name_of
+from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.traversal import take_snapshot
+from pymw.programs.notices import Audience
+from pymw.programs.settings import values
+from pymw.programs.settings.values import Settings
+from pymw.tasks.options import HERE, Options
+
+_MAX_VARIANTS = 16  # bundles that are kept for arguments whose classes the function itself does not reach
+# The modules of locks, queues and the like. A program that submits one of their methods wants to share them.
+_SHARED_BY_THREADS = {"_contextvars", "_queue", "_thread", "queue", "threading"}
+
+
+class _Files(NamedTuple):
+    """The program's current folder, and what changes with the function's data files."""
+
+    folder: str | None
+    stamps: object
+
+
+@dataclass
+class CachedBundle:
+    """A bundle, and the state of the program from which it was built.
+
+    Attributes:
+        bundle: The bundle.
+        snapshot: What the function reached; None for a command.
+        settings: The settings of libraries.
+        files: The data files.
+        size: The bundle's bytes before compression.
+        with_more_modules: The same bundle with additional modules, by their names.
+    """
+
+    bundle: CodeBundle
+    snapshot: Snapshot | None
+    settings: Settings
+    files: _Files
+    size: int
+    with_more_modules: dict[frozenset[str], CodeBundle] = field(default_factory=dict)
+
+    def covers(self, dependencies: Dependencies) -> bool:
+        """Return whether the bundle has all the functions and classes that some arguments need."""
+        return self.snapshot is None or self.snapshot.covers(dependencies)
+
+    def with_modules(self, modules: frozenset[str]) -> CodeBundle:
+        """Return the bundle with the additional modules that some arguments need."""
+        if not modules:
+            return self.bundle
+        if modules not in self.with_more_modules:
+            self.with_more_modules[modules] = self.bundle.with_modules(modules)
+        return self.with_more_modules[modules]
+
+
+class BundleCache:
+    """The bundles of one function: its own, and variants for arguments that need more of the program.
+
+    Attributes:
+        python: The workers' version of Python.
+        is_source: Whether the bundles have the function's source instead of a pickle.
+    """
+
+    def __init__(
+        self, function: Callable[..., Any], options: Options, audience: Audience, once: bool
+    ) -> None:
+        """With `once`, all bundles have the program's state at the time of the first."""
+        self.python = WASI_PYTHON if options.runtime else HERE
+        self.is_source = options.portable or isinstance(function, Command)
+        self._function = function
+        self._options = options
+        self._audience = audience
+        self._frozen_state = PickleCache() if once else None
+        # Several threads may submit, so this is never changed in place.
+        self._bundles: dict[Dependencies, CachedBundle] = {}
+
+    @property
+    def size(self) -> int:
+        """Return approximately how many bytes the bundles keep in memory."""
+        return sum(cached.size * (1 + len(cached.with_more_modules)) for cached in self._bundles.values())
+
+    def latest(self) -> CachedBundle:
+        """Return the function's own bundle, which may be out of date. Raises FunctionError."""
+        return self._bundles.get(NO_DEPENDENCIES) or self.current(NO_DEPENDENCIES)
+
+    def current(self, dependencies: Dependencies) -> CachedBundle:
+        """Return a bundle that matches the program, for arguments with these needs. Raises FunctionError."""
+        previous = self._bundles.get(dependencies)
+        if previous is not None and (self._frozen_state is not None or self._is_current(previous)):
+            return previous
+        cached = self._rebuild(dependencies, previous)
+        self._keep(dependencies, cached)
+        return cached
+
+    def _is_current(self, cached: CachedBundle) -> bool:
+        if cached.files != self._files_now():
+            return False
+        if cached.snapshot is not None and not cached.snapshot.watch.is_unchanged():
+            return False
+        program = cached.bundle.program
+        if program is None:  # source is sent without variables and settings
+            return True
+        return program.versions.are_latest() and values.current() is cached.settings
+
+    def _rebuild(self, dependencies: Dependencies, previous: CachedBundle | None) -> CachedBundle:
+        # These are read first: if another thread changes them meanwhile, the next check notices it.
+        settings = self._settings_now()
+        files = self._files_now()
+        bundle, snapshot = self._build(dependencies, settings)
+        if previous is None or previous.bundle.digest != bundle.digest:
+            return CachedBundle(bundle, snapshot, settings, files, bundle.unpacked_size)
+        # The contents are equal, so interfaces can keep what they have made of the previous bundle. But its
+        # Program knows the variables' objects by identity, and equal ones may have replaced them.
+        if previous.bundle.program is not None and bundle.program is not None:
+            vars(previous.bundle.program).update(vars(bundle.program))
+        return replace(previous, snapshot=snapshot, settings=settings, files=files)
+
+    def _keep(self, dependencies: Dependencies, cached: CachedBundle) -> None:
+        """Add a bundle, and drop the oldest variant if there are too many."""
+        bundles = dict(self._bundles)
+        bundles.pop(dependencies, None)
+        bundles[dependencies] = cached
+        variants = [key for key in bundles if key != NO_DEPENDENCIES]
+        for key in variants[:-_MAX_VARIANTS]:
+            del bundles[key]
+        self._bundles = bundles
+
+    def _settings_now(self) -> Settings:
+        own = self._bundles.get(NO_DEPENDENCIES)
+        if own is not None and self._frozen_state is not None:
+            return own.settings
+        return () if self.is_source else values.current()
+
+    def _files_now(self) -> _Files:
+        paths = [path for _, path in self._options.files]
+        if isinstance(self._function, Command) and (paths or not self._audience.is_local):
+            paths += filter(is_file, self._function.named())
+        needs_stamps = bool(paths) and self._frozen_state is None
+        return _Files(self._audience.folder(), data_files.stamps(paths) if needs_stamps else None)
+
+    def _build(self, dependencies: Dependencies, settings: Settings) -> tuple[CodeBundle, Snapshot | None]:
+        function = self._function
+        if isinstance(function, Command):
+            return function.bundle(dict(self._options.files)), None
+        if isinstance(function, SeveralCalls):
+            bundle, snapshot = self._build_function(function.function, dependencies, settings)
+            return several_calls.making_calls(bundle), snapshot
+        return self._build_function(function, dependencies, settings)
+
+    def _build_function(
+        self, function: Callable[..., Any], dependencies: Dependencies, settings: Settings
+    ) -> tuple[CodeBundle, Snapshot]:
+        _refuse_unusable(function)
+        options = self._options
+        files = dict(options.files)
+        if options.portable:
+            snapshot = take_snapshot((function, *options.dep_funcs))  # only to notice changes
+            bundle = code_bundle.from_source(
+                function, options.dep_funcs, options.modules, files, options.python
+            )
+            return bundle, snapshot
+        bundle = code_bundle.pickled(
+            function,
+            options.modules,
+            files,
+            self.python,
+            sends_installed=bool(options.runtime),
+            settings=settings,
+            audience=self._audience,
+            dependencies=dependencies,
+            cache=self._frozen_state,
+        )
+        assert bundle.program is not None
+        return bundle, bundle.program.snapshot
+
+
+def _refuse_unusable(function: Callable[..., Any]) -> None:
+    """Raise FunctionError for a function whose object or return value another process cannot have."""
+    name = name_of(function)
+    owner = type(getattr(function, "__self__", None))
+    if owner.__module__ in _SHARED_BY_THREADS:
+        raise FunctionError(
+            f"{name} belongs to a {owner.__name__}, which tasks cannot share with the program"
+        )
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise FunctionError(
+            f"{name} returns a generator, which cannot be sent back: return a list of what it yields"
+        )
+    if inspect.iscoroutinefunction(function):
+        raise FunctionError(
+            f"{name} returns a coroutine, which cannot be sent back: "
+            "submit a function that runs it by asyncio.run"
+        )

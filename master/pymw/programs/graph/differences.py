@@ -1,0 +1,137 @@
+"""Rule 5 for variables and arguments: warns where a task's copy will behave differently from the original.
+
+SIZES = {id(cell): 3}
+def size_of(cell):
+    return SIZES.get(id(cell), 0)
+
+master.submit(size_of, cell)  # 0 instead of 3, because the copy has another id
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from types import FunctionType
+from typing import Any
+
+from pymw.programs.graph import array_views, call_arguments
+from pymw.programs.graph.array_views import NamedArray
+from pymw.programs.graph.definitions import is_definition
+from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.variables import CALLED, PickledValue, Variable
+from pymw.programs.notices import Audience
+from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.pickles import library_objects
+from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
+from pymw.programs.pickles.references import References
+from pymw.programs.settings import handles
+
+_LOWEST_ADDRESS = 1 << 22  # smaller numbers are not taken for ids
+
+
+class Differences:
+    """Warns of the differences between one snapshot of the program and what its tasks get."""
+
+    def __init__(self, snapshot: Snapshot, audience: Audience) -> None:
+        self._snapshot = snapshot
+        self._audience = audience
+        self._arrays: dict[int, list[NamedArray]] = {}  # of the variables, by the id of their memory's owner
+
+    def check_withheld(self, variable: Variable) -> None:
+        """Warn of a readable variable that is not sent because it looks like a secret."""
+        # On this computer, the worker's import finds the same value as the program's did.
+        if variable in self._snapshot.variables.reassigned or not self._audience.is_local:
+            self._audience.say_withheld(variable.display_name())
+
+    def check_variable(self, variable: Variable, pickled: PickledValue) -> None:
+        """Warn if the task will not have the present value of a readable variable."""
+        snapshot = self._snapshot
+        name = variable.display_name()
+        if handles.is_opened(pickled.value) and variable not in snapshot.variables.reassigned:
+            if handles.is_used_by_program(pickled.value, variable.module, variable.name, snapshot.code.names):
+                self._audience.say(
+                    f"each task opens {name} again, without what the program has done with it since, such as "
+                    "settings and temporary tables: do that in the function that the task calls"
+                )
+        elif pickled.error is not None:
+            if variable.module in snapshot.modules.imported:
+                self._audience.say(
+                    f"{name} cannot be sent ({call_arguments.reason(pickled.error)}), so tasks have the "
+                    f"value that importing {variable.module} gives it, which may be another: "
+                    "pass plain values instead"
+                )
+        elif any(map(library_objects.is_random_generator, pickled.references.types)):
+            user = name if variable == CALLED else f"through {name}, the function"
+            self._audience.say(
+                f"{user} uses a random generator that the program created. Each task starts with the same "
+                "copy and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
+            )
+
+    def check_program(self, sent: dict[Variable, PickledValue]) -> None:
+        """Warn of computed names, and of objects in the sent variables whose copies differ."""
+        snapshot = self._snapshot
+        for module_name in sorted(snapshot.code.computes_names_in - snapshot.code.guessed_modules):
+            self._audience.say(
+                f"the function may look up names of {module_name} that it computes, by eval, globals() or "
+                "the like, but these tasks have only the variables that its code names: "
+                "keep the others in a dictionary"
+            )
+        self._check_objects(snapshot.readable_objects())
+        if snapshot.code.may_write:
+            self._arrays = array_views.arrays_in(
+                (variable.display_name(), pickled.value)
+                for variable, pickled in sent.items()
+                if variable in snapshot.variables.readable and array_views.has_arrays(pickled.references)
+            )
+            for arrays in self._arrays.values():
+                self._check_overlap(arrays)
+
+    def check_arguments(self, call: Any, references: References, objects: dict[int, Any]) -> None:
+        """Warn of a call's arguments, given the references of their pickle and its objects by id."""
+        snapshot = self._snapshot
+        if snapshot.code.may_write and array_views.has_arrays(references):
+            for owner_id, arrays in array_views.arrays_in([("the arguments", call)]).items():
+                self._check_overlap(arrays + self._arrays.get(owner_id, []))
+        if "id" in snapshot.code.read:
+            self._check_objects(objects.values())
+        # Each worker creates these with their class or module, and only a name could lead to them there.
+        for function_id in objects.keys() & snapshot.definitions.function_ids:
+            function = objects[function_id]
+            if type(function) is FunctionType and not is_definition(function):
+                self._audience.say(
+                    f"an argument is the function {function.__qualname__}, which has no name of its own. The "
+                    "task gets a copy, for which `is` and `==` are false: define it with def"
+                )
+
+    def warn_of_copied_argument(self, variable: Variable) -> None:
+        """Warn that an argument is no longer a part of a variable in the task."""
+        self._audience.say(
+            f"an argument is also a part of {variable.display_name()}, "
+            "which is too large to send with each call. The task gets a copy, and changing one "
+            "does not change the other: pass its index or key instead"
+        )
+
+    def _check_objects(self, objects: Iterable[Any]) -> None:
+        calls_id = "id" in self._snapshot.code.read
+        for obj in objects:
+            if type(obj) is CACHED_FUNCTION and is_own(obj.__module__) and obj.cache_info().currsize:
+                name = getattr(obj, "__qualname__", "a function")
+                self._audience.say(
+                    f"tasks compute again what the program has cached of {name}, and get other values if "
+                    "these or their inputs have changed since: call its cache_clear() before you submit"
+                )
+            elif calls_id and issubclass(type(obj), dict | set) and any(map(_looks_like_id, obj)):
+                self._audience.say(
+                    f"the function calls id(), and has a {type(obj).__name__} whose keys look like ids. In a "
+                    "task, objects have other ids: use the objects themselves as keys, or their names"
+                )
+
+    def _check_overlap(self, arrays: list[NamedArray]) -> None:
+        if len(arrays) > 1 and (names := array_views.overlapping(arrays)):
+            self._audience.say(
+                f"arrays in {' and '.join(sorted(set(names)))} share memory, but are separate copies in the "
+                "task, and changing one does not change the other: make the view in the task, or a copy here"
+            )
+
+
+def _looks_like_id(key: Any) -> bool:
+    return type(key) is int and key > _LOWEST_ADDRESS and key % 8 == 0  # an aligned address

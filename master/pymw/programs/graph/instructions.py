@@ -1,0 +1,117 @@
+"""Recognizes code that computes the name of a variable, and code that may write to an array.
+
+    RATE_A, RATE_B = 0.1, 0.2
+    def rate(kind):
+        return globals()["RATE_" + kind]
+
+    master.submit(rate, "B")  # needs RATE_B, which no instruction names
+
+Bytecode differs between versions of Python, so it is first translated into words that do not. For example,
+`globals()["RATE_A"]` becomes "globals CALL0 ' []", in which ' stands for any constant string.
+"""
+
+from __future__ import annotations
+
+import dis
+import re
+from enum import Enum, auto
+from types import CodeType
+
+GLOBAL_READS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS", "DELETE_GLOBAL")
+ATTRIBUTE_OPERATIONS = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
+_WITHOUT_MEANING = ("PUSH_NULL", "PRECALL", "EXTENDED_ARG")
+_JUMPS = frozenset(dis.hasjrel + dis.hasjabs)
+
+
+class Lookup(Enum):
+    """What code may look up by a name that it computes."""
+
+    GLOBAL = auto()
+    ATTRIBUTE = auto()
+    MODULE = auto()
+
+
+_LOOKUP_WORDS = {
+    Lookup.GLOBAL: {"globals", "__globals__", "f_globals", "EVAL"},
+    Lookup.ATTRIBUTE: {"getattr", "hasattr", "vars", "__dict__", "dir", "getmembers", "attrgetter"},
+    Lookup.MODULE: {"import_module", "__import__", "modules"},
+}
+
+# Uses of these words that compute no name: it is a constant, or they only write. The number of a call's
+# arguments shows that the string is the whole name. Where branches meet there is a JOIN, which matches none
+# of the patterns, so `globals()[a or "B"]` counts as computed.
+_CONSTANT = "('|LOAD_CONST|LOAD_SMALL_INT)"
+_HARMLESS_USES = (
+    r"globals CALL0 ' \[\]",  # globals()["A"]
+    rf"globals CALL0 get ' (CALL1|{_CONSTANT} CALL2)",  # globals().get("A", 0)
+    r"globals CALL0 \S+ STORE_SUBSCR",  # globals()[name] = 1
+    r"globals CALL0 update",  # globals().update(values)
+    r"' globals CALL0 CONTAINS_OP",  # "A" in globals()
+    rf"(get|has)attr \S+ ' (CALL2|{_CONSTANT} CALL3)\b",  # getattr(config, "size", 0)
+    r"(import_module|__import__|EVAL) ' CALL1\b",  # import_module("models"), eval("A + 1")
+    r"modules CALL",  # network.modules(), which is not sys.modules
+)
+_HARMLESS = re.compile("|".join(_HARMLESS_USES))
+_WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL\d* POP_TOP")  # a[0] = 1, a += 1, a.sort()
+
+
+def lookups_in(words: str) -> frozenset[Lookup]:
+    """Return what code looks up by computed names, given the result of `as_words`."""
+    remaining = set(_HARMLESS.sub("", words).split())
+    return frozenset(lookup for lookup, signs in _LOOKUP_WORDS.items() if signs & remaining)
+
+
+def may_write(words: str, code: CodeType) -> bool:
+    """Return whether code may write to an array, given the result of `as_words`."""
+    if _WRITES.search(words):
+        return True
+    # The keywords of a call are a constant tuple, as for numpy.add(a, b, out=c).
+    return any(type(constant) is tuple and "out" in constant for constant in code.co_consts)
+
+
+def loads_string(step: dis.Instruction) -> bool:
+    """Return whether an instruction loads a constant string."""
+    return step.opcode in dis.hasconst and isinstance(step.argval, str)
+
+
+def as_words(steps: list[dis.Instruction]) -> str:
+    """Return instructions as words that are the same in all versions of Python."""
+    words = []
+    for position, step in enumerate(steps):
+        if step.is_jump_target:
+            words.append("JOIN")
+        loads_eval = step.opname in GLOBAL_READS and step.argval in ("eval", "exec")
+        if loads_eval and not _gets_namespace(steps[position:]):
+            words.append("EVAL")  # it sees the function's globals
+        elif step.opname not in _WITHOUT_MEANING:
+            words.append(_word(step))
+    return " ".join(words)
+
+
+def _gets_namespace(steps: list[dis.Instruction]) -> bool:
+    """Return whether it is certain that the function which the first step loads gets a second argument."""
+    stack_depth = 0
+    for step in steps:
+        if step.opcode in _JUMPS:
+            return False
+        stack_depth += dis.stack_effect(step.opcode, step.arg)
+        if stack_depth < 1:  # the function was stored, not called
+            return False
+        if stack_depth == 1 and step.opname.startswith("CALL"):  # its own call leaves only the result
+            return _word(step) in ("CALL2", "CALL3")
+    return False
+
+
+def _word(step: dis.Instruction) -> str:
+    operation = step.opname
+    if operation in GLOBAL_READS or operation in ATTRIBUTE_OPERATIONS:
+        return str(step.argval)
+    if operation in ("BINARY_SUBSCR", "BINARY_OP"):
+        if step.argrepr in ("", "[]"):
+            return "[]"
+        return "INPLACE" if step.argrepr.endswith("=") else operation
+    if loads_string(step):
+        return "'"
+    if operation in ("CALL", "CALL_FUNCTION", "CALL_METHOD"):
+        return f"CALL{step.arg}"
+    return "CALL" if operation.startswith("CALL") else operation

@@ -25,7 +25,7 @@ from pymw.maps.map_piece import Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules import by_value, import_hook
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
@@ -108,9 +108,9 @@ class Master(concurrent.futures.Executor):
         self._interface.trusted = checks.flag("trusted", trusted)
         self._task_class = self.task_class or self._interface.task_class
         is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
-        audience = Audience(is_local, run is not None, self._interface.in_process)
-        audience.gets_environment = not self._interface.on_volunteers
-        self._functions = UserFunctions(audience=audience)
+        workers = Workers(is_local, run is not None, self._interface.in_process)
+        workers.gets_environment = not self._interface.on_volunteers
+        self._functions = UserFunctions(workers=workers)
         self._warnings = WarnOnce()
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
@@ -303,9 +303,7 @@ class Master(concurrent.futures.Executor):
         `shares_jobs`, several may go into one volunteer's job.
         """
         other = self.options()
-        other._functions = UserFunctions(
-            once=True, shares_jobs=shares_jobs, audience=self._functions.audience
-        )
+        other._functions = UserFunctions(once=True, shares_jobs=shares_jobs, workers=self._functions.workers)
         return other
 
     def keep(self, name: str, text: str) -> None:

@@ -30,7 +30,7 @@ import pymw_worker
 import pytest
 from pymw.programs import code_bundle
 from pymw.programs.graph.traversal import take_snapshot
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.settings import program_text, values
 from pymw.programs.settings.in_text import TextSearch
 from pymw.programs.settings.packing import PackedSettings
@@ -179,7 +179,7 @@ def test_a_registration_that_is_not_repeated_gives_a_warning_if_the_task_may_mis
     places(text, monkeypatch)
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        PackedSettings((), Audience(), take_snapshot(program.task))
+        PackedSettings((), Workers(), take_snapshot(program.task))
     assert ["lack what sqlite3.register_adapter" in str(one.message) for one in said] == [True] * is_said
 
 
@@ -284,7 +284,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
     colours = ("painter", "colours", "contents"), {"keyboard": "red", "apiKey": "mine", "key": 3}
     made = colours, (("painter", "api_key", "attribute"), "mine")
     with pytest.warns(UserWarning, match="looks like a secret") as said:
-        ((_, data),) = PackedSettings(made, Audience(), take_snapshot(len)).pickles
+        ((_, data),) = PackedSettings(made, Workers(), take_snapshot(len)).pickles
     assert [str(one.message).split()[0] for one in said] == ["painter.colours['apiKey']", "painter.api_key"]
     ((_, sent, _),) = pickle.loads(data)
     assert (sent["keyboard"], sent["key"]) == ("red", 3) and b"mine" not in data
@@ -292,7 +292,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
 
 def with_settings(function: Any, *made: tuple[tuple[str, ...], Any]) -> Any:
     """Return a function that is called as a worker does it."""
-    settings = in_tasks.Settings(PackedSettings(made, Audience(), take_snapshot(len)).pickles)
+    settings = in_tasks.Settings(PackedSettings(made, Workers(), take_snapshot(len)).pickles)
     return lambda *args: settings.put_all() or function(*args)
 
 

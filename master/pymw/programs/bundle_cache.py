@@ -26,7 +26,7 @@ from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.program import PickleCache, name_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.settings import values
 from pymw.programs.settings.values import Settings
 from pymw.tasks.options import HERE, Options
@@ -84,15 +84,13 @@ class BundleCache:
         is_source: Whether the bundles have the function's source instead of a pickle.
     """
 
-    def __init__(
-        self, function: Callable[..., Any], options: Options, audience: Audience, once: bool
-    ) -> None:
+    def __init__(self, function: Callable[..., Any], options: Options, workers: Workers, once: bool) -> None:
         """With `once`, all bundles have the program's state at the time of the first."""
         self.python = WASI_PYTHON if options.runtime else HERE
         self.is_source = options.portable or isinstance(function, Command)
         self._function = function
         self._options = options
-        self._audience = audience
+        self._workers = workers
         self._frozen_state = PickleCache() if once else None
         # Several threads may submit, so this is never changed in place.
         self._bundles: dict[Dependencies, CachedBundle] = {}
@@ -156,10 +154,10 @@ class BundleCache:
 
     def _files_now(self) -> _Files:
         paths = [path for _, path in self._options.files]
-        if isinstance(self._function, Command) and (paths or not self._audience.is_local):
+        if isinstance(self._function, Command) and (paths or not self._workers.is_local):
             paths += filter(is_file, self._function.named())
         needs_stamps = bool(paths) and self._frozen_state is None
-        return _Files(self._audience.folder(), data_files.stamps(paths) if needs_stamps else None)
+        return _Files(self._workers.folder(), data_files.stamps(paths) if needs_stamps else None)
 
     def _build(self, dependencies: Dependencies, settings: Settings) -> tuple[CodeBundle, Snapshot | None]:
         function = self._function
@@ -189,7 +187,7 @@ class BundleCache:
             self.python,
             sends_installed=bool(options.runtime),
             settings=settings,
-            audience=self._audience,
+            workers=self._workers,
             dependencies=dependencies,
             cache=self._frozen_state,
         )

@@ -31,7 +31,7 @@ from pymw.programs.graph.program import PickleCache, Program, name_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data.stored_data import Stored
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
@@ -277,7 +277,7 @@ def pickled(
     python: str = HERE,
     sends_installed: bool = False,
     settings: Settings = (),
-    audience: Audience | None = None,
+    workers: Workers | None = None,
     dependencies: Dependencies = NO_DEPENDENCIES,
     cache: PickleCache | None = None,
 ) -> CodeBundle:
@@ -292,7 +292,7 @@ def pickled(
         python: The workers' version; if it is not this program's, the text of functions is sent.
         sends_installed: See Modules.
         settings: The program's settings.
-        audience: The workers; by default volunteers.
+        workers: The workers; by default volunteers.
         dependencies: The parts of the program that the arguments of its calls need.
         cache: The variables that earlier bundles have pickled, to send them as they were then.
 
@@ -300,14 +300,14 @@ def pickled(
         FunctionError: The function cannot be sent.
     """
     entry = name_of(function)
-    audience = audience or Audience()
+    workers = workers or Workers()
     cache = cache or PickleCache()
     needed = Modules(sends_installed)
     named_modules = frozenset([needed.add(module) for module in modules])
     extra = [dependencies, Dependencies(modules=named_modules)]
     try:
-        snapshot, sent_settings = _read_program(function, extra, settings, audience, python != HERE, cache)
-        program = Program(snapshot, audience, cache)
+        snapshot, sent_settings = _read_program(function, extra, settings, workers, python != HERE, cache)
+        program = Program(snapshot, workers, cache)
         data, stored = program.pickle_function(function, sent_settings.pickles)
     except Warning:  # the program has made it an error
         raise
@@ -318,11 +318,11 @@ def pickled(
     needed.find(program.imports)
     for package in ("builtins", *program.packages):
         needed.find(sent_settings.imports.get(package, ()))
-    data = _for_older_workers(data, needed, audience)
+    data = _for_older_workers(data, needed, workers)
     packed = _pack(needed, data_files.read(files), entry, bundle.PICKLE, python, data)
 
     settings_in_key = values.that_matter(sent_settings.settings)
-    identity = fingerprint.of_program(program, settings_in_key) if audience.is_stored else None
+    identity = fingerprint.of_program(program, settings_in_key) if workers.is_stored else None
     return replace(
         packed,
         identity=identity or b"",
@@ -340,14 +340,14 @@ def _read_program(
     function: Any,
     extra: list[Dependencies],
     settings: Settings,
-    audience: Audience,
+    workers: Workers,
     as_text: bool,
     cache: PickleCache,
 ) -> tuple[Snapshot, PackedSettings]:
     """Return what a function reaches, and the settings that concern it."""
-    may_guess = audience.is_private
+    may_guess = workers.is_private
     snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
-    sent_settings = PackedSettings(settings, audience, snapshot)
+    sent_settings = PackedSettings(settings, workers, snapshot)
     # A setting may lead to more of the program, such as the module of a function that a library now calls.
     own_modules: set[str] = set()
     for package in {"builtins", *map(top_of, snapshot.modules.libraries)}:
@@ -359,11 +359,11 @@ def _read_program(
     return snapshot, sent_settings
 
 
-def _for_older_workers(data: bytes, needed: Modules, audience: Audience) -> bytes:
+def _for_older_workers(data: bytes, needed: Modules, workers: Workers) -> bytes:
     """Return a function's pickle with the parts of the worker that earlier releases lack."""
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_pickle(data)
-    if not audience.is_private:
+    if not workers.is_private:
         data = older_workers.with_state(data)
     return data
 

@@ -46,7 +46,7 @@ class _Environment:
 
 
 @dataclass
-class Audience:
+class Workers:
     """The workers of one master.
 
     Attributes:
@@ -77,14 +77,14 @@ class Audience:
         names = self._environment.changed_names(environment)
         return names if self.gets_environment else []
 
-    def say(self, message: str) -> None:
+    def warn(self, message: str) -> None:
         """Warn that their tasks may differ from the program, unless this was said before."""
         if not self.is_program:
             self._warnings.warn(message, show=errors.warn)
 
-    def say_withheld(self, name: str) -> None:
+    def warn_withheld(self, name: str) -> None:
         """Warn that a value is not sent."""
-        self.say(
+        self.warn(
             f"{name} looks like a secret and is not sent, so tasks may have another value: if it is none, "
             "rename it or pass it as an argument"
         )

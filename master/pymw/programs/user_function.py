@@ -20,7 +20,7 @@ from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.pickler import GraphPickler
 from pymw.programs.graph.program import name_of
 from pymw.programs.large_data import mapped_data
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.pickles.qualified_names import is_found_as
 from pymw.tasks.options import HERE, Options
 
@@ -65,13 +65,13 @@ class UserFunction:
         options: Options,
         once: bool = False,
         shares_jobs: bool = False,
-        audience: Audience | None = None,
+        workers: Workers | None = None,
     ) -> None:
         """With `once`, all tasks get the program as it is at the first one, even if it changes."""
         self.function = function
         self.name = name_of(function)
         self.shares_jobs = shares_jobs
-        self._bundles = BundleCache(function, options, audience or Audience(), once)
+        self._bundles = BundleCache(function, options, workers or Workers(), once)
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
 
     @property
@@ -161,11 +161,9 @@ class UserFunction:
 class UserFunctions:
     """The functions of one master, so that each is bundled only once for all tasks that call it."""
 
-    def __init__(
-        self, once: bool = False, shares_jobs: bool = False, audience: Audience | None = None
-    ) -> None:
+    def __init__(self, once: bool = False, shares_jobs: bool = False, workers: Workers | None = None) -> None:
         """The arguments are those of UserFunction."""
-        self.audience = audience or Audience()
+        self.workers = workers or Workers()
         self._once = once
         self._shares_jobs = shares_jobs
         self._kept: OrderedDict[tuple[Any, ...], UserFunction] = OrderedDict()
@@ -185,7 +183,7 @@ class UserFunctions:
         if known is not None:
             return known
         with self._lock:
-            new = UserFunction(function, options, self._once, self._shares_jobs, self.audience)
+            new = UserFunction(function, options, self._once, self._shares_jobs, self.workers)
             module_name = getattr(function, "__module__", None) or "builtins"
             if self._once or is_found_as(module_name, new.name, function):
                 self._kept[key] = new

@@ -17,7 +17,7 @@ from pymw.programs import code_bundle
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import parts
 from pymw.programs.graph.traversal import take_snapshot
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.pickles import pickling, synchronizers
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
@@ -63,7 +63,7 @@ class Initializer:
         self._leave_out(
             [*filter(is_shared, given), *filter(_is_unsendable, take_snapshot(function).overwritten_values())]
         )
-        work = UserFunction(function, Options(), audience=Audience(is_local=True, is_stored=False))
+        work = UserFunction(function, Options(), workers=Workers(is_local=True, is_stored=False))
         call: bytes | None = None
         if not (any(map(is_shared, given)) or (any(map(is_shared_array, given)) and _forks(context))):
             with suppress(ArgumentError):
@@ -79,7 +79,7 @@ class Initializer:
         function, args = self._called
         if function is None:
             return b""
-        keys = [code_bundle.pickled(function, audience=Audience(is_local=True)).key]
+        keys = [code_bundle.pickled(function, workers=Workers(is_local=True)).key]
         for value in args:
             keys.append(
                 type(value).__name__.encode() if _is_unsendable(value) else fingerprint.of_value(value)

@@ -18,7 +18,7 @@ from pymw.programs.graph.array_views import NamedArray
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles import library_objects
 from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
@@ -31,16 +31,16 @@ _LOWEST_ADDRESS = 1 << 22  # smaller numbers are not taken for ids
 class Differences:
     """Warns of the differences between one snapshot of the program and what its tasks get."""
 
-    def __init__(self, snapshot: Snapshot, audience: Audience) -> None:
+    def __init__(self, snapshot: Snapshot, workers: Workers) -> None:
         self._snapshot = snapshot
-        self._audience = audience
+        self._workers = workers
         self._arrays: dict[int, list[NamedArray]] = {}  # of the variables, by the id of their memory's owner
 
     def check_withheld(self, variable: Variable) -> None:
         """Warn of a readable variable that is not sent because it looks like a secret."""
         # On this computer, the worker's import finds the same value as the program's did.
-        if variable in self._snapshot.variables.reassigned or not self._audience.is_local:
-            self._audience.say_withheld(variable.display_name())
+        if variable in self._snapshot.variables.reassigned or not self._workers.is_local:
+            self._workers.warn_withheld(variable.display_name())
 
     def check_variable(self, variable: Variable, pickled: PickledValue) -> None:
         """Warn if the task will not have the present value of a readable variable."""
@@ -48,20 +48,20 @@ class Differences:
         name = variable.display_name()
         if handles.is_opened(pickled.value) and variable not in snapshot.variables.reassigned:
             if handles.is_used_by_program(pickled.value, variable.module, variable.name, snapshot.code.names):
-                self._audience.say(
+                self._workers.warn(
                     f"each task opens {name} again, without what the program has done with it since, such as "
                     "settings and temporary tables: do that in the function that the task calls"
                 )
         elif pickled.error is not None:
             if variable.module in snapshot.modules.imported:
-                self._audience.say(
+                self._workers.warn(
                     f"{name} cannot be sent ({call_arguments.reason(pickled.error)}), so tasks have the "
                     f"value that importing {variable.module} gives it, which may be another: "
                     "pass plain values instead"
                 )
         elif any(map(library_objects.is_random_generator, pickled.references.types)):
             user = name if variable == CALLED else f"through {name}, the function"
-            self._audience.say(
+            self._workers.warn(
                 f"{user} uses a random generator that the program created. Each task starts with the same "
                 "copy and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
             )
@@ -70,7 +70,7 @@ class Differences:
         """Warn of computed names, and of objects in the sent variables whose copies differ."""
         snapshot = self._snapshot
         for module_name in sorted(snapshot.code.computes_names_in - snapshot.code.guessed_modules):
-            self._audience.say(
+            self._workers.warn(
                 f"the function may look up names of {module_name} that it computes, by eval, globals() or "
                 "the like, but these tasks have only the variables that its code names: "
                 "keep the others in a dictionary"
@@ -97,14 +97,14 @@ class Differences:
         for function_id in objects.keys() & snapshot.definitions.function_ids:
             function = objects[function_id]
             if type(function) is FunctionType and not is_definition(function):
-                self._audience.say(
+                self._workers.warn(
                     f"an argument is the function {function.__qualname__}, which has no name of its own. The "
                     "task gets a copy, for which `is` and `==` are false: define it with def"
                 )
 
     def warn_of_copied_argument(self, variable: Variable) -> None:
         """Warn that an argument is no longer a part of a variable in the task."""
-        self._audience.say(
+        self._workers.warn(
             f"an argument is also a part of {variable.display_name()}, "
             "which is too large to send with each call. The task gets a copy, and changing one "
             "does not change the other: pass its index or key instead"
@@ -115,19 +115,19 @@ class Differences:
         for obj in objects:
             if type(obj) is CACHED_FUNCTION and is_own(obj.__module__) and obj.cache_info().currsize:
                 name = getattr(obj, "__qualname__", "a function")
-                self._audience.say(
+                self._workers.warn(
                     f"tasks compute again what the program has cached of {name}, and get other values if "
                     "these or their inputs have changed since: call its cache_clear() before you submit"
                 )
             elif calls_id and issubclass(type(obj), dict | set) and any(map(_looks_like_id, obj)):
-                self._audience.say(
+                self._workers.warn(
                     f"the function calls id(), and has a {type(obj).__name__} whose keys look like ids. In a "
                     "task, objects have other ids: use the objects themselves as keys, or their names"
                 )
 
     def _check_overlap(self, arrays: list[NamedArray]) -> None:
         if len(arrays) > 1 and (names := array_views.overlapping(arrays)):
-            self._audience.say(
+            self._workers.warn(
                 f"arrays in {' and '.join(sorted(set(names)))} share memory, but are separate copies in the "
                 "task, and changing one does not change the other: make the view in the task, or a copy here"
             )

@@ -28,7 +28,7 @@ from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.large_data import mapped_data
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -56,14 +56,14 @@ class Program:
         versions: Tell a worker when to replace what its tasks have changed in the variables.
     """
 
-    def __init__(self, snapshot: Snapshot, audience: Audience, cache: PickleCache) -> None:
+    def __init__(self, snapshot: Snapshot, workers: Workers, cache: PickleCache) -> None:
         """Pickle the groups of variables, and warn. Raises FunctionError if a variable cannot be sent."""
         self.snapshot = snapshot
-        self._audience = audience
-        self._differences = Differences(snapshot, audience)
+        self._workers = workers
+        self._differences = Differences(snapshot, workers)
         sendable = self._sendable_variables()
         self.sent = {variable: pickled.value for variable, pickled in sendable.items()}
-        self._groups = make_groups(sendable, snapshot, audience.is_local, cache.groups)
+        self._groups = make_groups(sendable, snapshot, workers.is_local, cache.groups)
         self._group_with = {object_id: group for group in self._groups for object_id in group.objects}
         self.imports: list[Import] = []
         self.packages: set[str] = set()
@@ -84,7 +84,7 @@ class Program:
             if variable not in variables.in_definitions
         }
         withheld: set[Variable] = set()
-        if not self._audience.is_private:
+        if not self._workers.is_private:
             withheld = secret_variables.find(candidates, variables.required)
         sendable = {}
         for variable, pickled in reversed(candidates.items()):
@@ -134,7 +134,7 @@ class Program:
             if has_identity(value, is_variable=False)
         }
         imported_modules = self.snapshot.modules.imported
-        return Versions(pickles | variables.listings, object_ids, imported_modules, self._audience.is_local)
+        return Versions(pickles | variables.listings, object_ids, imported_modules, self._workers.is_local)
 
     def pickle_function(
         self, function: Any, settings: list[tuple[str, bytes]]
@@ -154,7 +154,7 @@ class Program:
             [self._group_for_worker(group) for group in self._groups],
             snapshot.function_has_state,
             settings,
-            self._audience.folder(),
+            self._workers.folder(),
         )
         data = pickler.dumps(state)
         self._note_imports(pickler.references, are_certain=False)

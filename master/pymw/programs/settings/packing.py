@@ -19,7 +19,7 @@ from pymw_worker.task_process.library_settings.place import Place
 from pymw.programs import notices
 from pymw.programs.graph import call_arguments
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.notices import Audience
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import pickling
@@ -39,8 +39,8 @@ class PackedSettings:
         imports: The imports that loading them causes, by package.
     """
 
-    def __init__(self, settings: Settings, audience: Audience, snapshot: Snapshot) -> None:
-        self._audience = audience
+    def __init__(self, settings: Settings, workers: Workers, snapshot: Snapshot) -> None:
+        self._workers = workers
         self._as_text = snapshot.as_text
         # The function's classes are only named in these pickles: a copy would replace their methods.
         self._class_ids = {
@@ -53,7 +53,7 @@ class PackedSettings:
             self.settings = tuple((place, value) for place, value in settings if place != table.ARGV)
         self.imports: dict[str, list[Import]] = {}
         self.pickles = self._pickle_by_module()
-        _warn_of_unrepeated(audience, snapshot)
+        _warn_of_unrepeated(workers, snapshot)
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:
         entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
@@ -81,14 +81,14 @@ class PackedSettings:
 
     def _changed_environment(self, environment: dict[str, str]) -> dict[str, str | None]:
         changed = {}
-        for variable in self._audience.changed_variables(environment):
+        for variable in self._workers.changed_variables(environment):
             if self._may_send(variable, f"os.environ[{variable!r}]"):
                 changed[variable] = environment.get(variable)
         return changed
 
     def _command_line(self, argv: list[str]) -> Any:
-        if not self._audience.gets_environment:
-            self._audience.say(
+        if not self._workers.gets_environment:
+            self._workers.warn(
                 "volunteers do not get sys.argv: read it in the program, and pass on its values"
             )
             return MISSING
@@ -110,9 +110,9 @@ class PackedSettings:
 
     def _may_send(self, label: str, name: str) -> bool:
         """Return False, with a warning about `name`, if a value's label marks it as a secret to withhold."""
-        if self._audience.is_private or not notices.names_secret(label):
+        if self._workers.is_private or not notices.names_secret(label):
             return True
-        self._audience.say_withheld(name)
+        self._workers.warn_withheld(name)
         return False
 
     def _checked(self, place: Place, value: Any) -> Any:
@@ -122,7 +122,7 @@ class PackedSettings:
         try:
             data = self._dumps(place.module, value)
         except (Exception, SystemExit) as error:
-            self._audience.say(
+            self._workers.warn(
                 f"the setting {statements.describe(place)} cannot be sent ({call_arguments.reason(error)}), "
                 "so tasks have its default: make it in the function that the task calls"
             )
@@ -139,7 +139,7 @@ class PackedSettings:
         return bytes(data)
 
 
-def _warn_of_unrepeated(audience: Audience, snapshot: Snapshot) -> None:
+def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:
     """Warn of registrations in the task's libraries that neither the task nor its imports make."""
     search = values.reader.search
     for module, registration in search.unrepeated:
@@ -151,7 +151,7 @@ def _warn_of_unrepeated(audience: Audience, snapshot: Snapshot) -> None:
         if registration.runs_at_import and module in snapshot.modules.imported:
             continue
         if top_of(library) in map(top_of, snapshot.modules.libraries):
-            audience.say(
+            workers.warn(
                 f"tasks lack what {'.'.join(registration.called)} registers in {module}: make that call a "
                 "statement outside of functions, or move it into the function that the task calls"
             )

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from pymw_packager import hashing
 from pymw_packager.errors import FetchError
-from pymw_packager.files import cache_root, sha256_of
+from pymw_packager.files import cache_root, error_context, sha256_of
 from pymw_packager.locks import locked
 from pymw_packager.temporary_folder import work_folder
 
@@ -32,6 +32,33 @@ def folder(kind: str) -> Path:
     path = root() / kind
     path.mkdir(parents=True, exist_ok=True)
     return path
+
+
+def kinds() -> list[str]:
+    """Return the kinds of files that the cache has. Raises StorageError.
+
+    Names that begin with pymw_ are the launcher's: if this computer is a volunteer's, tasks run in them.
+    """
+    with error_context(root(), "read"):
+        folders = [path.name for path in root().glob("*") if path.is_dir()]
+    return sorted(name for name in folders if not name.startswith((".", "pymw_")))
+
+
+def size(kind: str) -> int:
+    """Return the bytes of the files of one kind."""
+    nbytes = 0
+    for place, _, names in os.walk(root() / kind):
+        for name in names:
+            with suppress(OSError):  # another program has just removed it
+                nbytes += Path(place, name).lstat().st_size
+    return nbytes
+
+
+def clear(kind: str) -> None:
+    """Remove all files of one kind. Raises StorageError."""
+    # Renamed first: a half-removed tool would be taken for a whole one.
+    with error_context(root() / kind, "removed"), work_folder(root()) as work:
+        (root() / kind).rename(work / kind)
 
 
 @contextmanager

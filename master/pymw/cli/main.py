@@ -19,6 +19,7 @@ _COMMANDS = {
     "keys": ("keys",),
     "account": ("account",),
     "doctor": ("doctor",),
+    "cache": ("cache",),
 }
 
 DESCRIPTION = """\

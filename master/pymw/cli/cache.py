@@ -1,0 +1,67 @@
+"""`pymw cache`: shows and clears the downloads, layers and builds that this computer keeps."""
+
+from __future__ import annotations
+
+import argparse
+from typing import Any
+
+from pymw_packager import cache
+from pymw_packager.command import OK
+
+from pymw.boinc.protocol.waiting_reasons import size
+from pymw.errors import PyMWError
+
+DESCRIPTION = """\
+PyMW keeps downloads, layers and parts of app versions, so that the next program or build is faster. All of it
+is fetched or made again when it is needed. Don't clear it while a program or a build is running."""
+
+_CONTENTS = {
+    "layers": "packages and Pythons for tasks; removed two weeks after their last use",
+    "wheels": "downloads from the package index",
+    "conda": "downloads from conda-forge",
+    "debs": "downloads from Debian",
+    "apt": "Debian's lists of packages",
+    "sources": "source code for the wasi runtime",
+    "pythons": "Pythons that builds run",
+    "tools": "programs that builds run",
+    "zig": "compiled C libraries",
+    cache.BUILT: "payloads, runtimes and other built files",
+}
+
+
+def add_to(commands: Any) -> None:
+    """Add the command `cache` to the subparsers of `pymw`."""
+    parser = commands.add_parser("cache", help="show or clear PyMW's cache", description=DESCRIPTION)
+    parser.set_defaults(command=_show)
+    actions = parser.add_subparsers(metavar="ACTION")
+    actions.add_parser("dir", help="print the cache's directory").set_defaults(command=_directory)
+    clear = actions.add_parser("clear", help="remove all of it, or some kinds of files")
+    clear.add_argument("kinds", metavar="KIND", nargs="*", help="such as layers (default: all)")
+    clear.set_defaults(command=_clear)
+
+
+def _show(options: argparse.Namespace) -> int:
+    sizes = {kind: cache.size(kind) for kind in cache.kinds()}
+    print(f"{size(sum(sizes.values()))} in {cache.root()}")
+    for kind, nbytes in sizes.items():
+        print(f"{size(nbytes):>9}  {kind:8} {_CONTENTS.get(kind, '')}".rstrip())
+    return OK
+
+
+def _directory(options: argparse.Namespace) -> int:
+    print(cache.root())
+    return OK
+
+
+def _clear(options: argparse.Namespace) -> int:
+    present = cache.kinds()
+    for kind in options.kinds:
+        if kind not in present and kind not in _CONTENTS:
+            raise PyMWError(f"the cache has no {kind!r}: choose among {', '.join(_CONTENTS)}")
+    freed = 0
+    for kind in present:
+        if kind in options.kinds or not options.kinds:
+            freed += cache.size(kind)
+            cache.clear(kind)
+    print(f"removed {size(freed)} from {cache.root()}")
+    return OK

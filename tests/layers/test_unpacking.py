@@ -175,6 +175,19 @@ def test_conda_s_placeholder_becomes_the_folder_and_programs_keep_their_length(t
     assert (tmp_path / "program").read_bytes() == b"\0/here/a:/here/b%s\0rest" % padding
 
 
+def test_an_error_that_will_not_pass_is_not_postponed(tmp_path: Path, index: Index) -> None:
+    computer = Computer(tmp_path, index)
+    job = computer.job()
+    Path(f"{computer.unpacked}{folders.LOCK}").mkdir()
+    job.run(*TRUST)
+    assert "a layer cannot be unpacked on this computer" in job.stderr()
+    assert outcome.read(str(job.path("pymw_result"))).status == outcome.UNLOADABLE
+
+
+def test_a_module_whose_compiled_name_is_too_long_is_left_uncompiled(tmp_path: Path, index: Index) -> None:
+    assert Computer(tmp_path, index, {f"fitter/{'m' * 250}.py": ""}).value() == "1.0"
+
+
 def test_a_layer_goes_with_its_archive(computer: Computer, tmp_path: Path) -> None:
     assert computer.value() == "1.0"
     plain = Job(tmp_path / "plain", "def task():\n    return 1\n")

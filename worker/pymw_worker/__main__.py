@@ -10,7 +10,7 @@ from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot
 from pymw_worker.clock import Clock
 from pymw_worker.errors import Unloadable
 from pymw_worker.stderr import open_stderr, say, say_unloadable
-from pymw_worker.supervisor import environment, options, supervise
+from pymw_worker.supervisor import environment, options, supervise, tidying
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.text import message_of
 
@@ -87,6 +87,8 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
                     "Waiting to acquire slot directory lock.  Another instance may be running.",
                 )
             slot.forget_postponement()
+            if task_options.tidy:
+                return tidying.run(slot)
             clock = Clock()
             interruption.listen()
             starter = environment.starter(interruption, loaded)

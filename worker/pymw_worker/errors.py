@@ -24,10 +24,13 @@ class Unloadable(Exception):
         MODULE: a module is missing.
         UNTRUSTED: see Untrusted.
         PROGRAM: the program's own code raises an exception, as it would everywhere.
+        DAMAGED: this computer's copy of a file is damaged; a new download would help.
+        BUSY: the computer has lacked memory, disk space or the like at several starts.
         OTHER: any other reason.
     """
 
     PYTHON, MODULE, UNTRUSTED, PROGRAM, OTHER = "python", "module", "untrusted", "program", ""
+    DAMAGED, BUSY = "damaged", "busy"
 
     def __init__(self, message, kind=OTHER):
         Exception.__init__(self, message)

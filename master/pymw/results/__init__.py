@@ -43,6 +43,7 @@ _UNLOADABLE: dict[str, tuple[type[errors.TaskError], str]] = {
         errors.Refused,
         "sign with a key that the app version trusts (pymw-package --check says which)",
     ),
+    "damaged": (errors.LoadError, "check that computer's disk, and reset the project in its BOINC Manager"),
     "module": (errors.ModuleMissing, "name it in packages= (your own in modules=), or install it there"),
 }
 

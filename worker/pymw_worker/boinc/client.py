@@ -129,14 +129,15 @@ class Client(object):
             "<fraction_done>%e</fraction_done>\n" % (cpu, checkpoint_cpu, start + fraction * (end - start))
         )
 
-    def send(self, variety, message):
+    def send(self, variety, message, is_last=False):
         """Send the project a trickle-up message through the client; return False if that failed.
 
         Args:
             message: elements of XML in ASCII, less than 256 KiB. The client moves the file away within a
                 second or two.
+            is_last: whether it replaces a message that the client has not taken yet, as the worker ends.
         """
-        if self._trickle_up is None or self._trickle_up.is_full():
+        if self._trickle_up is None or (self._trickle_up.is_full() and not is_last):
             return False
         text = "<variety>%s</variety>\n%s" % (variety, message)
         try:

@@ -50,8 +50,8 @@ class Layers(object):
         return [folder.path for folder in self._all]
 
     def variables(self):
-        """Return the environment variables that the task needs in addition."""
-        with_packages = [folder.path for folder in self._all if folder is not self._python]
+        """Return the environment variables that the task needs in addition, after `are_ready`."""
+        with_packages = [folder.path_for_imports() for folder in self._all if folder is not self._python]
         variables = {names.LAYERS_VARIABLE: os.pathsep.join(with_packages)}
         if self._python:
             variables["PYTHONNOUSERSITE"] = "1"

@@ -7,20 +7,22 @@ compares. Nothing is synced: after a restart of the computer, and once an hour, 
 
 import os
 import time
+from operator import attrgetter
 
-from pymw_worker import digests, durable
-from pymw_worker.supervisor import workspace
+from pymw_worker import digests, durable, paths
+from pymw_worker.supervisor import tidying, workspace
 
 NOTE, LOCK, TEMPORARY = ".note", ".lock", ".tmp"
 
 _FRESH = 3600.0  # seconds for which a check of all bytes holds
 _SAME_CLOCKS = 5.0  # seconds; after a restart the monotonic clock no longer agrees with the other
 _PIECE = 1 << 20
+_LONGEST_PATH = 259  # characters that Windows allows in an ordinary path
 
 
 def path_of(archive, minor, home=None):
     """Return a layer's folder for a version of Python: in `home`, or beside the archive if that is None."""
-    name = os.path.basename(archive) + workspace.LAYER + minor.replace(".", "")
+    name = os.path.basename(archive) + tidying.LAYER + minor.replace(".", "")
     return os.path.join(home or os.path.dirname(archive), name)
 
 
@@ -37,6 +39,7 @@ class Folder(object):
         self.archive = archive
         self.path = path
         self._is_sealed = is_sealed
+        self._longest = 0  # characters of its longest path, as far as its files were listed
 
     def is_ready(self):
         """Return whether a task can use the folder without verifying it again."""
@@ -45,6 +48,15 @@ class Folder(object):
             return False
         running = time.monotonic() - float(note[4])  # novm
         return 0 <= running < _FRESH and abs(time.time() - float(note[3]) - running) < _SAME_CLOCKS
+
+    def path_for_imports(self):
+        """Return the path under which a task finds all files. Call `is_ready` first.
+
+        Only where it is necessary is that Windows' form for long paths, in which "/" and ".." do not work.
+        """
+        if self._longest > _LONGEST_PATH:
+            return paths.whole(self.path)
+        return self.path
 
     def verify(self):
         """Read all files; if they are intact, renew the note and return True. Raises EnvironmentError."""
@@ -70,7 +82,11 @@ class Folder(object):
                 note = (workspace.system_seals().read(self.path + NOTE) or "").split()
             else:
                 note = durable.read_bytes(self.path + NOTE, 1000).decode("ascii").split()
-            if len(note) == 5 and note[:2] == [self.digest, _listing(self.path)]:
+            if len(note) != 5 or note[0] != self.digest:
+                return None
+            listing = _Listing(self.path)
+            self._longest = len(self.path) + listing.longest
+            if note[1] == listing.digest:
                 return note
         except (EnvironmentError, ValueError):
             pass
@@ -79,35 +95,59 @@ class Folder(object):
 
 def describe(path):
     """Return the description of a folder's files for its note; renaming the folder does not change it."""
-    return [_listing(path), _contents(path)]
+    return [_Listing(path).digest, _contents(path)]
 
 
-def _entries(path):
-    """Return the os.DirEntry of everything below a folder, in a fixed order."""
-    entries = sorted(os.scandir(path), key=lambda entry: entry.name)  # novm
-    for entry in list(entries):
+def _folders(path):
+    """Yield the os.DirEntry of everything below a folder, in a fixed order, as one list for each folder.
+
+    Each entry keeps its status, so those of a whole layer would take a hundred megabytes.
+    """
+    entries = sorted(os.scandir(path), key=attrgetter("name"))  # novm
+    yield entries
+    for entry in entries:
         if entry.is_dir(follow_symlinks=False):
-            entries += _entries(entry.path)
-    return entries
+            for inner in _folders(entry.path):
+                yield inner
 
 
-def _listing(path):
-    lines = []
-    for entry in _entries(path):
-        lines.append(entry.path[len(path) :])
-        if not entry.is_dir(follow_symlinks=False):
-            stat = entry.stat(follow_symlinks=False)
-            # No program can set st_ctime, but on Windows it is the time of creation.
-            lines.append("%d %d" % (stat.st_size, os.name == "nt" and stat.st_mtime_ns or stat.st_ctime_ns))
-    return digests.sha256_of("\0".join(lines).encode("utf-8", "surrogatepass"))
+class _Listing(object):
+    """The names, sizes and times of all files below a folder. Raises EnvironmentError.
+
+    Attributes:
+        digest: their SHA-256.
+        longest: characters of the longest path, without the folder's own.
+    """
+
+    def __init__(self, path):
+        path = paths.whole(path)
+        start = len(path)
+        # No program can set st_ctime, but on Windows it is the time of creation.
+        size_and_time = attrgetter("st_size", os.name == "nt" and "st_mtime_ns" or "st_ctime_ns")
+        total = digests.sha256(0)
+        self.longest = 0
+        for entries in _folders(path):
+            names = [entry.path[start:] for entry in entries]
+            facts = []
+            for entry in entries:
+                if not entry.is_dir(follow_symlinks=False):
+                    facts.append(size_and_time(entry.stat(follow_symlinks=False)))
+                else:
+                    facts.append(None)
+            total.update(repr((names, facts)).encode("utf-8"))
+            self.longest = max([self.longest] + list(map(len, names)))
+        self.digest = total.hexdigest()
 
 
 def _contents(path):
+    """Return a checksum of the bytes of all files below a folder."""
     import zlib
 
     checksum = 0
-    for entry in _entries(path):
-        if entry.is_file(follow_symlinks=False):
+    for entries in _folders(paths.whole(path)):
+        for entry in entries:
+            if not entry.is_file(follow_symlinks=False):
+                continue
             stream = open(entry.path, "rb")
             try:
                 for piece in iter(lambda: stream.read(_PIECE), "".encode("ascii")):

@@ -6,7 +6,7 @@ import re
 import subprocess
 import sys
 
-from pymw_worker import durable
+from pymw_worker import durable, paths
 from pymw_worker.errors import Unloadable
 
 LIST = "pymw_relocated.txt"  # in the layer: the paths of these files, one a line
@@ -28,7 +28,7 @@ def apply(work, folder):
     if len(new) > len(old):
         raise Unloadable("the path %s is too long for conda's programs" % folder)
     for name in filter(None, durable.read_bytes(os.path.join(work, LIST)).decode("utf-8").split("\n")):
-        path = os.path.join(work, name)
+        path = paths.below(work, name)
         content = durable.read_bytes(path)
         durable.write_in_place(path, replaced(content, old, new))
         if sys.platform == "darwin" and content.startswith(_MACH_O):  # Apple's processors need a signature

@@ -8,20 +8,21 @@ the holder of the lock makes one under a secret name, renames it, and only then 
 """
 
 import binascii
+import errno
 import os
 import subprocess
 import sys
 import time
 
-from pymw_worker import digests, names, outcome, outputs, text
+from pymw_worker import digests, durable, names, outcome, outputs, paths, text
 from pymw_worker.boinc.slot import host
 from pymw_worker.clock import Deadline
-from pymw_worker.errors import Unloadable, Untrusted
+from pymw_worker.errors import Unloadable
 from pymw_worker.layers import folders, relocation
-from pymw_worker.supervisor import workspace
+from pymw_worker.supervisor import postponing, process, workspace
 
 _LOCK_TIMEOUT = 600.0  # seconds for another process to unpack a layer; the client may have suspended it
-# A package may carry files for other versions of Python, which do not compile.
+# A package may carry files for other versions of Python, which do not compile, or broken links.
 _COMPILE = """
 import os, py_compile, sys
 for folder, _, files in os.walk(sys.argv[1]):
@@ -32,8 +33,9 @@ for folder, _, files in os.walk(sys.argv[1]):
                     invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
         except py_compile.PyCompileError:
             pass
-        except OSError:
-            sys.exit(%d)
+        except OSError as error:
+            if error.errno in %r:
+                sys.exit(%d)
 """
 
 
@@ -47,14 +49,25 @@ def main():
         try:
             for start in range(4, len(sys.argv), 3):
                 digest, archive, path = sys.argv[start : start + 3]
-                _prepare(folders.Folder(digest, archive, path, kind == "sealed"), python)
+                _prepare_or_refuse(folders.Folder(digest, archive, path, kind == "sealed"), python)
         except Unloadable:
             error = sys.exc_info()[1]
             path = os.path.join(slot, names.OUTCOME)
             outcome.write(path, outcome.UNLOADABLE, type=error.kind, message=text.message_of(error))
     except (EnvironmentError, MemoryError):
-        sys.stderr.write("pymw worker: a layer cannot be unpacked: %s\n" % text.reason(sys.exc_info()[1]))
+        sys.stderr.write("pymw worker: a layer cannot be unpacked now: %s\n" % text.reason(sys.exc_info()[1]))
         sys.exit(outcome.UNWRITABLE)
+
+
+def _prepare_or_refuse(folder, python):
+    """Prepare a layer. Raises Unloadable after an error that will not pass, EnvironmentError after others."""
+    try:
+        _prepare(folder, python)
+    except EnvironmentError:
+        error = sys.exc_info()[1]
+        if postponing.can_pass(error):
+            raise
+        raise Unloadable("a layer cannot be unpacked on this computer: %s" % text.message_of(error))
 
 
 def _prepare(folder, python):
@@ -64,7 +77,7 @@ def _prepare(folder, python):
     lock, deadline = host.Lock(folder.path + folders.LOCK), Deadline(_LOCK_TIMEOUT)
     while not lock.acquire():
         if deadline.has_passed():
-            raise EnvironmentError("another process has been unpacking it for too long")
+            raise EnvironmentError(errno.EBUSY, "another process has been unpacking it for too long")
         time.sleep(0.1)
     try:
         if not (folder.is_ready() or folder.verify()):
@@ -81,14 +94,14 @@ def _make(folder, python):
     work, copy = _temporary(folder), _temporary(folder)
     _copy_verified(folder, copy)
     _extract(copy, work)
-    relocation.apply(work, folder.path)
+    relocation.apply(paths.whole(work), folder.path)
     if os.path.dirname(python) == folder.path:
         python = os.path.join(work, os.path.basename(python))
     _compile(work, python)
     description = folders.describe(work)
     if os.path.lexists(folder.path):
-        os.rename(folder.path, _temporary(folder))
-    os.rename(work, folder.path)
+        durable.replace(folder.path, _temporary(folder))
+    durable.replace(work, folder.path)  # it waits for virus scanners, which open the new files
     folder.write_note(description)
 
 
@@ -104,7 +117,7 @@ def _remove_temporary(folder):
 
 
 def _copy_verified(folder, copy):
-    """Copy the archive, because the server could replace it after the check. Raises Untrusted."""
+    """Copy the archive, because the server could replace it after the check. Raises Unloadable."""
     digest = digests.sha256(os.path.getsize(folder.archive))
     stream = open(copy, "wb")
     try:
@@ -113,7 +126,8 @@ def _copy_verified(folder, copy):
         stream.close()
     if digest.hexdigest() != folder.digest:
         name = os.path.basename(folder.archive)
-        raise Untrusted("the layer %s is not the one that the code bundle names" % name)
+        reason = "the layer %s is not the one that the code bundle names" % name
+        raise Unloadable(reason, Unloadable.DAMAGED)
 
 
 def _extract(path, target):
@@ -133,6 +147,7 @@ def _extract(path, target):
             file = os.path.normpath(os.path.join(target, member.name))
             if not (member.isreg() or member.issym()) or not file.startswith(os.path.join(target, "")):
                 raise Unloadable("a layer has the member %r, which is not a file in it" % member.name)
+            file = paths.whole(file)
             if not os.path.isdir(os.path.dirname(file)):
                 os.makedirs(os.path.dirname(file))
             if member.issym():
@@ -152,8 +167,9 @@ def _extract(path, target):
 
 def _compile(path, python):
     """Compile the modules now: tasks cannot write here, and each would take three times as long to import."""
-    status = subprocess.call([python, "-B", "-S", "-W", "ignore", "-c", _COMPILE % outcome.UNWRITABLE, path])
-    if status == outcome.UNWRITABLE or status < 0:
-        raise EnvironmentError("its modules cannot be compiled now")
+    program = _COMPILE % (postponing.PASSING, outcome.UNWRITABLE)
+    status = subprocess.call([python, "-B", "-S", "-W", "ignore", "-c", program, paths.whole(path)])
+    if status in (outcome.UNWRITABLE, process.KILLED) or status in process.ENDED_FROM_OUTSIDE:
+        raise EnvironmentError(errno.EAGAIN, "its modules cannot be compiled now")
     if status:
         raise Unloadable("the task's Python does not run on this computer: exit status %d" % status)

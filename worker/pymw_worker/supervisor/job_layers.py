@@ -5,7 +5,7 @@ import sys
 
 from pymw_worker import container
 from pymw_worker.errors import FormatError, Unloadable
-from pymw_worker.supervisor import workspace
+from pymw_worker.supervisor import tidying
 
 
 class JobLayers(object):
@@ -30,7 +30,7 @@ class JobLayers(object):
         if self.chosen:
             return None
         if self._has_client:
-            workspace.sweep_layers(os.path.dirname(os.path.realpath(bundle)))
+            tidying.sweep(os.path.dirname(os.path.realpath(bundle)))
         try:
             fact = container.read(bundle, "bundle").facts.get("layers")
         except FormatError:
@@ -46,5 +46,6 @@ class JobLayers(object):
 
     def must_unpack(self):
         """Return whether the next process must unpack the layers. True only once, so that the task starts."""
-        self.is_unpacking = not self.is_unpacking and not self.chosen.are_ready()
+        are_ready = self.chosen.are_ready()  # also after unpacking: it finds the longest paths
+        self.is_unpacking = not self.is_unpacking and not are_ready
         return self.is_unpacking

@@ -7,11 +7,12 @@ and reports from the slot itself, and the output from the file names.PRINTED the
 import binascii
 import time
 
-from pymw_worker import arguments, durable, names, reports
+from pymw_worker import arguments, durable, names, reports, text
 
 # Bytes of records in a message. A stock server cuts messages off at 256 KiB, and base64 adds a third.
 MOST_REPORTED = 1 << 17
 MOST_PRINTED = 4096  # bytes of stdout, and also of stderr
+MOST_REASON = 300  # bytes that say why a task is postponed
 WORTHWHILE = 0.01  # least progress that is worth a message
 SHORTEST_PERIOD = 2.0  # seconds; the client names messages by their time in seconds
 
@@ -119,6 +120,16 @@ class Messages(object):
             last = number
             packed.append(record)
         return last, "".encode("ascii").join(packed)
+
+
+def tell_postponed(client, reason):
+    """Tell the project why the job is postponed. The client takes the message when the worker has ended."""
+    client.send(VARIETY, "<postponed>%s</postponed>\n" % _base64(text.to_bytes(reason)[:MOST_REASON]), True)
+
+
+def tell_resumed(client):
+    """Tell the project that a postponed job runs again: any other message would say so, too."""
+    client.send(VARIETY, "<progress>0</progress>\n")
 
 
 def _elements(printed):

@@ -57,8 +57,9 @@ class PythonProcess(object):
         start, readable, python, layers = self._start, [], None, self._layers.chosen
         variables.pop(names.LAYERS_VARIABLE, None)  # likewise
         if layers:
+            must_unpack = self._layers.must_unpack()
             variables.update(layers.variables())
-            if self._layers.must_unpack():
+            if must_unpack:
                 return layers.unpack(self._files.task_folder, variables)
             readable, python = layers.paths(), layers.command()
         if names.CARD_VARIABLE in variables:

@@ -21,6 +21,7 @@ What must never happen:
 """
 
 import os
+import sys
 import time
 
 from pymw_worker import arguments, names, outcome, outputs, reporting
@@ -28,8 +29,18 @@ from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.clock import Stopwatch
 from pymw_worker.stderr import say, say_unloadable, write
-from pymw_worker.supervisor import deliver, job_layers, live, process, python_process, trust, workspace
+from pymw_worker.supervisor import (
+    deliver,
+    job_layers,
+    live,
+    postponing,
+    process,
+    python_process,
+    trust,
+    workspace,
+)
 from pymw_worker.supervisor.interruption import Interrupted
+from pymw_worker.supervisor.postponing import AT_ONCE, LATER, SOON, Postponed
 from pymw_worker.supervisor.workspace import can_be_sealed
 from pymw_worker.text import message_of
 
@@ -46,9 +57,6 @@ LAST_REPORT_TIMEOUT = 2.0  # seconds; the stock runtime's
 OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
 
 KILLS_ALLOWED = 2  # retries of a task that was killed from outside
-AT_ONCE = 1  # seconds
-SOON = 60  # seconds
-LATER = 600  # seconds in which memory or disk space may become free
 
 # A stopped process keeps its memory on a graphics card, so it is ended. Throttling, which suspends tasks
 # every few seconds, would never let it finish; but since 7.2 clients exempt tasks with a card from that
@@ -59,18 +67,6 @@ CARD_TIMEOUT = 3.0  # seconds of suspension
 ENDED, INTERRUPTED, LATE, FREE_CARD = "ended", "interrupted", "late", "suspended, to free the graphics card"
 # After these the task may be started again.
 _INTERRUPTIONS = (INTERRUPTED, clients.QUIT, clients.GONE)
-
-
-class Postponed(Exception):
-    """The job cannot continue now, but may later.
-
-    Args:
-        seconds: until the client should try again.
-    """
-
-    def __init__(self, seconds, reason):
-        Exception.__init__(self, reason)
-        self.seconds = seconds
 
 
 class Supervisor(object):
@@ -120,9 +116,34 @@ class Supervisor(object):
         these cases no process of the task is left.
         """
         code = None
-        while code is None:
-            code = self._run_once()
+        try:
+            postponing.note_start(self._slot, self._client)
+            while code is None:
+                code = self._run_once()
+        except (Postponed, EnvironmentError):
+            error = sys.exc_info()[1]
+            refusal = self._slot.has_client and self._refusal_after(error)
+            if not refusal:
+                raise error
+            return self._refuse(refusal)
         return code
+
+    def _refusal_after(self, error):
+        """Return the Unloadable with which the job ends after an error; None if it is postponed."""
+        saved = self._workspace.checkpoint, self._workspace.path(names.OUTCOME)
+        has_saved = bool([path for path in saved if os.path.exists(path)])
+        return postponing.refusal(error, self._slot, self._client, has_saved)
+
+    def _refuse(self, refusal):
+        """Deliver an Unloadable in the place of the task's outcome; return the exit code."""
+        self._workspace.begin_anew()
+        outcome.write(
+            self._workspace.path(names.OUTCOME),
+            outcome.UNLOADABLE,
+            type=refusal.kind,
+            message=message_of(refusal),
+        )
+        return self._finish(deliver.RunFacts("was not started", self._workspace.state))
 
     def _run_once(self):
         """Run one process of the job; return the exit code, or None if another process must follow."""
@@ -138,14 +159,7 @@ class Supervisor(object):
         refusal = refusal or trust.network_refusal(self._slot, self._arguments)
         refusal = refusal or self._layers.refusal(self._bundle)
         if refusal:
-            self._workspace.begin_anew()
-            outcome.write(
-                self._workspace.path(names.OUTCOME),
-                outcome.UNLOADABLE,
-                type=refusal.kind,
-                message=message_of(refusal),
-            )
-            return self._finish(deliver.RunFacts("was not started", self._workspace.state))
+            return self._refuse(refusal)
         self._prepare()
         try:
             self._start()

@@ -11,8 +11,6 @@ from pymw_worker import container, durable, names, outcome, paths
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
 
-LAYER = ".layer"  # follows the name of an archive in the names of all that is unpacked from it
-
 _FOLDERS = (names.TASK_FOLDER, names.SCRATCH, names.SAVED)
 _FILES = (
     names.OUTCOME,
@@ -268,18 +266,6 @@ def remove(path):
         os.rmdir(path)
     except EnvironmentError:
         _remove_tree(path)
-
-
-def sweep_layers(folder):
-    """Remove the unpacked layers whose archives the client has deleted, as it does once no job needs them."""
-    try:
-        present = os.listdir(folder)
-        for name in present:
-            unpacked = LAYER in name and re.match("(.+)\\%s[0-9]+(\\.|\\Z)" % LAYER, name)
-            if unpacked and unpacked.group(1) not in present:
-                remove(os.path.join(folder, name))
-    except EnvironmentError:
-        pass  # another worker is removing it, or a later one will
 
 
 def _remove_tree(path):

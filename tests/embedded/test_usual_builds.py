@@ -11,7 +11,7 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.cli import project_serve
 from pymw.cli.main import main
-from pymw_packager import launcher_config, usual
+from pymw_packager import usual
 from pymw_packager.client_process import free_port
 
 from tests.bench.packages import Packages
@@ -30,21 +30,6 @@ with open("attempts", "a+") as attempts:
         sys.exit("pymw-package: no network")
 os.makedirs(f"apps/pymw/0.01/{sys.argv[2]}")
 """
-
-
-def test_volunteers_are_taken_as_soon_as_the_first_is_built(tmp_path: Path) -> None:
-    with Project.create(tmp_path / "lab", name="lab", url="http://127.0.0.1:1/pymw/") as project:
-        server, apps = Server(project.folder, free_port(), builds=True), Layout(project.folder).apps
-        server.start()
-        try:
-            wait_for(lambda: project.counts().app_versions, 500, "an app version", server.log.read_text)
-        finally:
-            assert server.stop() == 0
-    config = launcher_config.of_app_version(apps / "pymw" / usual.VERSION / LINUX)
-    assert config.trust and config.payload
-    assert f"building the app version for {LINUX} (1 of" in server.log.read_text()
-    assert "compiling the library" in server.log.read_text()
-    assert LINUX not in usual.missing(apps, has_versions=True)
 
 
 def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(

@@ -49,7 +49,7 @@ def add_python(lab: Lab, packages: Packages, platform: str) -> None:
 def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyPatch) -> list[dict[str, str]]:
     """Run the programs on a client that has attached, and return the logs of their first tasks.
 
-    The client is killed while it unpacks, and in the end one of its layers is altered.
+    The client is killed while it unpacks, and in the end one of its layers is altered, and is replaced.
     """
     own, downloads = metadata.version("iniconfig"), client.folder / "projects"
     monkeypatch.setattr(store, "folder", lambda: lab.folder / "cache")
@@ -84,12 +84,8 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
         (package.parent / "iniconfig/__init__.py").write_text("VERSION = 'altered'\n")
         archive = package.parents[1].with_suffix("")
         archive.write_bytes(archive.read_bytes()[::-1])
-        refused = first.submit(versions)
-        wait_for(lambda: refused.done() or "failed" in refused.state, SOON, "the refusal", str)
-        state = refused.state
-        reason = repr(refused.exception()) if state == "failed" else state
-        assert "is not the one that the code bundle names" in reason, reason
-        refused.cancel()
+        assert first.submit(versions).result(SOON) == values[0]
+        assert client.log().count(f"Finished download of {archive.name}") == 2
     return [future.log for future in futures]
 
 

@@ -78,12 +78,14 @@ def status(options: argparse.Namespace) -> int:
         hosts = project.hosts(-1 if options.computers or options.json else _COMPUTERS)
         counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
         problems = project.problems()
+        layers = project.large_files()
         if options.json:
             facts = {
                 "name": project.settings.name,
                 "url": project.settings.url,
                 "counts": dataclasses.asdict(counts),
                 "hosts": [dataclasses.asdict(host) for host in hosts],
+                "layers": layers._asdict(),
                 "weaknesses": weaknesses,
                 "delay": delay,
                 "problems": problems,
@@ -93,6 +95,8 @@ def status(options: argparse.Namespace) -> int:
             from pymw.cli import project_tables  # noqa: PLC0415
 
             project_tables.print_status(project.settings, counts, hosts, delay)
+            if layers.files:
+                print(project_tables.layers(layers))
             for sentence in [*problems, *weaknesses]:
                 print(f"warning: {sentence}")
     return OK

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 
 from pymw.boinc.embedded.records.bans import AccountSummary
+from pymw.boinc.embedded.records.input_files import LargeFiles
 from pymw.boinc.embedded.records.job_queries import Counts, HostSummary
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol import waiting_reasons
@@ -53,6 +54,12 @@ def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary
     for host in hosts:
         if problem := failures(host):
             print(problem)
+
+
+def layers(large: LargeFiles) -> str:
+    """Return the line about the layers on the project's disk."""
+    size = waiting_reasons.size(large.nbytes)
+    return f"layers and large data files: {large.files}, {size}; kept for two weeks after their last job"
 
 
 def failures(host: HostSummary) -> str:

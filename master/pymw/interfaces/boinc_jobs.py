@@ -279,7 +279,7 @@ class JobMaker:
             arguments=self._signed(arguments),
             data=data,
             layers=tuple(
-                Input(self._layers[layer.sha256], layer.name, True, users)
+                Input(self._layers[layer.sha256], layer.name, True, users, layer.disk)
                 for layer, users in plan.users.items()
             ),
             platforms=tuple(plan.platforms),

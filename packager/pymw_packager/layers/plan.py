@@ -13,7 +13,6 @@ from pymw_worker.layers import listing
 if TYPE_CHECKING:
     from pymw_packager.layers.store import Layer
 
-_COMPILED = 1.5  # compiled modules add less than half to a layer on the volunteer's disk
 _ANY_PYTHON = "3.8-"  # that can unpack layers
 
 
@@ -55,11 +54,8 @@ class Plan:
     @cached_property
     def disk(self) -> int:
         """The most bytes that a computer needs for its layers."""
-        sizes = [
-            [2 * one.size + _COMPILED * one.unpacked for one in each.all_layers]
-            for each in self.platforms.values()
-        ]
-        return int(max(map(sum, sizes), default=0))
+        sizes = [sum(layer.disk for layer in each.all_layers) for each in self.platforms.values()]
+        return max(sizes, default=0)
 
     @cached_property
     def users(self) -> dict[Layer, tuple[str, ...]]:

@@ -15,6 +15,7 @@ from pymw_packager import cache
 from pymw_packager.files import error_context, sha256_of
 
 KEPT_SECONDS = 14 * 86_400
+_COMPILED = 1.5  # compiled modules add less than half to a layer on the volunteer's disk
 
 
 class Layer(NamedTuple):
@@ -33,6 +34,11 @@ class Layer(NamedTuple):
     def path(self) -> Path:
         """Its file."""
         return folder() / self.name
+
+    @property
+    def disk(self) -> int:
+        """The most bytes that it takes on a volunteer's computer, which copies the archive to unpack it."""
+        return int(2 * self.size + _COMPILED * self.unpacked)
 
     def use(self) -> bool:
         """Return whether the cache has it undamaged; then it stays for two more weeks."""

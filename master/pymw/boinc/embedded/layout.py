@@ -30,6 +30,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.job_names import is_name
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -158,16 +159,17 @@ class Layout:
                 )
 
     def require_room(self, nbytes: int, reserve: float) -> None:
-        """Raise ProjectError if a file of this size would leave less than `reserve` megabytes of free disk.
+        """Raise DiskFull if a file of this size would leave less than `reserve` megabytes of free disk.
 
         Without room for the database, the server cannot answer any client.
         """
         with files.error_context(self.folder, "written"):
             free = shutil.disk_usage(self.folder).free
         if free - nbytes < reserve * 1e6:
-            raise ProjectError(
-                f"the project's disk has {free / 1e6:.0f} MB left, and disk_reserve keeps {reserve:g} MB "
-                "free: remove something there"
+            needed = f"a file needs {nbytes / 1e6:.0f} MB, " if nbytes >= 1e6 else ""
+            raise DiskFull(
+                f"the project's disk has {free / 1e6:.0f} MB left, {needed}and disk_reserve keeps "
+                f"{reserve:g} MB free: remove something there"
             )
 
     def close_to_others(self) -> None:

@@ -287,7 +287,7 @@ class Project:
         return [file.name for file in staged]
 
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
-        store = partial(input_files.store, self._layout, kind=kind)
+        store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)
         try:
             with ThreadPoolExecutor(_STORED_AT_ONCE) as threads:
                 return list(threads.map(store, contents))
@@ -450,6 +450,11 @@ class Project:
         """Count workunits and results by state."""
         with self._reading() as db:
             return job_queries.counts(db)
+
+    def large_files(self) -> input_files.LargeFiles:
+        """Count the layers and large data files that the project keeps."""
+        with self._reading() as db:
+            return input_files.large(db)
 
     def hosts(self, limit: int = -1) -> list[HostSummary]:
         """Return at most `limit` computers, or all, most recently seen first."""

@@ -41,6 +41,10 @@ class Unreachable(ProjectError):
     """The project does not answer now. It may have executed the request or not; callers may retry."""
 
 
+class DiskFull(Unreachable):
+    """The project's disk lacks room now; callers may retry."""
+
+
 class NotStaged(ProjectError):
     """A project no longer has a staged file that new jobs need."""
 

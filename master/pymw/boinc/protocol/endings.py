@@ -248,7 +248,7 @@ def _failed(job: FinishedJob) -> Ending:
     if not job.cancelled and job.exit_status is not None:
         status = _STATUSES.get(job.exit_status, ending.LOST)
     messages = MESSAGE.findall(job.stderr)
-    kind = _unloadable_kind(job.stderr, messages) if status == ending.UNLOADABLE else ""
+    kind = unloadable_kind(job.stderr) if status == ending.UNLOADABLE else ""
     if kind == ending.DIED:  # the worker died under every Python of the computer
         status, kind = ending.DIED, ""
     message = f"{job.reason}; the last computer said: {messages[-1]}" if messages else job.reason
@@ -257,9 +257,10 @@ def _failed(job: FinishedJob) -> Ending:
     return Ending(status, type=kind, message=message, stderr=job.stderr)
 
 
-def _unloadable_kind(stderr: str, messages: list[str]) -> str:
+def unloadable_kind(stderr: str) -> str:
     """Return the kind of Unloadable in the last computer's report, or guess it for an old app version."""
     if stated := _KIND.findall(stderr):
         return Unloadable.OTHER if stated[-1] == "other" else str(stated[-1])
+    messages = MESSAGE.findall(stderr)
     kinds = [kind for message in messages for kind, begin in _OLD_MESSAGES.items() if begin.match(message)]
     return str(kinds[-1]) if kinds else Unloadable.OTHER

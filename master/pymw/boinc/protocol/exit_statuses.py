@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pymw_worker.boinc import exit_codes
 
+DOWNLOAD_FAILED = -186
 UNSTARTED_LATE = 200
 ABORTED_BY_PROJECT = 202
 ABORTED_VIA_GUI = 203
@@ -51,6 +52,7 @@ class ExitStatus(NamedTuple):
 EXIT_STATUSES = {
     # A client gives up a task after a hundred temporary exits.
     -226: ExitStatus("ended again and again without a result", Fault.HOST),
+    DOWNLOAD_FAILED: ExitStatus("the computer could not download one of its files", Fault.HOST),
     -161: ExitStatus("an output was missing", Fault.TASK),
     -131: ExitStatus("an output was too large", Fault.TASK),
     192: ExitStatus("the client could not write its state", Fault.HOST),

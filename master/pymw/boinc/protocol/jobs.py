@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from pymw_worker import manifest, names
+from pymw_worker.layers import listing
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.job_defaults import DEFAULT_MEMORY, MOST_CORES
@@ -48,12 +49,20 @@ class Input:
         logical_name: the name that the application opens.
         sticky: whether clients keep it for later workunits, for STICKY_SECONDS after its last use.
         platforms: only app versions of these get it; empty: all do.
+        disk: of a layer, the bytes that it adds to the workunit's disk_bound. A project keeps this with the
+            file, so it is not part of the workunit's text.
     """
 
     file: str
     logical_name: str
     sticky: bool = False
     platforms: tuple[str, ...] = ()
+    disk: int = field(default=0, compare=False)
+
+    @property
+    def is_layer(self) -> bool:
+        """Whether the worker unpacks it beside the file."""
+        return self.logical_name.startswith(listing.file_name(""))
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,6 +212,8 @@ class Workunit:
         for part in (fields, *fields["inputs"]):
             if not part["platforms"]:
                 del part["platforms"]
+        for file in fields["inputs"]:
+            del file["disk"]
         for output in fields["outputs"]:
             if not output["max_nbytes"]:
                 del output["max_nbytes"]

@@ -123,9 +123,9 @@ def read_counts(text: str) -> dict[str, FunctionCounts]:
 
 
 def _input_file(file: Input) -> str:
-    return block(
-        "input_file", element("mode", _MODE), element("source", file.file), _platforms(file.platforms)
-    )
+    disk = element("disk", file.disk) if file.disk else ""
+    source = element("source", file.file)
+    return block("input_file", element("mode", _MODE), source, _platforms(file.platforms), disk)
 
 
 def _platforms(names: tuple[str, ...]) -> str:
@@ -148,7 +148,8 @@ def _inputs(text: str, template: str) -> Iterable[Input]:
         if file.get("mode", "").strip() != _MODE:
             raise BadRequest(f"unsupported file mode: {file.text('mode', 20)}")
         platforms = tuple(file.get("platforms", "").split())
-        yield Input(file.name("source"), reference.name("open_name"), "<sticky/>" in info, platforms)
+        disk = file.integer("disk", 0, 0, 2**53)
+        yield Input(file.name("source"), reference.name("open_name"), "<sticky/>" in info, platforms, disk)
 
 
 def _outputs(template: str, default: int) -> Iterable[Output]:

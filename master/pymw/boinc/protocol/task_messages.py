@@ -25,6 +25,7 @@ class TaskMessages:
         records: of new reports (pymw_worker/reports.py).
         stdout, stderr: the end of the task's output, if the program asked for it.
         suspended: seconds since the volunteer suspended the task; 0 if it runs.
+        postponed: why the worker has ended, to try again later; "" if it has not.
     """
 
     progress: float = 0.0
@@ -32,6 +33,7 @@ class TaskMessages:
     stdout: bytes = b""
     stderr: bytes = b""
     suspended: float = 0.0
+    postponed: str = ""
 
     @property
     def output(self) -> tuple[str, str]:
@@ -64,6 +66,7 @@ def read(message: str, most_reported: int = live.MOST_REPORTED) -> TaskMessages:
         _bytes(fields, "stdout", live.MOST_PRINTED),
         _bytes(fields, "stderr", live.MOST_PRINTED),
         fields.number("suspended", high=_LONGEST),
+        _bytes(fields, "postponed", live.MOST_REASON).decode("utf-8", "replace"),
     )
 
 

@@ -25,7 +25,7 @@ from pymw.boinc.embedded.http.rounds import SystemClock, regularly
 from pymw.boinc.embedded.http.uploads import Digest
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import accounts, database, problems, removal
+from pymw.boinc.embedded.records import accounts, app_versions, damaged_inputs, database, problems, removal
 from pymw.boinc.embedded.records.accounts import AccountError
 from pymw.boinc.embedded.rpc.handler import RemoteHandler
 from pymw.boinc.embedded.scheduling import learning, reports, request
@@ -67,7 +67,10 @@ class Application:
         database.upgrade(layout)
         self._files = FileServer(layout, settings)
         self._uploads, disk = self._files.uploads, self._files.disk
-        self._scheduler = Scheduler(settings, public, self._files.secret, self._uploads.forget, browsers)
+        can_tidy = partial(app_versions.can_tidy, layout)
+        self._scheduler = Scheduler(
+            settings, public, self._files.secret, self._uploads.forget, browsers, can_tidy
+        )
         self._writer = Writer(database.connect(layout.database), self._scheduler.start_again)
         self._pages = Pages(layout, settings, self._writer, browsers)
         self._remote = RemoteHandler(layout, settings, self._writer, self._uploads, disk, self._pages.read)
@@ -102,6 +105,8 @@ class Application:
             regularly("cannot remove old batches", lambda: PRUNE_SECONDS, self._remove_batches),
             regularly("cannot remove inactive computers", lambda: PRUNE_SECONDS, self._remove_computers),
             regularly("cannot remove orphaned files", lambda: PRUNE_SECONDS, self._remove_left_files),
+            regularly("cannot remove unused inputs", lambda: PRUNE_SECONDS, self._remove_unused_inputs),
+            regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
             self._validator.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
@@ -171,6 +176,19 @@ class Application:
             look = partial(removal.remove_left_files, layout=self._layout, number=number, now=self._clock.now)
             if removed := await self._pages.read(look):
                 log.info("removed %d orphaned files", removed)
+
+    async def _remove_unused_inputs(self) -> None:
+        if self._clock.is_trusted:
+            await self._remote.drop_inputs()
+
+    async def _check_inputs(self) -> None:
+        """Have the files replaced that clients could not download, if they are damaged here."""
+        verdicts = await self._pages.read(partial(damaged_inputs.check, layout=self._layout))
+        for name, is_intact in verdicts.items():
+            if not is_intact:
+                log.warning("the input file %s is damaged or missing: its program must send it again", name)
+            settle = partial(damaged_inputs.settle, layout=self._layout, name=name, is_intact=is_intact)
+            await self._writer.run(settle)
 
     async def _answer(self, http: Request) -> Response:
         """Answer a request to the scheduler."""

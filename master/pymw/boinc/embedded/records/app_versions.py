@@ -202,6 +202,11 @@ def gpus(layout: Layout, versions: Sequence[AppVersion]) -> tuple[str, ...]:
     return ("", *TITLES) if _any_has(layout, versions, "gpu/") else ("",)
 
 
+def can_tidy(layout: Layout, version: AppVersion) -> bool:
+    """Return whether an app version's worker can remove unused layers without running a task."""
+    return _any_has(layout, [version], "supervisor/tidying.")
+
+
 def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
     files = [file.name for version in newest(versions) for file in version.files]
     archives = [name for name in files if name.startswith("pymw_worker") and name.endswith(".zip")]

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw_packager import hashing
 
@@ -35,17 +36,42 @@ class Staged:
     md5: str
 
 
-def store(layout: Layout, data: bytes | Path, kind: str) -> Staged:
-    """Put a file where clients can get it, under a name that begins with `kind`. Raises ProjectError."""
+class LargeFiles(NamedTuple):
+    """The number and the bytes of a project's layers and large data files."""
+
+    files: int
+    nbytes: int
+
+
+def store(layout: Layout, data: bytes | Path, kind: str, reserve: float = 0) -> Staged:
+    """Put a file where clients can get it, under a name that begins with `kind`; replace a damaged copy.
+
+    Raises ProjectError; DiskFull if less than `reserve` megabytes would stay free.
+    """
     if not re.fullmatch(r"[a-z][a-z_]{0,31}", kind):
         raise ProjectError(f"{kind!r} is not a kind of file: it has at most 32 lower-case letters and _")
     with files.error_context(layout.folder, "staged"):
         nbytes, md5, sha256 = hashing.hashes(data)
         staged = Staged(f"{kind}_{sha256[:_DIGITS]}", nbytes, md5)
-        path = layout.download(staged.name)
-        if not path.is_file() or path.stat().st_size != nbytes:
-            files.write(path, hashing.pieces(data))
+        if not is_intact(layout, staged):
+            layout.require_room(nbytes, reserve)
+            files.write(layout.download(staged.name), hashing.pieces(data))
     return staged
+
+
+def is_intact(layout: Layout, staged: Staged) -> bool:
+    """Return whether the project has a file with the content that clients expect. Raises OSError."""
+    try:
+        actual = hashing.hashes(layout.download(staged.name))
+    except FileNotFoundError:
+        return False
+    return (actual.nbytes, actual.md5) == (staged.nbytes, staged.md5)
+
+
+def large(db: sqlite3.Connection) -> LargeFiles:
+    """Count the layers and large data files that the project keeps."""
+    count, nbytes = db.execute(f"SELECT count(*), total(nbytes) FROM input_file WHERE {_IS_LARGE}").fetchone()
+    return LargeFiles(count, int(nbytes))
 
 
 def record(db: sqlite3.Connection, staged: Sequence[Staged], now: float) -> None:

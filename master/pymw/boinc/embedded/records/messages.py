@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from pymw_worker import reports
 
@@ -27,6 +28,19 @@ _MAX_MESSAGES = 10_000  # messages with reports that are kept of a result
 _AT_ONCE = 500
 
 
+class Postponement(NamedTuple):
+    """Since when a computer has postponed a result, unix time, and why. The reason is untrusted text."""
+
+    since: float
+    reason: str
+
+
+def postponement(db: sqlite3.Connection, result: int) -> Postponement | None:
+    """Return why a result waits for another start on its computer; None if it does not."""
+    row = db.execute("SELECT since, reason FROM postponement WHERE result = ?", (result,)).fetchone()
+    return None if row is None else Postponement(*row)
+
+
 def suspended_since(db: sqlite3.Connection, result: int) -> float | None:
     """Return since when a volunteer has suspended a result, unix time; None if it is not suspended."""
     row = db.execute("SELECT since FROM suspension WHERE result = ?", (result,)).fetchone()
@@ -40,6 +54,10 @@ def take(db: sqlite3.Connection, host: int, messages: Iterable[tuple[str, TaskMe
         if row is None:
             continue
         db.execute("DELETE FROM suspension WHERE result = ?", (row["id"],))
+        db.execute("DELETE FROM postponement WHERE result = ?", (row["id"],))
+        if message.postponed:
+            db.execute("INSERT INTO postponement VALUES (?, ?, ?)", (row["id"], now, message.postponed))
+            continue
         if message.suspended:
             db.execute("INSERT INTO suspension VALUES (?, ?)", (row["id"], now - message.suspended))
         count, size, again = db.execute(_KNOWN, (message.records, row["id"])).fetchone()

@@ -299,6 +299,27 @@ CREATE TRIGGER function_tally_gone AFTER DELETE ON workunit BEGIN
     DELETE FROM function_tally WHERE {_of_function("OLD")} AND jobs = 0;
 END;
 """
+# The layers on each computer (scheduling/volunteer_disk.py), and results that their computer has postponed.
+_VOLUNTEERS_DISKS = """
+ALTER TABLE input_file ADD COLUMN disk INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE input_file ADD COLUMN is_suspect INTEGER NOT NULL DEFAULT 0;
+CREATE INDEX input_file_suspect ON input_file (name) WHERE is_suspect;
+ALTER TABLE result ADD COLUMN cause TEXT NOT NULL DEFAULT '';
+CREATE TABLE host_file (
+    host INTEGER NOT NULL, file TEXT NOT NULL, disk INTEGER NOT NULL, used REAL NOT NULL,
+    is_damaged INTEGER NOT NULL DEFAULT 0, tidying TEXT NOT NULL DEFAULT '', PRIMARY KEY (host, file)
+) WITHOUT ROWID;
+CREATE TRIGGER host_files_gone AFTER DELETE ON host BEGIN
+    DELETE FROM host_file WHERE host = OLD.id;
+END;
+CREATE TABLE postponement (result INTEGER PRIMARY KEY, since REAL NOT NULL, reason TEXT NOT NULL);
+CREATE TRIGGER postponement_over AFTER UPDATE OF state ON result BEGIN
+    DELETE FROM postponement WHERE result = NEW.id;
+END;
+CREATE TRIGGER postponement_gone AFTER DELETE ON result BEGIN
+    DELETE FROM postponement WHERE result = OLD.id;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -344,6 +365,7 @@ CREATE TABLE IF NOT EXISTS notice (
     "result.stage": _STAGES,
     "workunit.raised": _RAISED,
     "function_tally": _FUNCTIONS,
+    "host_file": _VOLUNTEERS_DISKS,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

@@ -55,6 +55,8 @@ def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: f
         if db.execute("SELECT 1 FROM input_file WHERE name = ?", (name,)).fetchone() is None:
             raise NotStaged(f"the workunit {workunit.name} needs the file {name}: stage it first")
         staged.add(name)
+    layers = [(file.disk, file.file, file.disk) for file in workunit.inputs if file.disk]
+    db.executemany("UPDATE input_file SET disk = ? WHERE name = ? AND disk != ?", layers)
     identity = inserted.lastrowid
     assert identity is not None
     db.executemany(

@@ -94,14 +94,9 @@ def _submit(
 
 
 def _abort_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
-    for name in names:
-        row = db.execute(
-            "SELECT 1 FROM workunit JOIN batch ON batch.name = workunit.batch WHERE workunit.name = ?",
-            (name,),
-        ).fetchone()
-        if row is None:
-            raise Refusal(f"no job {html.escape(name)}")
-    submission.cancel(db, names)
+    # Unknown jobs are no error: a program may cancel one that the project has lost (damaged_inputs.py).
+    query = "SELECT 1 FROM workunit JOIN batch ON batch.name = workunit.batch WHERE workunit.name = ?"
+    submission.cancel(db, [name for name in names if db.execute(query, (name,)).fetchone()])
     return _SUCCESS, Leftovers()
 
 

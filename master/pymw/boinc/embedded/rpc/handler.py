@@ -91,20 +91,20 @@ class RemoteHandler:
             await self._remove(leftovers)
             removed = True
         if removed:
-            await self._drop_inputs()
+            await self.drop_inputs()
 
     async def forget(self, batch: str) -> None:
         """Remove a batch that has ended. Raises ProjectError."""
         work = partial(commands.remove_some, batch=batch)
         while (leftovers := await self._writer.run(work)).workunits:
             await self._remove(leftovers)
-        await self._drop_inputs()
+        await self.drop_inputs()
 
     async def _remove(self, leftovers: Leftovers) -> None:
         if leftovers.outputs:
             await self._disk.run(lambda: leftovers.remove(self._uploads))
 
-    async def _drop_inputs(self) -> None:
+    async def drop_inputs(self) -> None:
         """Remove input files that no job uses any more."""
         unused = await self._read(lambda db: input_files.unused(db, time.time()))
         for start in range(0, len(unused), PORTION):
@@ -128,7 +128,7 @@ class RemoteHandler:
             text, leftovers = await self._writer.run(lambda db: work(db, time.time()))
             await self._remove(leftovers)
         if command == "retire_batch":
-            await self._drop_inputs()
+            await self.drop_inputs()
         if command != "note_calls":  # which comes every few seconds
             log.info("%s: %s, by the owner's key", address_of(http), command)
         return text

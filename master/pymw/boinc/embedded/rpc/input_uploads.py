@@ -151,12 +151,17 @@ class InputFiles:
                 nbytes += len(piece)
                 if nbytes > _FILE_BYTES:
                     raise TooLarge(f"an input file is larger than {_FILE_BYTES} bytes")
-                await self._disk.run(partial(new.file.write, piece))
+                await self._disk.run(partial(self._write, new, piece))
             staged = Staged(name, nbytes, md5.hexdigest())
             await self._disk.run(lambda: _keep(new, path, staged))
         finally:
             new.discard()
         return staged
+
+    def _write(self, new: NewFile, piece: bytes) -> None:
+        """Write a piece of a file, whose whole size is unknown. Raises DiskFull, OSError."""
+        self._layout.require_room(len(piece), self._reserve / 2)
+        new.file.write(piece)
 
 
 def _keep(new: NewFile, path: Path, staged: Staged) -> None:

@@ -12,13 +12,21 @@ from dataclasses import replace
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw.boinc.embedded.http.uploads import Digest, Uploads
-from pymw.boinc.embedded.records import hosts, messages
-from pymw.boinc.embedded.scheduling import learning
+from pymw.boinc.embedded.records import damaged_inputs, hosts, messages
+from pymw.boinc.embedded.scheduling import learning, volunteer_disk
 from pymw.boinc.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import comparisons, transitions
+from pymw.boinc.embedded.validation import causes, comparisons, transitions
+from pymw.boinc.embedded.validation.causes import Cause
 from pymw.boinc.protocol import endings, jobs
-from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, OVERDUE, UNSTARTED_LATE, Fault, fault_of
+from pymw.boinc.protocol.exit_statuses import (
+    ABORTED_BY_PROJECT,
+    DOWNLOAD_FAILED,
+    OVERDUE,
+    UNSTARTED_LATE,
+    Fault,
+    fault_of,
+)
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 
@@ -30,7 +38,7 @@ _LATE = (UNSTARTED_LATE, OVERDUE)  # exit statuses
 
 _FIND = """
 SELECT result.name, result.id, result.workunit, result.state, result.outcome, result.nonce, result.sent,
-    result.deadline, result.host, workunit.job, workunit.error_mask
+    result.deadline, result.host, result.app_version, workunit.job, workunit.error_mask
 FROM json_each(:names) CROSS JOIN result ON result.name = value
 JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = :host OR result.account = (SELECT account FROM host WHERE id = :host)"""
@@ -71,7 +79,9 @@ def take(
         for row in db.execute(_FIND, {"names": names, "host": host}).fetchall()
         if row["host"] == host or jobs.output_name(row["name"], row["nonce"], 0) in outputs
     }
-    unknown = len({report.name for report in reports}) - len(rows)
+    unknown = len({report.name for report in reports if not volunteer_disk.is_tidying(report.name)}) - len(
+        rows
+    )
     if unknown:
         log.info("ignored: host %d reports tasks that it was not given (%d)", host, unknown)
     successes = 0
@@ -116,6 +126,8 @@ def _take(
     db.execute(_END, values)
     if digest is not None:
         messages.forget(db, row["id"])
+    elif _note_cause(db, row, host, report) == Cause.DAMAGED:
+        fault = Fault.UNFIT  # the file may have been damaged here
     is_open = row["error_mask"] == ErrorMask.NONE
     if digest is not None and is_open and _may_differ(row["nonce"], workunit, report, digests):
         comparisons.wait(db, row["id"], row["workunit"], digest, workunit.by_program)
@@ -125,6 +137,17 @@ def _take(
         hosts.count_sent(db, host, -1, now)
     transitions.settle(db, row["workunit"], now)
     return digest is not None
+
+
+def _note_cause(db: sqlite3.Connection, row: sqlite3.Row, host: int, report: ReportedResult) -> Cause:
+    """Record why a result has failed, and have the files replaced that it found damaged."""
+    cause = causes.of(db, row, report.exit_status, report.stderr)
+    db.execute("UPDATE result SET cause = ? WHERE id = ?", (cause.value, row["id"]))
+    if cause == Cause.DAMAGED:
+        volunteer_disk.note_damage(db, host, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))
+    if report.exit_status == DOWNLOAD_FAILED:
+        damaged_inputs.suspect(db, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))
+    return cause
 
 
 def _learn(

@@ -45,10 +45,11 @@ from pymw.boinc.embedded.records.accounts import Account
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.hosts import Host, TooManyHosts
 from pymw.boinc.embedded.records.input_files import Staged
-from pymw.boinc.embedded.scheduling import learning, pauses, replies, reports
+from pymw.boinc.embedded.scheduling import learning, pauses, replies, reports, volunteer_disk
 from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
+from pymw.boinc.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw.boinc.embedded.scheduling.work_choice import Assignment, ResultQueue, SilentHosts, WorkRequest
 from pymw.boinc.embedded.scheduling.workload import Task, Workload, share_of, width
 from pymw.boinc.embedded.settings import Settings
@@ -93,6 +94,7 @@ class Scheduler:
         secret: bytes,
         forget: Callable[[str], None],
         browsers: bool = True,
+        can_tidy: Callable[[AppVersion], bool] = lambda version: False,
     ) -> None:
         """Create a scheduler.
 
@@ -102,8 +104,10 @@ class Scheduler:
             secret: certifies uploads.
             forget: removes an uploaded file, if it exists.
             browsers: whether they get tasks.
+            can_tidy: whether an app version knows tidying tasks (volunteer_disk.py).
         """
         self._browsers = browsers
+        self._can_tidy = can_tidy
         self.settings = settings
         self._code_sign_key = code_sign_key
         self._secret = secret
@@ -225,6 +229,28 @@ class Scheduler:
             platform = request.platforms[0] if request.platforms else "unknown"
             notice = message(f"This project has no application for computers of type {platform}", "notice")
             return notice + element("request_delay", NO_APPLICATION_SECONDS)
+        python = versions.get("")
+        disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
+        assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
+        disk.note_sent([assignment.workunit for assignment in assigned], now)
+        if not assigned and (tidying := disk.tidying_task()):
+            assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
+        parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]
+        if assigned:
+            parts.append(replies.work(assigned, host.fpops, _staged(db, assigned), self._secret, self._urls))
+        return "".join(parts)
+
+    def _assign(
+        self,
+        db: sqlite3.Connection,
+        request: SchedulerRequest,
+        host: Host,
+        versions: Mapping[str, AppVersion],
+        disk: VolunteerDisk,
+        pause: float,
+        now: float,
+    ) -> tuple[list[Assignment], str]:
+        """Return the lost and new results that a client gets, and the messages for its log."""
         rows = db.execute(_IN_PROGRESS, (host.id,)).fetchall()
         estimates = Estimates(db, host)
         resent = self._resend_lost(db, request, rows, versions, estimates, now)
@@ -254,16 +280,14 @@ class Scheduler:
                 workload=workload,
                 share=share,
                 estimates=estimates,
+                disk=disk,
                 cards=cards,
             )
             assigned += (new := self._take(db, wanted, not held, now))
             if not new and workload.lacking:
                 notes.add(workload.lacking)
         log_lines += "".join(map(message, sorted(notes)))
-        if not assigned:
-            return log_lines
-        staged = _staged(db, assigned)
-        return log_lines + replies.work(assigned, host.fpops, staged, self._secret, self._urls)
+        return assigned, log_lines
 
     def _take(
         self, db: sqlite3.Connection, wanted: WorkRequest, is_idle: bool, now: float
@@ -380,7 +404,8 @@ def _client_identity(account: Account, host: Host) -> str:
 
 def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
     """Return the elements that abort the client's tasks which are no longer needed."""
-    names = sorted(filter(None, request.others or ()))[:_MAX_TASKS]
+    held = sorted(filter(None, request.others or ()))[:_MAX_TASKS]
+    names = [name for name in held if not volunteer_disk.is_tidying(name)]
     values = (json.dumps(names), host.id, host.account)
     rows = {row["name"]: row for row in db.execute(_HELD, values)} if names else {}
     useless, unneeded = list[str](), list[str]()

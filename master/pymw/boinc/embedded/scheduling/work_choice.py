@@ -23,9 +23,10 @@ from pymw.boinc.embedded.scheduling import homogeneous, learning
 from pymw.boinc.embedded.scheduling.cards import ANY, Cards
 from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.embedded.scheduling.request import SchedulerRequest
+from pymw.boinc.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw.boinc.embedded.scheduling.workload import Share, Task, Workload, lacking, width
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import deadlines, transitions
+from pymw.boinc.embedded.validation import causes, deadlines, transitions
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.jobs import Workunit
@@ -47,10 +48,10 @@ FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON al
 WHERE result.state = {State.UNSENT:d} AND result.card = ? AND result.retry = ? AND result.id > ?
 ORDER BY result.id LIMIT ?"""
 _HAD_BY_HOST = (
-    f"SELECT 1 FROM result WHERE workunit = :workunit AND host = :host AND {deadlines.COUNT} LIMIT 1"
+    f"SELECT 1 FROM result WHERE workunit = :workunit AND host = :host AND {deadlines.BARS} LIMIT 1"
 )
 _HAD_BY_ACCOUNT = f"""
-SELECT 1 FROM result WHERE workunit = :workunit AND (host = :host OR account = :account) AND {deadlines.COUNT}
+SELECT 1 FROM result WHERE workunit = :workunit AND (host = :host OR account = :account) AND {deadlines.BARS}
 LIMIT 1"""
 _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
@@ -60,27 +61,30 @@ _SILENT_SECONDS, _PERIODS = 600.0, 20.0  # seconds without a request; multiples 
 _CLOSED = 5  # a page in a browser is often closed, so that a fifth of this time without a request is enough
 _PAUSE = 5.0  # seconds between checks
 _EXAMINED = 2000  # results in progress per check: those with the nearest deadlines, as they were sent first
-_HEARD_OF = f"host.last_rpc >= CASE host.platform WHEN '{BROWSER}' THEN :page_since ELSE :since END"
+# Whether a result in progress is likely to arrive soon: its computer still asks, and has not postponed it.
+_IS_COMING = f"""(
+    host.last_rpc >= CASE host.platform WHEN '{BROWSER}' THEN :page_since ELSE :since END
+    AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = {{result}}.id))"""
 # Those that no other computer is about to complete, and that this computer has not had.
 _FIND = f"""
 SELECT workunit.id, workunit.name, workunit.target_nresults,
     (SELECT count(*) FROM result WHERE workunit = workunit.id) AS results
 FROM (
-    SELECT host, workunit, deadline FROM result
+    SELECT id, host, workunit, deadline FROM result
     WHERE state = {State.IN_PROGRESS:d} AND (card != '') = :on_card
     ORDER BY deadline LIMIT {_EXAMINED}
 ) AS held JOIN host ON host.id = held.host JOIN workunit ON workunit.id = held.workunit
-WHERE NOT {_HEARD_OF} AND canonical IS NULL AND error_mask = 0
+WHERE NOT {_IS_COMING.format(result="held")} AND canonical IS NULL AND error_mask = 0
 AND results < max_total_results + (
     SELECT min(count(*), {transitions.UNFIT_EXCUSED}) FROM result
     WHERE workunit = held.workunit AND fault = {Fault.UNFIT:d})
 AND NOT EXISTS (
     SELECT 1 FROM result
-    WHERE workunit = held.workunit AND (host = :host OR account = :account) AND {deadlines.COUNT})
+    WHERE workunit = held.workunit AND (host = :host OR account = :account) AND {deadlines.BARS})
 AND min_quorum > (
     SELECT count(*) FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = held.workunit
     AND (state = {State.UNSENT:d} OR outcome = {Outcome.SUCCESS:d}
-        OR (state = {State.IN_PROGRESS:d} AND {_HEARD_OF})))
+        OR (state = {State.IN_PROGRESS:d} AND {_IS_COMING.format(result="result")})))
 GROUP BY workunit.id ORDER BY min(held.deadline) LIMIT :limit"""
 
 
@@ -114,6 +118,7 @@ class WorkRequest:
         workload: the tasks that it already has.
         share: its share of the waiting work.
         estimates: the learned run times and memory of functions on this computer.
+        disk: the layers that it has.
         cards: the graphics cards that it is for; None for the processors.
     """
 
@@ -124,6 +129,7 @@ class WorkRequest:
     workload: Workload
     share: Share
     estimates: Estimates
+    disk: VolunteerDisk
     cards: Cards | None = None
 
 
@@ -160,15 +166,17 @@ class ResultQueue:
                     if not self._suits(db, row, host, kind, now):
                         continue
                     workunit = wanted.estimates.apply(jobs.read(row["job"]), bool(retry))
-                    if (version := for_workunit(versions, workunit)) is None:
-                        continue
+                    version = _version(db, row, versions, workunit, bool(retry))
                     run_time = workunit.seconds_on(host.fpops)
-                    if run_time > workunit.delay_bound or _lacks(wanted, workunit):
+                    if version is None or run_time > workunit.delay_bound:
+                        continue
+                    waits_for_disk = _waits_for_disk(wanted, workunit)
+                    if not waits_for_disk and _lacks(wanted, workunit):
                         continue
                     is_unknown = learning.is_unknown(workunit)
                     may_have = not is_unknown or workload.unknown < _UNKNOWN * workload.processors
                     task = Task(workunit.delay_bound, run_time, width(workunit))
-                    if not may_have or not workload.add(task):
+                    if waits_for_disk or not may_have or not workload.add(task):
                         postponed += 1
                         later = before if later is None else later
                         continue
@@ -215,15 +223,36 @@ class ResultQueue:
         return Assignment(row["name"], row["nonce"], deadline, workunit.on(version.platform), version, card)
 
 
+def _version(
+    db: sqlite3.Connection,
+    row: sqlite3.Row,
+    versions: Mapping[str, AppVersion],
+    workunit: Workunit,
+    is_retry: bool,
+) -> AppVersion | None:
+    """Return the computer's app version for a result; None if it has none in which that could succeed."""
+    version = for_workunit(versions, workunit)
+    may_have_failed = is_retry or workunit.target_nresults > 1
+    if version is not None and may_have_failed and version.id in causes.failing_versions(db, row["workunit"]):
+        return None
+    return version
+
+
+def _waits_for_disk(wanted: WorkRequest, workunit: Workunit) -> bool:
+    """Return whether a computer can run a workunit once it has deleted some of the project's files."""
+    lacks_more = lacking(wanted.request.computer, workunit, wanted.cards, present=workunit.disk_bound)
+    return not lacks_more and wanted.disk.must_wait(workunit)
+
+
 def _lacks(wanted: WorkRequest, workunit: Workunit) -> bool:
     """Return whether a computer cannot run a workunit, and note the reason for its volunteer."""
-    shortage = lacking(wanted.request.computer, workunit, wanted.cards)
+    shortage = lacking(wanted.request.computer, workunit, wanted.cards, wanted.disk.present(workunit))
     wanted.workload.lacking = shortage or wanted.workload.lacking
     return bool(shortage)
 
 
 class SilentHosts:
-    """Creates extra results for workunits that are stuck on computers which have stopped asking."""
+    """Creates extra results for workunits that are stuck: their computers are silent, or postpone them."""
 
     def __init__(self, settings: Settings) -> None:
         self._silent_seconds = max(_SILENT_SECONDS, _PERIODS * settings.next_rpc_delay)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pymw.boinc.embedded.records import tallies
 from pymw.boinc.embedded.records.hosts import Host
-from pymw.boinc.embedded.scheduling import pauses
+from pymw.boinc.embedded.scheduling import pauses, volunteer_disk
 from pymw.boinc.embedded.scheduling.cards import Cards, fitting_hosts
 from pymw.boinc.embedded.scheduling.request import Computer
 from pymw.boinc.protocol.jobs import Workunit
@@ -28,14 +28,15 @@ _POWER = "SELECT count(*), total(ncpus * fpops) FROM host WHERE last_rpc > ?"
 
 
 # The most that any recently seen computer lends. A client that reports no limit counts as unlimited.
-_MOST_LENT = """
+_MOST_LENT = f"""
 SELECT max(CASE lent_memory WHEN 0 THEN 1e30 ELSE lent_memory END) AS memory,
-    max(CASE lent_disk WHEN 0 THEN 1e30 ELSE lent_disk END) AS disk,
+    max(CASE lent_disk WHEN 0 THEN 1e30 ELSE {volunteer_disk.LENT} END) AS disk,
     max(CASE processors WHEN 0 THEN 4096 ELSE processors END) AS processors
 FROM host WHERE last_rpc > ?"""
-_FITTING = """
+_FITTING = f"""
 SELECT 1 FROM host WHERE last_rpc > :since AND (lent_memory = 0 OR lent_memory >= :memory)
-    AND (lent_disk = 0 OR lent_disk >= :disk) AND (processors = 0 OR processors >= :cores) LIMIT 1"""
+    AND (lent_disk = 0 OR {volunteer_disk.LENT} >= :disk)
+    AND (processors = 0 OR processors >= :cores) LIMIT 1"""
 
 
 class Task(NamedTuple):
@@ -174,14 +175,18 @@ def share_of(
     return Share(share(tallies.tally(db).unsent, workload.cores, part), workload.processors, soon)
 
 
-def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None) -> str:
-    """Return what a computer lacks for a workunit, in a sentence for its volunteer; "" if nothing."""
+def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None, present: float = 0) -> str:
+    """Return what a computer lacks for a workunit, in a sentence for its volunteer; "" if nothing.
+
+    Args:
+        present: the bytes of its disk_bound that are on the computer already.
+    """
     if cards and not cards.fit(workunit):
         return f"Tasks need {card(workunit.gpu, workunit.gpu_memory)}, and {cards.name} is not one"
     if 0 < computer.lent_memory < workunit.memory_bound:
         return _sentence("memory", workunit.memory_bound, computer.lent_memory)
-    if 0 < computer.lent_disk < workunit.disk_bound:
-        return _sentence("disk space", workunit.disk_bound, computer.lent_disk)
+    if 0 < computer.lent_disk < workunit.disk_bound - present:
+        return _sentence("disk space", workunit.disk_bound - present, computer.lent_disk)
     if workunit.cores > computer.processors:
         return f"Tasks need {workunit.cores} processors, and this computer lends {computer.processors}"
     return ""

@@ -2,7 +2,8 @@
 
 It also defines which results count as a computer's one attempt at a workunit. A task that it gave
 back unstarted does not count forever: an app version that refused the task may be replaced, and a wrong clock
-of the server or the computer may be corrected.
+of the server or the computer may be corrected. Neither does one that it was too busy for, or whose files it
+had to download again (causes.py).
 """
 
 from __future__ import annotations
@@ -11,19 +12,28 @@ import sqlite3
 
 from pymw_worker.boinc import exit_codes
 
+from pymw.boinc.embedded.records import app_versions
 from pymw.boinc.embedded.scheduling import cards, pauses
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import transitions
+from pymw.boinc.embedded.validation import causes, transitions
+from pymw.boinc.embedded.validation.causes import Cause
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 CLOCK_SECONDS = 3600  # after which a task that seemed late may go to the same computer again
+BUSY_SECONDS = 3600  # the same for a task that the computer has given back for lack of memory or disk space
 
-# A condition for rows of `result`; :now is the time.
+_IS_REPLACED = """EXISTS (
+    SELECT 1 FROM app_version AS used JOIN app_version AS newer USING (platform)
+    WHERE used.id = result.app_version AND newer.version_num > used.version_num)"""
+# Conditions for rows of `result`; :now is the time. Whether it is its computer's one attempt:
 COUNT = f"""NOT (
-    (exit_status IS {exit_codes.INIT_FAILURE} AND app_version < (SELECT max(id) FROM app_version))
-    OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS}))"""
+    (exit_status IS {exit_codes.INIT_FAILURE} AND {_IS_REPLACED})
+    OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS})
+    OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}'))"""
+# Whether it keeps its computer from getting the workunit now:
+BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"
 
 _PER_TRANSACTION = 200  # in one transaction
 _DAY = 86_400.0
@@ -58,13 +68,15 @@ SELECT DISTINCT workunit FROM (
     SELECT 1 FROM result WHERE result.workunit = waiting.workunit AND host IS NOT NULL) LIMIT
     {_PER_TRANSACTION}"""
 _NOT_TRIED = f"""
-SELECT id FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
+SELECT id, CASE platforms WHEN '' THEN platform ELSE platforms END AS platforms
+FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
     SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})"""
-_JOB_FOR_CARD = """
-SELECT job FROM workunit JOIN result ON result.workunit = workunit.id
-WHERE workunit.id = ? AND card != '' LIMIT 1"""
 _IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
 _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workunit = ? LIMIT 1"
+# Whether a computer has only been busy. It may be switched off for the night, and succeed tomorrow.
+_WAS_BUSY = f"""
+SELECT 1 FROM result WHERE workunit = ? AND host IS NOT NULL
+GROUP BY host HAVING min(cause = '{Cause.BUSY.value}') LIMIT 1"""
 # The validity of one of its successes: they are inconclusive if there are enough, and too few agree.
 _SUCCEEDED = f"SELECT validity FROM result WHERE workunit = ? AND outcome = {Outcome.SUCCESS:d} LIMIT 1"
 
@@ -101,13 +113,23 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
 def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: float = _DAY) -> bool:
     """Return whether all computers that have asked in the last `recent` seconds have had a workunit.
 
-    If it needs a graphics card, only computers with such a card count.
+    Only computers count that could get it: with an app version in which it has not failed for good, and with
+    a graphics card if it needs one.
     """
-    values = {"workunit": workunit, "now": now, "recent": recent}
-    if (row := db.execute(_JOB_FOR_CARD, (workunit,)).fetchone()) is None:
-        return db.execute(f"{_NOT_TRIED} LIMIT 1", values).fetchone() is None
-    fitting = set(cards.fitting_hosts(db, jobs.read(row["job"]), now - recent))
-    return bool(fitting) and fitting.isdisjoint(host for (host,) in db.execute(_NOT_TRIED, values))
+    job = jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
+    with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None
+    if job.gpu and not with_card:
+        return False
+    versions = app_versions.all_versions(db)
+    failing = causes.failing_versions(db, workunit)
+    for host in db.execute(_NOT_TRIED, {"workunit": workunit, "now": now, "recent": recent}):
+        if with_card is not None and host["id"] not in with_card:
+            continue
+        chosen = app_versions.choose(versions, host["platforms"].split())
+        version = app_versions.for_workunit(chosen, job)
+        if version is not None and version.id not in failing:
+            return False
+    return True
 
 
 def adjust(db: sqlite3.Connection, seconds: float) -> None:
@@ -119,6 +141,7 @@ def _give_up(
     db: sqlite3.Connection, workunit: int, mask: ErrorMask, now: float, recent: float = _DAY
 ) -> None:
     """Fail a workunit that every recently seen computer has already had."""
-    undecided = (db.execute(query, (workunit,)).fetchone() for query in (_IN_PROGRESS, _IS_COMPARED))
+    queries = _IN_PROGRESS, _IS_COMPARED, _WAS_BUSY
+    undecided = (db.execute(query, (workunit,)).fetchone() for query in queries)
     if is_tried_by_all(db, workunit, now, recent) and not any(undecided):
         transitions.fail(db, [workunit], mask)

@@ -1,0 +1,114 @@
+"""One project, made as the README says, with the app versions that `serve` builds and a real client.
+
+The tests share it, and run in this order: the first ones while `serve` still builds.
+"""
+
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.project import Project
+from pymw.boinc.embedded.records import database
+from pymw_packager import launcher_config, usual
+from pymw_packager.client_process import free_port
+
+from tests.embedded.conftest import Lab
+from tests.embedded.server import Server, wait_for
+
+pytestmark = pytest.mark.slow
+
+LINUX = "x86_64-pc-linux-gnu"
+SOON = 500.0
+THREE_WEEKS = 21 * 86_400
+
+
+@pytest.fixture(scope="module")
+def readme(boinc_client: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """The project just after `create` and the start of `serve`, with one client that attaches."""
+    folder, port = tmp_path_factory.mktemp("readme"), free_port()
+    create = ["project", "create", "lab", "--url", f"http://127.0.0.1:{port}/pymw/"]
+    subprocess.run([Path(sys.executable).with_name("pymw"), *create], cwd=folder, check=True, timeout=SOON)
+    with Project.open(folder / "lab") as project, ExitStack() as ending:
+        lab = Lab(project, Server(project.folder, port, builds=True), folder)
+        lab.server.start()
+        ending.callback(lab.server.stop)
+        ending.callback(lab.add_client().stop, 10)
+        yield lab
+
+
+@pytest.fixture(scope="module")
+def built(readme: Lab) -> Lab:
+    """The same project when it has app versions for several platforms. The others are not built."""
+    wait_for(lambda: readme.project.counts().app_versions > 1, SOON, "two app versions", readme.tell)
+    assert readme.server.stop() == 0
+    readme.server.options = ("--no-build",)
+    readme.server.start()
+    readme.clients[0].update()
+    return readme
+
+
+def test_volunteers_are_taken_as_soon_as_the_first_app_version_is_built(readme: Lab) -> None:
+    wait_for(lambda: readme.project.counts().app_versions, SOON, "an app version", readme.tell)
+    apps, log = Layout(readme.project.folder).apps, readme.server.log.read_text()
+    config = launcher_config.of_app_version(apps / "pymw" / usual.VERSION / LINUX)
+    assert config.trust and config.payload
+    assert f"building the app version for {LINUX} (1 of" in log
+    assert "compiling the library" in log
+    assert LINUX not in usual.missing(apps, has_versions=True)
+
+
+def mistyped():  # type: ignore[no-untyped-def]
+    import tabulat  # type: ignore[import-not-found]
+
+    return tabulat.__name__
+
+
+def test_a_typo_is_reported_after_one_attempt(built: Lab) -> None:
+    with built.explaining(), pymw.Master("boinc", project=built.project.folder) as master:
+        before = attempts(built)
+        with pytest.raises(pymw.errors.ModuleMissing, match="tabulat"):
+            master.submit(mistyped).result(SOON)
+        assert attempts(built) == before + 1
+
+
+def attempts(lab: Lab) -> int:
+    """Return how many results of the project's present jobs were sent to computers."""
+    with closing(database.connect(Layout(lab.project.folder).database)) as db:
+        return int(db.execute("SELECT count(host) FROM result").fetchone()[0])
+
+
+def with_a_package():  # type: ignore[no-untyped-def]
+    import iniconfig
+
+    return iniconfig.__file__
+
+
+def test_after_three_idle_weeks_the_volunteer_holds_only_the_app_version(built: Lab) -> None:
+    (client,) = built.clients
+    with built.explaining():
+        with pymw.Master("boinc", project=built.project.folder) as master:
+            assert ".layer" in master.submit(with_a_package).result(SOON)
+        client.stop(10)
+        (folder,) = (client.folder / "projects").glob("127.*")
+        version = Layout(built.project.folder).apps / "pymw" / usual.VERSION / LINUX
+        own = re.compile(r"pymw_runtime_.*|pymw_pythons\.txt.*")  # what the launcher makes of it
+
+        def others() -> list[str]:
+            names = [path.name for path in folder.iterdir()]
+            return [name for name in names if not (version / name).exists() and not own.fullmatch(name)]
+
+        assert [name for name in others() if ".layer" in name]
+        # The client's clock cannot be set, but all that it remembers of a file's age can.
+        state = client.folder / "client_state.xml"
+        expiry = re.compile(r"(?<=<sticky_expire_time>)[0-9]+")
+        state.write_text(expiry.sub(lambda time: str(int(time[0]) - THREE_WEEKS), state.read_text()))
+        client.start()
+        wait_for(lambda: not others(), 200, "an empty folder", lambda: str(others()))
+        wait_for(lambda: "name:" not in client.tasks(), 200, "the end of the tidying task", client.tasks)
+    assert built.project.hosts()[0].errors == 0

@@ -1,0 +1,293 @@
+"""Layers on volunteers' disks and on the server's: counted once, removed by themselves, and replaced."""
+
+import base64
+import shutil
+import time
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import httpx
+import pymw
+import pytest
+from pymw.boinc.embedded import backend
+from pymw.boinc.embedded.http import app
+from pymw.boinc.embedded.layout import Layout
+from pymw.boinc.embedded.project import Project
+from pymw.boinc.embedded.records import app_versions, database, messages
+from pymw.boinc.embedded.scheduling import work_choice
+from pymw.boinc.embedded.validation import deadlines
+from pymw.boinc.protocol.jobs import Input, Workunit
+from pymw.boinc.remote import account_key
+from pymw.cli.main import main
+from pymw.programs.bundles import data_files
+
+from tests.bench.packages import Packages
+from tests.embedded.conftest import served
+from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
+from tests.embedded.server import wait_for
+from tests.embedded.test_unfit_computers import tidy
+
+pytestmark = pytest.mark.slow
+
+NewClient = Callable[..., FakeVolunteer]
+Submit = Callable[..., Workunit]
+MB = 1_000_000
+LAYER, TASK = 300 * MB, 1000 * MB
+
+
+@pytest.fixture(autouse=True)
+def _quick_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(app, "TIDY_SECONDS", 0.1)
+    monkeypatch.setattr(work_choice, "_PAUSE", 0.0)
+    monkeypatch.setattr(backend, "_LOOK_SECONDS", 0.0)
+    monkeypatch.setattr("pymw.boinc.remote.backend._SWEEP", 0.0)
+
+
+class Computer:
+    """A client that keeps sticky files, and a worker that leaves a folder for each layer."""
+
+    def __init__(self, client: FakeVolunteer, lent: int) -> None:
+        self.client, self._lent = client, lent
+        self.archives, self.folders = set[str](), set[str]()
+
+    def ask(self) -> Reply:
+        """Send a request, and delete and download files as the reply says."""
+        self.client.disk_free = self._lent - LAYER * len(self.folders)
+        listed = "".join(f"<file_info><name>{name}</name></file_info>\n" for name in self.archives)
+        reply = self.client.ask(extra=listed)
+        self.archives -= set(reply.values("delete_file_info"))
+        self.archives |= {name for name in reply.names("file_info") if name.startswith("large_")}
+        return reply
+
+    def work(self) -> list[str]:
+        """Ask and compute until the server wants nothing more; return the workunits."""
+        done = list[str]()
+        for _ in range(10):
+            self.ask()
+            for name, task in list(self.client.tasks.items()):
+                self.folders = set(self.archives)
+                done.append("tidy" if name.startswith("pymw_tidy_") else task.workunit)
+                self.client.finish(name) if task.outputs else self.client.fail(name, 0)
+        return done
+
+
+def submit_with(project: Project, name: str, content: bytes, disk: int = TASK) -> str:
+    """Submit a workunit with one layer; return the layer's file."""
+    file = project.stage(content, "large")
+    layer = Input(file, "pymw_layer_0", True, disk=LAYER)
+    project.submit([Workunit(name=name, inputs=(layer,), disk_bound=disk + LAYER)])
+    return file
+
+
+def test_a_layer_that_a_computer_has_is_not_counted_twice(project: Project, new_client: NewClient) -> None:
+    computer = Computer(new_client(), TASK + LAYER)
+    for name in ("first", "second"):
+        submit_with(project, name, b"numpy")
+        assert computer.work() == [name]
+
+
+def test_the_layer_that_was_used_longest_ago_makes_room(project: Project, new_client: NewClient) -> None:
+    computer, files = Computer(new_client(), TASK + 2 * LAYER), {}
+    for name, content in (("a", b"a"), ("b", b"b"), ("a_again", b"a")):
+        files[content] = submit_with(project, name, content)
+        assert computer.work() == [name]
+    files[b"c"] = submit_with(project, "c", b"c")
+    assert computer.work() == ["tidy", "c"]
+    assert computer.folders == {files[b"a"], files[b"c"]}
+
+
+def test_nothing_is_deleted_for_a_task_that_would_not_fit_anyway(
+    project: Project, new_client: NewClient
+) -> None:
+    computer = Computer(new_client(), TASK + LAYER)
+    kept = submit_with(project, "small", b"a")
+    computer.work()
+    submit_with(project, "huge", b"b", 2 * TASK)
+    assert computer.work() == [] and computer.folders == {kept}
+
+
+@pytest.mark.parametrize("obstacle", ["", "no new tasks", "an older worker"])
+def test_an_idle_project_sends_one_tidying_task_when_an_archive_has_expired(
+    project: Project, new_client: NewClient, monkeypatch: pytest.MonkeyPatch, obstacle: str
+) -> None:
+    computer = Computer(new_client(), 10 * TASK)
+    submit_with(project, "job", b"a")
+    assert computer.work() == ["job"]
+    computer.archives.clear()
+    computer.client.no_new_tasks = obstacle == "no new tasks"
+    if obstacle == "an older worker":
+        monkeypatch.setattr(app_versions, "_has", lambda *_: False)
+    computer.client.ask(lose=True)
+    assert computer.work() == ([] if obstacle else ["tidy"])
+    assert project.hosts()[0].errors == 0
+
+
+def unloadable(message: str, kind: str) -> str:
+    return f"2026-12-18 13:15:39 (42): {message}\npymw unloadable: {kind}\npymw exit status: 206"
+
+
+@pytest.mark.parametrize("kind", ["damaged", "untrusted"], ids=["this worker", "an older one"])
+def test_a_volunteer_s_damaged_layer_is_downloaded_again_once(
+    project: Project, new_client: NewClient, kind: str
+) -> None:
+    computer = Computer(new_client(), 10 * TASK)
+    file = submit_with(project, "job", b"a")
+    stderr = unloadable(f"the layer {file} is not the one that the code bundle names", kind)
+    computer.ask()
+    computer.client.fail("job_0", 0, stderr)
+    reply = computer.ask()
+    assert reply.values("delete_file_info") == [file]
+    assert "job" not in reply.values("wu_name"), "the client would keep the file for it"
+    assert computer.ask().values("wu_name") == ["job"]
+    computer.client.fail("job_1", 0, stderr)
+    computer.work()
+    tidy(project)
+    assert project.finished(["job"])
+
+
+def test_submitting_again_replaces_the_server_s_damaged_file(project: Project) -> None:
+    path = Layout(project.folder).download(project.stage(b"layer", "large"))
+    path.write_bytes(b"laxer")
+    project.stage(b"layer", "large")
+    assert path.read_bytes() == b"layer"
+
+
+@pytest.fixture(params=["folder", "URL"])
+def address(
+    request: pytest.FixtureRequest, project: Project, http: httpx.Client, monkeypatch: pytest.MonkeyPatch
+) -> str:
+    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
+    monkeypatch.setattr(Layout, "is_served", lambda self: True)
+    return str(project.folder) if request.param == "folder" else f"{http.base_url}/pymw/"
+
+
+@pytest.fixture
+def table(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A data file of 2 MB, which travels beside the code bundle, as layers do."""
+    monkeypatch.setattr(data_files, "LARGE", MB)
+    (tmp_path / "table").write_bytes(bytes(range(250)) * 8000)
+    return tmp_path / "table"
+
+
+def test_a_running_program_replaces_the_server_s_damaged_file(
+    project: Project, new_client: NewClient, address: str, table: Path
+) -> None:
+    client = new_client()
+    with pymw.Master("boinc", project=address, files=[table], environment=False) as master:
+        future = master.submit(abs, -1)
+        wait_for(lambda: project.counts().results_unsent, 100, "the job", str)
+        (name,) = [name for name in client.ask().names("file_info") if name.startswith("large_")]
+        path = Layout(project.folder).download(name)
+        path.write_bytes(table.read_bytes()[::-1])
+        client.fail(next(iter(client.tasks)), -186, f"<file_name>{name}</file_name>")
+        client.ask(0)
+        wait_for(lambda: content_of(path) == table.read_bytes(), 100, "a new copy", str)
+        wait_for(lambda: client.ask().tasks(), 100, "the job again", str)
+        assert not future.done()
+        future.cancel()
+
+
+def content_of(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return b""
+
+
+def test_a_task_waits_while_its_file_is_larger_than_the_server_s_free_disk(
+    project: Project, address: str, table: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    real, refusals = shutil.disk_usage, list[int]()
+    require_room = Layout.require_room
+
+    def small_disk(layout: Layout, nbytes: int, reserve: float) -> None:
+        written = sum(len(content_of(path)) for path in layout.folder.glob("download/*/large_*"))
+        free = MB + int(reserve * MB) - written
+        with monkeypatch.context() as patch:
+            patch.setattr(shutil, "disk_usage", lambda path: real(path)._replace(free=free))
+            refusals.extend([nbytes] if nbytes > MB - written else [])
+            require_room(layout, nbytes, reserve)
+
+    with pymw.Master("boinc", project=address, files=[table], environment=False) as master:
+        monkeypatch.setattr(Layout, "require_room", small_disk)
+        future = master.submit(abs, -1)
+        wait_for(lambda: len(refusals) > 1, 100, "two refusals", str)
+        assert not future.done() and project.counts().workunits == 0
+        monkeypatch.setattr(Layout, "require_room", require_room)
+        wait_for(lambda: project.counts().workunits == 1, 100, "the job", str)
+        future.cancel()
+
+
+def trickle(result: str, content: str) -> str:
+    head = f"<result_name>{result}</result_name><time>1</time><variety>pymw</variety>"
+    return f"<msg_from_host>{head}{content}</msg_from_host>\n"
+
+
+def test_an_idle_computer_takes_a_task_only_while_it_is_postponed(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
+    full, idle = new_client(), new_client()
+    postponed = trickle("wu_0", f"<postponed>{base64.b64encode(b'no space').decode()}</postponed>")
+    submit()
+    full.ask()
+    assert not idle.ask().tasks()
+    full.ask(0, postponed)
+    with closing(database.connect(Layout(project.folder).database)) as db:
+        assert (postponement := messages.postponement(db, 1)) and postponement.reason == "no space"
+    full.ask(0, trickle("wu_0", "<progress>0</progress>"))
+    assert not idle.ask().tasks()
+    assert not full.ask(extra=postponed).tasks()
+    assert idle.ask().values("wu_name") == ["wu"]
+
+
+def test_a_task_that_a_full_computer_gives_back_does_not_fail_and_returns_there_later(
+    project: Project, new_client: NewClient, submit: Submit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client = new_client()
+    submit()
+    client.ask()
+    client.fail("wu_0", 0, unloadable("the task was postponed 5 times: no space", "busy"))
+    assert not client.ask().tasks()
+    tidy(project, 700)
+    assert not project.finished(["wu"])
+    later = time.time() + deadlines.BUSY_SECONDS + 1
+    monkeypatch.setattr(time, "time", lambda: later)
+    monkeypatch.setattr(work_choice, "_REMEMBER_SECONDS", 0.0)
+    assert client.ask().values("wu_name") == ["wu"]
+
+
+@pytest.mark.parametrize("quorum", [1, 2])
+def test_a_missing_module_is_tried_once_on_each_platform(
+    project: Project, packages: Packages, new_client: NewClient, submit: Submit, quorum: int
+) -> None:
+    project.add_version(packages.get(PLATFORM, version="2.00"))
+    project.add_version(packages.get("windows_x86_64", "none"))
+    stderr = unloadable("No module named 'tabulat'", "module")
+    linux, windows = [new_client() for _ in range(3)], new_client(platforms=["windows_x86_64"])
+    for client in (*linux, windows):
+        client.ask(0)
+    submit(min_quorum=quorum, target_nresults=quorum)
+    attempts = []
+    for client in (*linux, windows):
+        tidy(project)
+        assert not project.finished(["wu"])
+        for task in client.ask().tasks():
+            client.fail(task.name, 0, stderr)
+            attempts.append(client)
+        assert not client.ask().tasks()
+    tidy(project)
+    assert attempts == [*linux[:quorum], windows] and project.finished(["wu"])
+
+
+def test_the_status_shows_the_server_s_layers_until_an_idle_server_removes_them(
+    project: Project, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    path = Layout(project.folder).download(project.stage(bytes(2 * MB), "large"))
+    assert main(["project", "status", str(project.folder)]) == 0
+    assert "layers and large data files: 1, 2 MB" in capsys.readouterr().out
+    with closing(database.connect(Layout(project.folder).database)) as db, database.transaction(db):
+        db.execute("UPDATE input_file SET created = created - 21 * 86400")
+    monkeypatch.setattr(app, "PRUNE_SECONDS", 0.1)
+    with served(project):
+        wait_for(lambda: not path.exists(), 100, "the removal", str)

@@ -22,8 +22,7 @@ def fresh() -> Iterator[None]:
     before = dict(sys.modules)
     yield
     code.leave()
-    code._known.clear()
-    code._last.clear()
+    code._loaded = code._LoadedFunctions()
     assert sys.modules["__main__"] is before["__main__"]
     assert "pymw_sent" not in sys.modules
 
@@ -97,12 +96,12 @@ def test_functions_are_forgotten_by_size(monkeypatch: pytest.MonkeyPatch, tmp_pa
         assert call(code.load(one.digest, one.data, str(tmp_path))) == 1_000_000
         code.load(bundles[0].digest, bundles[0].data)
     assert len(list(tmp_path.iterdir())) == 3
-    assert [one.digest in code._known for one in bundles] == [True, False, False, True, True]
+    assert [one.digest in code._loaded.by_digest for one in bundles] == [True, False, False, True, True]
     with pytest.raises(code.Missing):
         code.load(bundles[1].digest, None)
     large = made(os.urandom(5_000_000))
     assert call(code.load(large.digest, large.data)) == 5_000_000
-    assert [one.digest in code._known for one in [large, *bundles]] == [
+    assert [one.digest in code._loaded.by_digest for one in [large, *bundles]] == [
         True,
         True,
         False,

@@ -1,5 +1,11 @@
 """Gives a function the state of its program: the variables that it reaches, and the settings of libraries.
 
+    import config                      # config.py has the line STEPS = 10
+    config.STEPS = 500
+    SCALE = 2
+
+    master.submit(lambda: SCALE * config.STEPS)  # this process never ran these lines, but must return 1000
+
 A bundle's pickle makes the program's named functions and classes, without their variables, and a State. The
 State has the variables in groups: each group is one pickle, and no two share an object. All pickles, those of
 arguments too, refer to named functions and classes by their names. A group is loaded
@@ -8,8 +14,9 @@ arguments too, refer to named functions and classes by their names. A group is l
 * for each call, if the called object is in it;
 * with a call's arguments, if they share an object with it.
 
-A variable is (home, path, name). home: the name of a module. path: from there to the class, function or cell
-that has it, as `_find` follows it; () for a global variable.
+A variable is (module_name, path, name). The path leads from the module to the class, function or cell that
+has the variable, as `_find_owner` follows it; it is () for a global. A module is sent *by value* if a worker
+cannot import it, as __main__. The program's other modules are imported, and then get the program's values.
 
 The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
 workers have.
@@ -31,172 +38,206 @@ except ImportError:
 
 VERSION = 2
 CALLED = ("", (), "")  # stands for the function among the variables
-_NOTHING = object()
 
 _here = _local()  # state, function: other libraries' workers run tasks in several threads
 _entered = []  # the State whose variables are in place
-_held = {}  # by variable of a class that was sent by value: the State that has assigned it
-_given = weakref.WeakKeyDictionary()  # by such a class: the names that the last State has sent of it
-_modules = weakref.WeakKeyDictionary()  # the _Imported of each of the program's modules
+_class_marks = {}  # by variable of a class that was sent by value: the State that has assigned it
+_class_names = weakref.WeakKeyDictionary()  # by such a class: the names that the last State has sent of it
+_imported = weakref.WeakKeyDictionary()  # the _Imported of each of the program's modules
 
 
 class Deleted(object):
     """The value of a variable that the program has deleted from its module."""
 
 
+class _Group(object):
+    """Variables that share objects, and their pickle.
+
+    Attributes:
+        variables: The variables.
+        data: The pickle of the list of their values.
+        is_required: Whether the task cannot run without them.
+        is_readable: Whether the task may read them.
+    """
+
+    def __init__(self, variables, data, is_required, is_readable):
+        self.variables = variables
+        self.data = data
+        self.is_required = is_required
+        self.is_readable = is_readable
+
+
 class State(object):
-    """Calls a function with its program's state.
+    """Calls a function with its program's state. Stored bundles have these arguments, in this order.
 
     Args:
         names: The function's __name__ and __module__.
         homes: By name of a module that is sent by value, a function that has its globals.
-        named: The functions and classes that are sent by value, by (home, qualified name).
-        modules: The names of the program's other modules, a token of their state, and one of the rest.
+        named: The functions and classes that are sent by value, by (module's name, qualified name).
+        modules: The names of the program's imported modules, a token of their state, and one of the rest.
         imports: The names of more modules to import, and of those in `homes` that tasks import.
-        groups: For each, its variables, their pickled values, whether the task needs them, and whether it
-            may read them.
-        is_anew: Whether the group with the function is loaded for each call.
+        groups: The arguments of each _Group.
+        has_state: Whether a call can change the function, whose group is then loaded for each call.
         settings: The argument of library_settings.Settings.
         folder: The program's current folder, for workers on its computer.
     """
 
-    def __init__(self, names, homes, named, modules, imports, groups, is_anew, settings, folder=None):
+    def __init__(self, names, homes, named, modules, imports, groups, has_state, settings, folder=None):
         self.folder = folder
         self.__name__, self.__module__ = names
-        self.homes = dict([(home, homes[home].__globals__) for home in homes])
+        self.homes = dict([(name, function.__globals__) for name, function in homes.items()])
         self.named = named
         self.context = {}  # the program's values of context variables
-        self._modules, self._token, _ = modules
-        self._imports, self._views = imports
-        self._groups = groups
-        self._anew = [group for group in groups if is_anew and CALLED in group[0]]
         self.settings = library_settings.Settings(settings)
+        self._imported_names, self._token, _ = modules
+        self._submodules, self._importable_by_value = imports
+        self._groups = [_Group(*arguments) for arguments in groups]
+        self._group_for_each_call = None
+        for group in self._groups:
+            if has_state and CALLED in group.variables:
+                self._group_for_each_call = group
         self._function = None
         self._is_new = True
-        for (home, name), definition in named.items():
-            if "." not in name and home in self.homes:
-                self.homes[home][name] = definition
-                if "pymw_worker.task_process.loading" not in sys.modules:
-                    _define(home, name, definition)
+        self._name_definitions()
         self.__globals__ = self.homes.get("__main__", {})  # for older workers
         self.enter()
+
+    def _name_definitions(self):
+        """Make the functions and classes that were sent by value globals of their modules."""
+        for (module_name, name), definition in self.named.items():
+            if "." not in name and module_name in self.homes:
+                self.homes[module_name][name] = definition
+                if "pymw_worker.task_process.loading" not in sys.modules:
+                    _define(module_name, name, definition)
 
     def enter(self):
         """Put the variables in place that this process does not have, or has of another state."""
         _entered[:] = [self]
         _here.state = self
-        imported = self._import()
+        imported = self._import_modules()
         for group in self._groups:
-            marks = self._marks(group[0], imported)
-            is_stale = [1 for held, variable, mark in marks if held.get(variable) != mark]
-            if is_stale or (self._is_new and len(marks) < len(group[0])):
-                self._load(group)
-                for held, variable, mark in marks:
-                    held[variable] = mark
+            self._load_if_stale(group, imported)
         self._is_new = False
+
+    def _load_if_stale(self, group, imported):
+        """Load a group, unless its variables still have the values from when it was last loaded.
+
+        The globals of modules that are sent by value belong to this State, and are loaded once. But a process
+        has only one of each class and imported module, so another State may have assigned their variables
+        since. Each of these has a mark, which says who has assigned it last.
+        """
+        mark = group.variables  # States with the same token have the same values for the imported modules
+        shared = []
+        for variable in group.variables:
+            module_name, path, _ = variable
+            if module_name not in self._imported_names:
+                mark = weakref.ref(self)
+            if module_name in imported:
+                shared.append((variable, imported[module_name].marks))
+            elif path and isinstance(self.named.get((module_name, path[0])), type):
+                shared.append((variable, _class_marks))
+        stale = [variable for variable, marks in shared if marks.get(variable) != mark]
+        has_private_variables = len(shared) < len(group.variables)
+        if stale or (self._is_new and has_private_variables):
+            self._load(group)
+            for variable, marks in shared:
+                marks[variable] = mark
 
     def trim(self, defined):
         """Remove what only other states have given the classes, of which a process has one each.
 
         defined: by class, the names that are sent with it and not as variables.
         """
-        variables = {}  # their names, by (home, path)
+        names_by_owner = {}
         for group in self._groups:
-            for home, path, name in group[0]:
-                variables.setdefault((home, path), set()).add(name)
-        for (home, path), cls in self.named.items():
-            if isinstance(cls, type) and cls in defined:
-                own = variables.get((home, (path,)), set())
-                names = own.union(defined[cls])
-                for name in _given.get(cls, own) - own:
-                    _held.pop((home, (path,), name), None)
-                    is_of_python = hasattr(vars(type).get(name), "__set__")  # such as __doc__
-                    if name not in names and name in vars(cls) and not is_of_python:
-                        type.__delattr__(cls, name)
-                _given[cls] = names
-
-    def _import(self):
-        """Import the modules, and reset those that have another state; return their _Imported by name."""
-        found, has_new = {}, False
-        if [name for name in self._modules if sys.modules.get(name, self) not in _modules]:
-            library_settings.leave()  # an import may make its own settings, or warn
-        for name in self._is_new and self._imports + self._modules or self._modules:
-            try:
-                module = _module(name)
-            except Exception:  # the task gets this exception if it uses the module
+            for module_name, path, name in group.variables:
+                names_by_owner.setdefault((module_name, path), set()).add(name)
+        for (module_name, qualified_name), cls in self.named.items():
+            if not (isinstance(cls, type) and cls in defined):
                 continue
-            if name in self._modules:
-                if module not in _modules:
-                    _modules[module], has_new = _Imported(module), True
-                found[name] = module
-        if has_new:  # its import may have added to others what the program's values have already
-            for imported in _modules.values():
-                imported.token = None
-        for module in found.values():
-            if _modules[module].token != self._token:
-                _modules[module].reset(self._token)
-        return dict([(name, _modules[module]) for name, module in found.items()])
+            path = (qualified_name,)
+            variable_names = names_by_owner.get((module_name, path), set())
+            sent_names = variable_names.union(defined[cls])
+            for name in _class_names.get(cls, set()) - variable_names:
+                _class_marks.pop((module_name, path, name), None)
+                is_of_python = hasattr(vars(type).get(name), "__set__")  # such as __doc__
+                if name not in sent_names and name in vars(cls) and not is_of_python:
+                    type.__delattr__(cls, name)
+            _class_names[cls] = sent_names
 
-    def _marks(self, variables, imported):
-        """Return where and how to note that variables are loaded, for those that other functions have too."""
-        is_own = [1 for variable in variables if variable[0] not in self._modules]
-        mark = is_own and weakref.ref(self) or variables
-        marks = []
-        for variable in variables:
-            home, path, _ = variable
-            if home in imported:
-                marks.append((imported[home].held, variable, mark))
-            elif path and isinstance(self.named.get((home, path[0])), type):
-                marks.append((_held, variable, mark))
-        return marks
+    def _import_modules(self):
+        """Import the modules, and reset those that have another state; return their _Imported by name."""
+        if [name for name in self._imported_names if sys.modules.get(name, self) not in _imported]:
+            library_settings.leave()  # an import may make its own settings, or warn
+        if self._is_new:
+            for name in self._submodules:
+                _import_or_none(name)
+        records = {}
+        has_new_module = False
+        for name in self._imported_names:
+            module = _import_or_none(name)
+            if module is None:
+                continue
+            if module not in _imported:
+                _imported[module] = _Imported(module)
+                has_new_module = True
+            records[name] = _imported[module]
+        if has_new_module:  # its import may have added to others what the program's values have already
+            for record in _imported.values():
+                record.token = None
+        for record in records.values():
+            if record.token != self._token:
+                record.reset(self._token)
+        return records
 
     def _load(self, group):
-        variables, data, is_needed, is_used = group
         try:
-            self.assign(variables, _Unpickler(text.BytesIO(data)).load_all())
+            self.assign(group.variables, _Unpickler(text.BytesIO(group.data)).load_all())
         except MemoryError:
             raise
         except Exception:
-            if is_needed:
+            if group.is_required:
                 raise
-            if is_used and variables[0][0] in sys.modules:
-                words = ", ".join(map(describe, variables)), text.reason(sys.exc_info()[1])
-                sys.stderr.write("pymw worker: %s does not have the program's value here: %s\n" % words)
+            module_name, _, _ = group.variables[0]
+            if group.is_readable and module_name in sys.modules:
+                names = ", ".join(map(describe, group.variables))
+                reason = text.reason(sys.exc_info()[1])
+                sys.stderr.write(
+                    "pymw worker: %s does not have the program's value here: %s\n" % (names, reason)
+                )
 
     def assign(self, variables, values):
         """Give variables their values."""
-        for (home, path, name), value in zip(variables, values):
-            if not home:
+        for variable, value in zip(variables, values):
+            module_name, path, name = variable
+            if variable == CALLED:
                 self._function = _here.function = value
-            elif home in self.homes or home in sys.modules:
-                _assign(self._find(home, path), name, value)
+            elif module_name in self.homes or module_name in sys.modules:
+                _assign(self._find_owner(module_name, path), name, value)
 
-    def _find(self, home, path):
+    def _find_owner(self, module_name, path):
         """Return a variable's owner, by its qualified name followed by attributes and numbers of cells."""
         if not path:
-            return namespace(home)
-        found = self.named.get((home, path[0]))
-        if found is None:
-            found, path = sys.modules[home], ("",) + tuple(path[0].split(".")) + path[1:]
-        for step in path[1:]:
-            if isinstance(step, int):
-                found = found.__closure__[step]
-            elif isinstance(found, type) and step in vars(found).get("_member_map_", ()):  # of an enumeration
-                found = vars(found._member_map_[step])
-            else:
-                found = vars(found)[step] if isinstance(found, type) else getattr(found, step)
-        return found
+            return namespace(module_name)
+        qualified_name, steps = path[0], path[1:]
+        owner = self.named.get((module_name, qualified_name))
+        if owner is None:
+            owner = sys.modules[module_name]
+            steps = tuple(qualified_name.split(".")) + steps
+        for step in steps:
+            owner = _part_of(owner, step)
+        return owner
 
     def __call__(*args, **kwargs):
         """Call the function."""
         self, args = args[0], args[1:]  # the function may have a keyword argument named self
         function = self._function
         _here.state = self
-        if self._anew:
-            if vars(_here).pop("carried", None) is not self:
-                self._load(self._anew[0])
+        if self._group_for_each_call is not None:
+            if vars(_here).pop("carried", None) is not self:  # otherwise the arguments have brought it
+                self._load(self._group_for_each_call)
             function = _here.function
-        for name in self._views:
+        for name in self._importable_by_value:
             _show(name, self.homes[name])
         for variable in self.context:
             variable.set(self.context[variable])
@@ -209,32 +250,45 @@ class _Imported(object):
 
     Attributes:
         token: Identifies the state that it has now.
-        held: For each variable, the mark of the group that has assigned it.
+        marks: For each variable, the mark of the group that has assigned it.
     """
 
     def __init__(self, module):
         self.token = None
-        self.held = {}
+        self.marks = {}
         self._owners = [(vars(module), dict(vars(module)))]
         seen = set()
         for _, names in self._owners:  # the list grows meanwhile
-            for one in names.values():
-                is_class = issubclass(type(one), type)
-                is_definition = is_class or type(one) is types.FunctionType
-                if is_definition and one.__module__ == module.__name__ and id(one) not in seen:
-                    seen.add(id(one))
-                    self._owners.append((one if is_class else vars(one), dict(vars(one))))
+            for value in names.values():
+                is_class = issubclass(type(value), type)
+                is_definition = is_class or type(value) is types.FunctionType
+                if is_definition and value.__module__ == module.__name__ and id(value) not in seen:
+                    seen.add(id(value))
+                    owner = value if is_class else vars(value)  # a class's dictionary is read-only
+                    self._owners.append((owner, dict(vars(value))))
 
     def reset(self, token):
         """Undo what other states and their tasks have assigned."""
-        self.token, self.held = token, {}
-        for owner, first in self._owners:
-            now = dict(isinstance(owner, type) and vars(owner) or owner)
-            for name in set(now) | set(first):
-                value = first.get(name, Deleted)
-                is_added = value is Deleted and (name[:2] == "__" or type(now[name]) is types.ModuleType)
-                if now.get(name, Deleted) is not value and not is_added:
+        self.token, self.marks = token, {}
+        for owner, after_import in self._owners:
+            now = dict(vars(owner) if isinstance(owner, type) else owner)
+            for name in set(now) | set(after_import):
+                value = after_import.get(name, Deleted)
+                if value is Deleted and (name[:2] == "__" or type(now[name]) is types.ModuleType):
+                    continue  # Python has added it, as it adds a submodule to its package
+                if now.get(name, Deleted) is not value:
                     _assign(owner, name, value)
+
+
+def _part_of(owner, step):
+    """Follow one step of a variable's path."""
+    if isinstance(step, int):
+        return owner.__closure__[step]
+    if not isinstance(owner, type):
+        return getattr(owner, step)
+    if step in vars(owner).get("_member_map_", ()):  # of an enumeration
+        return vars(owner._member_map_[step])
+    return vars(owner)[step]
 
 
 def _assign(owner, name, value):
@@ -264,16 +318,23 @@ def _module(name):
     return sys.modules[name]
 
 
-def _define(home, name, definition):
+def _import_or_none(name):
+    try:
+        return _module(name)
+    except Exception:  # the task gets this exception if it uses the module
+        return None
+
+
+def _define(module_name, name, definition):
     """Let the pickles of arguments find a class in the first release's worker, which has no Loader."""
-    parts = home.split(".")
+    parts = module_name.split(".")
     for depth in range(len(parts)):
         module = ".".join(parts[: depth + 1])
         try:
             _module(module)
         except Exception:  # it imports PyMW
             sys.modules[module] = types.ModuleType(module)
-    setattr(sys.modules[home], name, definition)
+    setattr(sys.modules[module_name], name, definition)
 
 
 def _show(name, variables):
@@ -287,14 +348,20 @@ def _show(name, variables):
 
 def describe(variable):
     """Return a variable's name as the program writes it."""
-    home, path, name = variable
-    steps = [step for step in (home,) + path + (name,) if step and isinstance(step, str) and step[:2] != "__"]
+    module_name, path, name = variable
+    steps = [
+        step
+        for step in (module_name,) + path + (name,)
+        if step and isinstance(step, str) and step[:2] != "__"
+    ]
     return ".".join([step for step in steps if step != "cell_contents"]) or "the function"
 
 
 def entered():
     """Return the State whose variables are in place; None for none."""
-    return _entered and (getattr(_here, "state", None) or _entered[0]) or None
+    if not _entered:
+        return None
+    return getattr(_here, "state", None) or _entered[0]
 
 
 def use(state):
@@ -341,10 +408,14 @@ class _Unpickler(pickle.Unpickler):
 # Pickles call the rest. The master loads arguments as well, without a State, if it divides a task.
 
 
-def namespace(home):
+def namespace(module_name):
     """Return the global variables of a module."""
     state = entered()
-    return state.homes[home] if state is not None and home in state.homes else vars(_module(home))
+    return (
+        state.homes[module_name]
+        if state is not None and module_name in state.homes
+        else vars(_module(module_name))
+    )
 
 
 def module_of(name):
@@ -373,15 +444,15 @@ class _View(types.ModuleType):
         self.__variables__[name] = value
 
 
-def find_named(home, name):
+def find_named(module_name, name):
     """Return a function or class that was sent by value, by its qualified name."""
     state = entered()
-    found = state is not None and state.named.get((home, name), _NOTHING)
-    if state is None or found is _NOTHING:
-        found = _module(home)
-        for step in name.split("."):
-            found = getattr(found, step)
-    return found
+    if state is not None and (module_name, name) in state.named:
+        return state.named[module_name, name]
+    definition = _module(module_name)
+    for step in name.split("."):
+        definition = getattr(definition, step)
+    return definition
 
 
 def carry(variables, values):
@@ -389,24 +460,27 @@ def carry(variables, values):
     state = entered()
     if state is not None:
         state.assign(variables, values)
-        _here.carried = CALLED in variables and state or None
+        _here.carried = state if CALLED in variables else None
 
 
-def moved(path, root, home, is_object, may_stay):
+def moved(path, root, module_name, is_object, may_stay):
     """Translate a path in the folder of the program's modules to the folder that they have here.
 
     Args:
         path: The path in the program.
         root: The folder of the modules in the program.
-        home: The name of one of the modules.
+        module_name: The name of one of the modules.
         is_object: Whether to return a pathlib.Path.
         may_stay: Whether to keep the program's folder if this computer has it.
     """
     if not (may_stay and os.access(root, os.F_OK)):
-        folder = _module(home).__file__
-        for _ in range(home.count(".") + 1 + (os.path.basename(folder)[:9] == "__init__.")):
+        folder = _module(module_name).__file__
+        if os.path.basename(folder).startswith("__init__."):
             folder = os.path.dirname(folder)
-        path = folder + path[len(root) :].replace(root[:1] == "/" and "/" or "\\", os.sep)
+        for _ in module_name.split("."):
+            folder = os.path.dirname(folder)
+        separator = "/" if root.startswith("/") else "\\"
+        path = folder + path[len(root) :].replace(separator, os.sep)
     if is_object:
         import pathlib  # novm
 

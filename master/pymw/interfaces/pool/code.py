@@ -36,11 +36,8 @@ _KEPT_BYTES = 1 << 25  # of their bundles; the loaded objects take about the sam
 _ALWAYS_KEPT = 2  # regardless of their size: a program may call two functions in turn
 _SMALL = 1 << 16  # bytes of arguments that can be searched in negligible time
 _MAIN = ("__main__", "__mp_main__")  # multiprocessing has both for the same module
-_known: dict[str, Code] = {}
 _changing = threading.RLock()
 _moving = threading.RLock()  # held by the task that has changed the current folder
-_last: list[str] = []  # the digest of the most recently used function
-_garbage = [0]  # bytes of bundles that were dropped since the last garbage collection
 _entered: list[Loader] = []  # the loader of the function whose program is in place
 _replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
 _scratch: list[TemporaryFolder] = []
@@ -138,17 +135,17 @@ class Code:
         program_state.use(self._loader.state)
         if len(call) < _SMALL and b"cloudpickle" not in call and b"__main__" not in call:
             try:
-                found: tuple[tuple[Any, ...], dict[str, Any]] = pickle.loads(call)
-                return found
+                args, kwargs = pickle.loads(call)
+                return args, kwargs
             except Exception:
                 pass  # the loader replaces modules that are missing here, and explains other errors
-        found = function.guarded("the arguments", self._loader.load_arguments, call)
-        return found
+        args, kwargs = function.guarded("the arguments", self._loader.load_arguments, call)
+        return args, kwargs
 
     def inputs(self) -> dict[str, Any]:
         """Return the manifest's entries of the files that were sent with the function, by path."""
-        found: dict[str, Any] = self._bundle.inputs()
-        return found
+        entries: dict[str, Any] = self._bundle.inputs()
+        return entries
 
     def remove_files(self) -> None:
         """Remove the files that it has unpacked and written."""
@@ -218,10 +215,9 @@ class _Loader(Loader):
         return names
 
     def _name_all(self) -> Any:
-        named = [one for one in self._definitions if isinstance(one, type | FunctionType)]
-        self.owners += [
-            ((one.__module__, one.__qualname__), one) for one in named if "<" not in one.__qualname__
-        ]
+        for definition in self._definitions:
+            if isinstance(definition, type | FunctionType) and "<" not in definition.__qualname__:
+                self.owners.append(((definition.__module__, definition.__qualname__), definition))
         return super()._name_all()  # type: ignore[no-untyped-call]
 
 
@@ -229,6 +225,50 @@ def _paths_of_large(data: bytes) -> list[str]:
     """Return the paths of the data files beside a bundle (CodeBundle.local)."""
     paths = container.read(data, bundle.KIND).facts.get(PATHS, "")
     return paths.split("\n") if paths else []
+
+
+class _LoadedFunctions:
+    """The functions that this process keeps, by their bundles' digests; the least recently used is first."""
+
+    def __init__(self) -> None:
+        self.by_digest: dict[str, Code] = {}
+        self._latest_digest = ""
+        self._dropped_bytes = 0  # since the last garbage collection
+
+    def get(self, digest: str, data: bytes | None, scratch: str | None) -> Code:
+        """See `load`."""
+        if digest == self._latest_digest:
+            return self.by_digest[digest]
+        code = self.by_digest.pop(digest, None)
+        if code is None:
+            if data is None:
+                raise Missing(digest)
+            self._latest_digest = ""  # that function may be dropped now
+            self._make_room(len(data))
+            try:
+                code = Code(data, digest, scratch)
+            except (FormatError, OSError) as error:
+                reason = text.reason(error)
+                raise Unloadable(f"the function's code bundle cannot be used: {reason}") from error
+        self.by_digest[digest] = code
+        self._latest_digest = digest
+        return code
+
+    def _make_room(self, size: int) -> None:
+        """Drop the least recently used functions."""
+        kept = self.by_digest
+        total = size + sum(code.size for code in kept.values())
+        while len(kept) >= _KEPT or (total > _KEPT_BYTES and len(kept) >= _ALWAYS_KEPT):
+            dropped = kept.pop(next(iter(kept)))
+            dropped.remove_files()
+            total -= dropped.size
+            self._dropped_bytes += dropped.size
+        if self._dropped_bytes > _KEPT_BYTES // 4:
+            self._dropped_bytes = 0
+            gc.collect()  # a function and its globals refer to each other; Python counts objects, not bytes
+
+
+_loaded = _LoadedFunctions()
 
 
 def load(digest: str, data: bytes | None, scratch: str | None = None) -> Code:
@@ -243,21 +283,7 @@ def load(digest: str, data: bytes | None, scratch: str | None = None) -> Code:
         Missing: The process does not know it.
         Unloadable: It cannot be loaded.
     """
-    if _last and _last[0] == digest:
-        return _known[digest]
-    code = _known.pop(digest, None)
-    if code is None:
-        if data is None:
-            raise Missing(digest)
-        _last.clear()
-        _make_room(len(data))
-        try:
-            code = Code(data, digest, scratch)
-        except (FormatError, OSError) as error:
-            raise Unloadable(f"the function's code bundle cannot be used: {text.reason(error)}") from error
-    _known[digest] = code  # moves it to the end, so that it is dropped last
-    _last[:] = [digest]
-    return code
+    return _loaded.get(digest, data, scratch)
 
 
 def leave() -> None:
@@ -287,19 +313,6 @@ def _allow_multiprocessing() -> None:
         multiprocessing.set_start_method(None, force=True)
 
 
-def _make_room(size: int) -> None:
-    """Drop the least recently used functions."""
-    total = size + sum(code.size for code in _known.values())
-    while len(_known) >= _KEPT or (total > _KEPT_BYTES and len(_known) >= _ALWAYS_KEPT):
-        forgotten = _known.pop(next(iter(_known)))
-        forgotten.remove_files()
-        total -= forgotten.size
-        _garbage[0] += forgotten.size
-    if _garbage[0] > _KEPT_BYTES // 4:
-        _garbage[0] = 0
-        gc.collect()  # a function and its globals refer to each other; Python counts objects, not bytes
-
-
 def _modules(code: bundle.Bundle, scratch: str | None) -> user_modules.UserModules | None:
     return user_modules.of(code, _place(scratch)) if code.modules() else None
 
@@ -318,8 +331,8 @@ def _place(scratch: str | None) -> str:
 
 def _snapshot(folder: Path) -> set[tuple[str, int, int]]:
     """Return data that changes when something in the folder changes."""
-    found = set()
+    files = set()
     for path in folder.rglob("*"):
         status = path.lstat()
-        found.add((str(path), status.st_size, status.st_mtime_ns))
-    return found
+        files.add((str(path), status.st_size, status.st_mtime_ns))
+    return files

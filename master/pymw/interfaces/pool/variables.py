@@ -1,9 +1,14 @@
 """Variables that belong to a worker process, because an Executor's initializer or tasks have set them.
 
+    MODEL = None
+    def load():
+        global MODEL; MODEL = read_model()
+    executor = pymw.Executor(initializer=load)
+    executor.submit(lambda x: MODEL.predict(x), 1)  # must not get the program's MODEL, which is None
+
 Each function is sent with its own copy of the program's variables, as they were at its submission. In a
-ProcessPoolExecutor a process has one set of them, and programs rely on that: an initializer fills a global
-dictionary, and tasks read it. So these variables get the process's values before each task, and the process
-keeps what the task assigns to them.
+ProcessPoolExecutor a process has one set of them, and programs rely on that. So these variables get the
+process's values before each task, and the process keeps what the task assigns to them.
 """
 
 from __future__ import annotations
@@ -45,10 +50,15 @@ def preparing(sent: list[Owner]) -> Iterator[None]:
         for variable, value in list(_variables(owner).items()):
             old, digest = before.get((id(owner), variable), (_MISSING, None))
             is_assigned = old is not value and id(owner) in known
-            if not _is_internal(owner, variable) and (
-                is_assigned or (_may_change(value) and (digest is None or digest != _digest(value)))
-            ):
+            if not _is_internal(owner, variable) and (is_assigned or _may_have_changed(value, digest)):
                 kept.setdefault(name, {})[variable] = value
+
+
+def _may_have_changed(value: Any, digest_before: bytes | None) -> bool:
+    """Return whether the contents of an object may differ from those that had a digest."""
+    if not _may_change(value):
+        return False
+    return digest_before is None or digest_before != _digest(value)
 
 
 def _digest(value: Any) -> bytes | None:
@@ -96,8 +106,8 @@ class HandedOn:
 
     def __enter__(self) -> None:
         for module, names, starts in self._starts:
-            for (home, variable, start), value in _left.items():
-                if home == module and starts.get(variable, ()) == start:
+            for (its_module, variable, start), value in _left.items():
+                if its_module == module and starts.get(variable, ()) == start:
                     names[variable] = value
 
     def __exit__(self, *error: object) -> None:
@@ -127,12 +137,12 @@ def _variables(owner: Any) -> Mapping[str, Any]:
 def _loaded(name: Name) -> Any:
     """Return what has this name in the modules of the process; None if nothing has."""
     module, path = name
-    found: Any = sys.modules.get(module)
+    owner: Any = sys.modules.get(module)
     if not path:
-        return None if found is None else vars(found)
+        return None if owner is None else vars(owner)
     for step in path.split("."):
-        found = getattr(found, "__dict__", {}).get(step)
-    return found if isinstance(found, type | FunctionType) else None
+        owner = getattr(owner, "__dict__", {}).get(step)
+    return owner if isinstance(owner, type | FunctionType) else None
 
 
 def _imported() -> Iterator[Owner]:

@@ -8,8 +8,8 @@
 
 1. pymw_worker/task_process/library_settings/table.py lists these, and says HOW TO ADD A LIBRARY'S SETTING.
 2. effects.py finds the assignments and calls in the text, and in_libraries.py the settings that they make.
-3. registrations.py and plug_ins.py find the statements whose effect nothing can read. Tasks run them again,
-   as statements.py prepares them.
+3. registrations.py and plug_ins.py find the statements whose effect nothing can read. evidence.py tells real
+   registrations from other work, by library_code.py. Tasks run them again, as statements.py prepares them.
 4. handles.py finds the statement that opened a handle, which tasks also run again.
 
 in_text.py collects 2 and 3 for the whole program, values.py reads the values of 1 to 3, and packing.py

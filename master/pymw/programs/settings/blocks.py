@@ -48,6 +48,16 @@ class Invocation(NamedTuple):
             node = node.func
         return node
 
+    @property
+    def call(self) -> ast.Call | None:
+        """The call that it makes, with a lambda for a decorated function; None for an assignment."""
+        if isinstance(self.statement, ast.FunctionDef):
+            function = ast.Lambda(self.statement.args, ast.Constant(None))
+            return ast.Call(self.expression, [function], [])
+        if isinstance(self.statement, ast.Expr) and isinstance(self.statement.value, ast.Call):
+            return self.statement.value
+        return None
+
 
 def top_level(statements: Sequence[Node], blocks: tuple[Node, ...] = ()) -> Iterator[TopLevel]:
     """Yield these statements and those in their blocks, in the order of the text."""

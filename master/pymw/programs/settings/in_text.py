@@ -11,6 +11,7 @@ The text is searched again only when the program has made progress that may matt
 
 from __future__ import annotations
 
+import ast
 import math
 import sys
 from collections.abc import Iterator
@@ -21,8 +22,9 @@ from pymw_worker.task_process.library_settings.place import Place, find
 from pymw import errors
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
-from pymw.programs.settings import effects, in_libraries, program_text, registrations, statements
+from pymw.programs.settings import effects, evidence, in_libraries, program_text, registrations, statements
 from pymw.programs.settings.effects import Effects, LibraryCall
+from pymw.programs.settings.evidence import Verdict
 from pymw.programs.settings.program_text import Dotted
 from pymw.programs.settings.registrations import Registration, Unrepeated
 from pymw.programs.settings.statements import ANY_LIBRARY, Repeated
@@ -58,6 +60,7 @@ class TextSearch:
         self.unrepeated: list[tuple[str, Unrepeated]] = []
         self.made_by_workers: set[Dotted] = set()
         self._places: tuple[Place, ...] = ()
+        self._verdicts: dict[ast.Call, Verdict] = {}
         self._searched_at: Progress | None = None
         self._next_registration: int | None = None  # the first line of the main program with one to come
 
@@ -82,34 +85,36 @@ class TextSearch:
         module_sources, main_sources = _read_sources()
         sources = [*module_sources, *main_sources]  # the main program has imported the others
         self._next_registration = None
+        unrepeated = [
+            (source.module, registration) for source in sources for registration in source.effects.unrepeated
+        ]
         places: dict[Place, None] = {}  # an ordered set
         for source in sources:
             is_running = bool(main_sources) and source is main_sources[-1]
             line = program_text.current_line() if is_running else math.inf
-            for place in self._registered_before(line, source):
+            for place in self._repeated_before(line, source, unrepeated):
                 places.pop(place, None)  # of equal statements, the last one counts
                 places[place] = None
             places.update(dict.fromkeys(_set_in(source.effects)))
             if not is_by_value(source.module) and _is_imported_for_effect(source.module, main_sources):
                 places[Repeated(ANY_LIBRARY, source.module, statements.importing(source.module)).place] = None
         self.unrepeated = [
-            (source.module, registration)
-            for source in sources
-            for registration in source.effects.unrepeated
-            if not _is_sent_as_value(registration.called)
+            (module, call) for module, call in unrepeated if not _is_sent_as_value(call.called)
         ]
         return tuple(places)
 
-    def _registered_before(self, line: float, source: _Source) -> Iterator[Place]:
-        """Yield the registrations that a text has made when it has reached this line."""
-        for registration in source.effects.registrations:
-            library = registration.called[0]
-            if registration.called != registrations.MODULE_ALIAS and not in_libraries.is_library(library):
+    def _repeated_before(
+        self, line: float, source: _Source, unrepeated: list[tuple[str, Unrepeated]]
+    ) -> Iterator[Place]:
+        """Yield the registrations that tasks repeat of a text; add the unclear ones to `unrepeated`."""
+        for registration in self._candidates_before(line, source):
+            verdict = self._verdict_on(registration, source.module)
+            if verdict is Verdict.UNCLEAR:
+                unclear = Unrepeated(registration.called, runs_at_import=True, is_top_level=True)
+                unrepeated.append((source.module, unclear))
+            if verdict is not Verdict.REGISTRATION:
                 continue
-            if line <= registration.last_line and not _is_in_loop(line, registration):
-                self._expect(registration)
-                continue
-            package = ANY_LIBRARY if registration.is_for_others else top_of(library)
+            package = ANY_LIBRARY if registration.is_for_others else top_of(registration.called[0])
             repeated = Repeated(package, source.module, registration.text)
             if not is_by_value(source.module):  # tasks import the module, which then decides by itself
                 yield repeated.place
@@ -117,6 +122,27 @@ class TextSearch:
             _warn_of_doubts(registration, repeated.describe(), line, source.effects)
             if registration.has_probably_run:
                 yield repeated.place
+
+    def _verdict_on(self, registration: Registration, module: str) -> Verdict:
+        """Judge a candidate once, as soon as possible after it has run: its variables may change later."""
+        call = registration.call
+        if call is None:  # an import, or a module's alias
+            return Verdict.REGISTRATION
+        if call not in self._verdicts:
+            namespace = getattr(sys.modules.get(module), "__dict__", {})
+            self._verdicts[call] = evidence.verdict_on(registration.called, call, namespace)
+        return self._verdicts[call]
+
+    def _candidates_before(self, line: float, source: _Source) -> Iterator[Registration]:
+        """Yield the possible registrations that a text has made when it has reached this line."""
+        for registration in source.effects.registrations:
+            library = registration.called[0]
+            if registration.called != registrations.MODULE_ALIAS and not in_libraries.is_library(library):
+                continue
+            if line <= registration.last_line and not _is_in_loop(line, registration):
+                self._expect(registration)
+            else:
+                yield registration
 
     def _expect(self, registration: Registration) -> None:
         """Search again when the main program has passed a registration, or has entered its loop."""

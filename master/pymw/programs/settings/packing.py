@@ -150,8 +150,16 @@ def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:
             continue
         if registration.runs_at_import and module in snapshot.modules.imported:
             continue
-        if top_of(library) in map(top_of, snapshot.modules.libraries):
+        if top_of(library) not in map(top_of, snapshot.modules.libraries):
+            continue
+        name = ".".join(registration.called)
+        if registration.is_top_level:
             workers.warn(
-                f"tasks lack what {'.'.join(registration.called)} registers in {module}: make that call a "
-                "statement outside of functions, or move it into the function that the task calls"
+                f"tasks do not repeat {name} of {module}, because it may be the program's own work. If they "
+                "need what it registers, move it into the function that the task calls"
+            )
+        else:
+            workers.warn(
+                f"tasks lack what {name} registers in {module}: make that call a statement outside of "
+                "functions, or move it into the function that the task calls"
             )

@@ -7,7 +7,8 @@
     master.submit(store, Point(1, 2))
 
 Libraries keep registrations where nothing else can read them. So these statements, unlike all others, run
-again in the processes of tasks: those outside of functions that have run, in their order.
+again in the processes of tasks: those outside of functions that have run, in their order. This module
+finds candidates by their names, and evidence.py judges them.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ _READ_FUNCTIONS = {"addHandler", "setLevel"}
 
 
 class Registration(NamedTuple):
-    """A statement that registers something.
+    """A statement that may register something.
 
     Attributes:
         called: The path of the function that it calls.
@@ -57,6 +58,7 @@ class Registration(NamedTuple):
         is_exact: Whether `text` does it if and only if the program has done it.
         has_probably_run: False for a statement under `except`, for example.
         loop: The lines of the outermost loop around it.
+        call: The call that evidence.py must judge; None for an import or an assignment.
     """
 
     called: Dotted
@@ -67,18 +69,23 @@ class Registration(NamedTuple):
     is_exact: bool = True
     has_probably_run: bool = True
     loop: range = range(0)
+    call: ast.Call | None = None
 
 
 class Unrepeated(NamedTuple):
-    """A registration in a function or an expression: nothing shows whether it has run, or with which values.
+    """A call that may register something, but that tasks do not repeat.
+
+    Most are in a function or an expression, where nothing shows whether they have run, or with which values.
 
     Attributes:
         called: The path of the function that it calls.
         runs_at_import: Whether each import of its module makes it, directly or by calling its function.
+        is_top_level: Whether it is a statement outside of functions, which lacks only the evidence.
     """
 
     called: Dotted
     runs_at_import: bool
+    is_top_level: bool = False
 
 
 def repeatable_in(tree: ast.Module, names: ImportedNames) -> Iterator[Registration]:
@@ -130,6 +137,7 @@ def _registration(
         ),
         has_probably_run=not any(isinstance(block, blocks.UNPREDICTABLE) for block in top_level.blocks),
         loop=_lines_of_outermost_loop(top_level.blocks),
+        call=invocation.call,
     )
 
 

@@ -19,6 +19,7 @@ from pymw_packager.interpreters import (
     apt,
     contents,
     expected_libraries,
+    fixed_paths,
     installation,
     library,
     requirements,
@@ -98,6 +99,8 @@ def assemble(
             needed = _without_data(source.closure(names), names)
             complete = [COMPLETE_ON_PYPI[name] for name in needed if name in COMPLETE_ON_PYPI]
             requirements.install(platform, version, complete, prefix, progress, glibc=glibc)
+            # Debian links some extension modules to libpython, which its own program does not use.
+            system.unpack([f"libpython{minor}"])
             system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages)
             installation.finish(prefix.packages, minor)
         system.install_libraries(loader, lean)
@@ -114,6 +117,7 @@ class System:
         self._folder = folder
         self._tree = tree
         self._libraries: dict[str, Path] = {}
+        self._checked: set[Path] = set()  # files that need no directory of the system
 
     def unpack(self, names: Sequence[str]) -> None:
         """Fetch and unpack packages, and record the libraries in them."""
@@ -151,11 +155,15 @@ class System:
 
     def install_modules(self, names: Sequence[str], folder: Path) -> None:
         """Copy the Python modules of packages; `install_libraries` then adds the libraries that they need."""
+        # Python's own libraries work without their directories, such as glibc's for character sets.
+        self._checked.update(map(self._library, self._libraries))
         self.unpack(names)
         modules = self._folder / "usr/lib/python3/dist-packages"
         for link in modules.rglob("*"):
             if not link.exists() and not link.readlink().is_absolute():
                 raise _needs_system(link.relative_to(modules).parts[0], link.name)
+        for extension in sorted(modules.rglob("*.so")):
+            self._require_no_fixed_path(extension, extension.relative_to(modules).parts[0])
         shutil.copytree(modules, folder, ignore=_absolute_links, dirs_exist_ok=True)
 
     def install_libraries(self, loader: str, lean: bool) -> None:
@@ -176,6 +184,19 @@ class System:
                 file = self._library(name)
                 runtime.write(self._tree / "lib" / name, file.read_bytes())
                 pending += _needed(file)
+
+    def _require_no_fixed_path(self, extension: Path, package: str) -> None:
+        """Raise InterpreterError if an extension module, or a library that it wraps, reads Debian's data."""
+        if not extension.is_file():  # an absolute link, which does not travel
+            return
+        # Not the libraries further down, such as those of X11: tasks do without their data.
+        wrapped = [name for name in _needed(extension) if name in self._libraries]
+        for file in (extension, *map(self._library, wrapped)):
+            if file in self._checked:
+                continue
+            self._checked.add(file)
+            if directory := fixed_paths.needed_directory(file.read_bytes(), self._folder):
+                raise _needs_system(package, directory)
 
     def _library(self, name: str) -> Path:
         """Return the regular file of a library, whose name may be a link to a file beside it."""

@@ -3,10 +3,11 @@
 import errno
 import json
 import os
+import pkgutil
 import platform as host
 import re
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from importlib import metadata
 from pathlib import Path
 
@@ -39,7 +40,7 @@ MODULE = re.compile(r"(\w+)(?:/.+\.(?:py|so|pyd)|(?:\.[\w-]+)?\.(?:py|so|pyd))")
 
 
 def import_packages(runtime: Runtime, platform: Platform) -> Iterator[str]:
-    """Import the packages, and yield a note for each that fails but is only there because another names it.
+    """Import the packages, and yield a note for each that fails but may only be there for another one.
 
     Raises:
         InterpreterError: another one fails, or Python crashes.
@@ -51,6 +52,7 @@ def import_packages(runtime: Runtime, platform: Platform) -> Iterator[str]:
         str(canonicalize_name(one.name)): one for one in metadata.distributions(path=folders) if one.name
     }
     modules = {name: _modules(name, package) for name, package in sorted(packages.items())}
+    modules = _without_metadata(folders, packages.values()) | modules
     if not any(modules.values()):
         return
     # Those of extras are there only if they were asked for.
@@ -58,20 +60,33 @@ def import_packages(runtime: Runtime, platform: Platform) -> Iterator[str]:
     dependencies = {canonicalize_name(re.split(r"[^\w.-]", need)[0]) for need in needs}
     for name, reason in _failures(runtime, modules).items():
         sentence = f"{name} cannot be imported on {platform.name} ({' '.join(reason.split())[:300]})"
-        if name not in dependencies:
+        if name in packages and name not in dependencies:
             raise InterpreterError(f"{sentence}; add what it lacks, or name another version of it.")
         yield f"note: {sentence}; tasks that need it will fail"
 
 
+def _without_metadata(
+    folders: Iterable[str], packages: Iterable[metadata.Distribution]
+) -> dict[str, list[str]]:
+    """Return the top-level modules that belong to no distribution, as many of Debian's do, by name."""
+    names = {module.name for module in pkgutil.iter_modules(folders)}
+    for package in packages:
+        names -= _top_level_modules(package)
+    return {name: [name] for name in sorted(names)}
+
+
+def _top_level_modules(package: metadata.Distribution) -> set[str]:
+    files = (MODULE.fullmatch(file.as_posix()) for file in package.files or ())
+    modules = {match[1] for match in files if match}
+    if not modules:  # Debian's packages have no list of files
+        modules = set((package.read_text("top_level.txt") or "").split())
+    return modules - {"__pycache__"}
+
+
 def _modules(name: str, package: metadata.Distribution) -> list[str]:
     """Return the modules at the top of a package; only the one with its name, if it has that."""
-    files = (MODULE.fullmatch(file.as_posix()) for file in package.files or ())
-    modules = {match[1] for match in files if match} or set(
-        (package.read_text("top_level.txt") or "").split()
-    )
-    return [module for module in modules if canonicalize_name(module) == name] or sorted(
-        modules - {"__pycache__"}
-    )
+    modules = _top_level_modules(package)
+    return [module for module in modules if canonicalize_name(module) == name] or sorted(modules)
 
 
 def _failures(runtime: Runtime, modules: dict[str, list[str]]) -> dict[str, str]:

@@ -15,7 +15,7 @@ import pytest
 from pymw_packager import interpreters
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.executables import elf, machine_types
-from pymw_packager.interpreters import Runtime, apt, debian, expected_libraries
+from pymw_packager.interpreters import Runtime, apt, debian, expected_libraries, fixed_paths
 
 from tests.bench.chroot import Chroot
 from tests.bench.require import require
@@ -190,6 +190,25 @@ def test_a_source_that_lacks_a_package_is_one_sentence_that_names_it() -> None:
     assert [package.name for package in source.available(["zlib1g", "libnothing0"])] == ["zlib1g"]
     with pytest.raises(InterpreterError, match=r"sources lack libnothing0 for i386; add a source"):
         source.show(["zlib1g", "libnothing0"])
+
+
+@pytest.mark.parametrize(
+    ("named", "file", "is_needed"),
+    [
+        ("/usr/share/openbabel", "usr/share/openbabel/3.1.1/types.txt", True),
+        ("/usr/lib/i386-linux-gnu/openbabel", "usr/lib/i386-linux-gnu/openbabel/smilesformat.so", True),
+        ("/usr/lib/i386-linux-gnu/blas", "usr/lib/i386-linux-gnu/blas/libblas.so.3", False),
+        ("/usr/share/locale", "usr/share/locale/de/openbabel.mo", False),
+        ("/usr/share/fonts", "usr/share/openbabel/types.txt", False),
+    ],
+)
+def test_a_library_needs_the_directories_that_it_names_and_debian_fills(
+    tmp_path: Path, named: str, file: str, is_needed: bool
+) -> None:
+    (tmp_path / file).parent.mkdir(parents=True)
+    (tmp_path / file).touch()
+    program = b"/usr/share/absent\0?" + named.encode() + b"\0"
+    assert fixed_paths.needed_directory(program, tmp_path) == (named if is_needed else None)
 
 
 def test_packages_that_read_data_at_fixed_paths_are_refused() -> None:

@@ -29,6 +29,9 @@ def test_a_package_that_cannot_be_imported_is_refused_unless_it_only_came_along(
     install("optional", "import absent")
     (note,) = trying.import_packages(python, LINUX)
     assert note.startswith("note: optional cannot be imported") and "No module named 'absent'" in note
+    # Debian installs many modules without metadata.
+    (runtime.prefix(python.folder, LINUX, python.minor).packages / "bare.py").write_text("import _bare")
+    assert "note: bare cannot be imported" in "".join(trying.import_packages(python, LINUX))
     install("broken", "open('/usr/share/broken/data')")
     with pytest.raises(InterpreterError, match=r"^broken cannot be imported on x86_64.*FileNotFoundError"):
         list(trying.import_packages(python, LINUX))

@@ -241,7 +241,9 @@ def _payload_faults(subject: _Subject) -> Iterator[str]:
     path = subject.folder / entry.name
     if (sha256 := sha256_of(path)) != entry.sha256:
         yield f"{path.name} has the SHA-256 {sha256}, where the configuration says {entry.sha256}."
-    size, members, texts = 0, dict[str, payload.Member](), list[tuple[str, bytes]]()
+    size = 0
+    members: dict[str, payload.Member] = {}
+    licence_texts: list[tuple[str, bytes]] = []
     libraries = LibrarySearch(subject.platform)
     for member, content in payload.read(path):
         size += member.size
@@ -254,14 +256,9 @@ def _payload_faults(subject: _Subject) -> Iterator[str]:
             yield from _machine_faults(subject.platform, f"{path.name}: {member.name}", head)
             libraries.add(member.name, head + content.read())
         elif content and licences.FILE.fullmatch(member.name):
-            texts.append((member.name, content.read()))
-    yield from (f"{path.name}: {sentence}" for sentence in libraries.damaged)
-    for library in libraries.missing():
-        if library.optional:
-            subject.warnings.append(_missing(path.name, library))
-        else:
-            yield _missing(path.name, library)
-    if unlicensed := list(licences.missing(members, texts)):
+            licence_texts.append((member.name, content.read()))
+    yield from _library_faults(subject, path.name, libraries)
+    if unlicensed := list(licences.missing(members, licence_texts)):
         subject.warnings.append(
             f"{path.name} lacks the licence of {', '.join(unlicensed)}, which must go with it; build a new "
             "version, with a Python that has it."
@@ -269,6 +266,17 @@ def _payload_faults(subject: _Subject) -> Iterator[str]:
     if size != entry.size:
         yield f"{path.name} unpacks to {size} bytes, where the configuration says {entry.size}."
     yield from _program_faults(subject, path.name, members)
+
+
+def _library_faults(subject: _Subject, payload_name: str, libraries: LibrarySearch) -> Iterator[str]:
+    """Yield the libraries that are damaged or that Python lacks; warn of those that only a package lacks."""
+    for sentence in libraries.damaged:
+        yield f"{payload_name}: {sentence}"
+    for library in libraries.missing():
+        if library.optional:
+            subject.warnings.append(_missing(payload_name, library))
+        else:
+            yield _missing(payload_name, library)
 
 
 def _program_faults(

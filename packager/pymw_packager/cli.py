@@ -64,8 +64,7 @@ def _parser() -> argparse.ArgumentParser:
         epilog=EXAMPLES,
     )
     command.add_version(parser)
-    what = parser.add_argument_group("what to do")
-    add = what.add_argument
+    add = parser.add_argument_group("what to do").add_argument
     add(
         "--platform",
         metavar="P",

@@ -52,7 +52,10 @@ class ClientProcess:
         self._prefix = tuple(prefix) or dies_with_us()
         self._process: subprocess.Popen[bytes] | None = None
         self._port = 0
-        for tool in ("boinccmd",) if prefix else ("boinccmd", "boinc"):
+        tools = ["boinccmd"]
+        if not prefix:  # otherwise the prefix finds the client, as in a chroot
+            tools.append("boinc")
+        for tool in tools:
             if shutil.which(tool) is None:
                 raise MissingToolError(
                     f"{tool} is not installed: install the BOINC client (Debian and Ubuntu: boinc-client)."

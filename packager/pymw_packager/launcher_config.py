@@ -167,10 +167,8 @@ def of_launcher(launcher: Path, beside: Path) -> LauncherConfig:
     return read(beside)
 
 
-def _config(entries: dict[str, str]) -> LauncherConfig:
-    """Return the configuration; raise ValueError with what is wrong with it."""
-    if next(iter(entries), None) != "format" or entries.pop("format") != FORMAT:
-        raise ValueError(f"does not begin with format = {FORMAT}; another pymw-package wrote it")
+def _check_entries(entries: dict[str, str]) -> None:
+    """Raise ValueError if an entry is unknown, malformed or missing."""
     patterns = _ENTRIES | {_entry_name(field): pattern for field, pattern in _PAYLOAD.items()}
     for name, text in entries.items():
         if name not in patterns:
@@ -184,6 +182,13 @@ def _config(entries: dict[str, str]) -> LauncherConfig:
         needed -= _PYTHON
     if missing := needed - entries.keys():
         raise ValueError(f"lacks the entry {min(missing)!r}")
+
+
+def _config(entries: dict[str, str]) -> LauncherConfig:
+    """Return the configuration; raise ValueError with what is wrong with it."""
+    if next(iter(entries), None) != "format" or entries.pop("format") != FORMAT:
+        raise ValueError(f"does not begin with format = {FORMAT}; another pymw-package wrote it")
+    _check_entries(entries)
     lists: dict[str, Any] = {name: tuple(entries[name].split(",")) for name in _LISTS if name in entries}
     return LauncherConfig(
         worker=entries["worker"],

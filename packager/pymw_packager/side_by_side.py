@@ -38,12 +38,12 @@ def build(recipes: Sequence[Recipe], output: Path, progress: Progress) -> Iterab
         with error_context(home, "written"):
             home.mkdir(parents=True, exist_ok=True)  # so that none of them removes it
         with _signals_ignored(), _current_folder_ignored():
-            for one in builds:
-                one.start()
-                running.callback(one.end)
-        while any(one.outcome is None for one in builds):
+            for job in builds:
+                job.start()
+                running.callback(job.end)
+        while any(job.outcome is None for job in builds):
             _listen(builds)
-    return [one.outcome for one in builds if one.outcome]
+    return [job.outcome for job in builds if job.outcome]
 
 
 def _outcome(recipe: Recipe, output: Path, progress: Progress) -> Outcome:
@@ -120,12 +120,12 @@ class _Build:
 
 def _listen(builds: Sequence[_Build]) -> None:
     """Wait for messages, and give the next turn."""
-    heard = wait([one.connection for one in builds if one.outcome is None])
-    for one in builds:
-        if one.connection in heard:
-            one.hear()
-    waiting = [one for one in builds if one.wants_turn]
-    if waiting and not any(one.has_turn for one in builds):
+    heard = wait([job.connection for job in builds if job.outcome is None])
+    for job in builds:
+        if job.connection in heard:
+            job.hear()
+    waiting = [job for job in builds if job.wants_turn]
+    if waiting and not any(job.has_turn for job in builds):
         waiting[0].give_turn()
 
 

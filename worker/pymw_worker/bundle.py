@@ -69,10 +69,10 @@ class Bundle(object):
 
     def inputs(self):
         """Return a manifest.Member for each file that comes with the task, also the large ones, by path."""
-        found = dict([(path, self._box.members[name]) for name, path in self._paths.items()])
+        members = dict([(path, self._box.members[name]) for name, path in self._paths.items()])
         for digest, size, path in [line.split(" ", 2) for line in self._lines(LARGE)]:
-            found[path] = manifest.Member(digest, int(size), int(size), "none", path)
-        return found
+            members[path] = manifest.Member(digest, int(size), int(size), "none", path)
+        return members
 
     def module(self, path):
         """Return the bytes of a module's file. Raises FormatError."""
@@ -192,12 +192,12 @@ def _paths(members, large):
     """Return the path of each member in the task's folder, by member name, without the function."""
     if "function" not in members:
         raise FormatError("the code bundle has no function")
-    found = {}
+    paths = {}
     for name in members:
         prefix = name[: name.find("/") + 1]
         if prefix in (MODULES, FILES):
-            found[name] = text.to_text(name[len(prefix) :])
+            paths[name] = text.to_text(name[len(prefix) :])
         elif name != "function":
             raise FormatError("the code bundle has the unknown member %r" % (name,))
-    member_names.check(list(found.values()) + [names.MAIN] + list(large), "the code bundle")
-    return found
+    member_names.check(list(paths.values()) + [names.MAIN] + list(large), "the code bundle")
+    return paths

@@ -111,6 +111,8 @@ def stripped(content: bytes) -> bytes:
     (table,) = struct.unpack_from("<Q", content, 32)
     size, count = struct.unpack_from("<HH", content, 54)
     segments = [_segment(content, table + index * size, True) for index in range(count)]
-    loaded = bytearray(content[: max(table + count * size, *(one.offset + one.size for one in segments))])
-    loaded[40:48], loaded[60:64] = bytes(8), bytes(4)  # e_shoff; e_shnum and e_shstrndx
+    ends = [segment.offset + segment.size for segment in segments]
+    loaded = bytearray(content[: max(table + count * size, *ends)])
+    loaded[40:48] = bytes(8)  # e_shoff
+    loaded[60:64] = bytes(4)  # e_shnum and e_shstrndx
     return bytes(loaded)

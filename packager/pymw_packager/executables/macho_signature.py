@@ -57,6 +57,6 @@ def _with_new_hashes(content: bytes, signature: int) -> bytes:
     starts = range(0, end, page)
     if len(starts) != pages or end > signature:
         raise ValueError("it is damaged")
-    found = b"".join(hashlib.sha256(content[start : min(start + page, end)]).digest() for start in starts)
-    place = directory + hashes
-    return content[:place] + found + content[place + len(found) :]
+    digests = b"".join(hashlib.sha256(content[start : min(start + page, end)]).digest() for start in starts)
+    offset = directory + hashes
+    return content[:offset] + digests + content[offset + len(digests) :]

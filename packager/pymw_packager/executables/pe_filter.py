@@ -144,8 +144,8 @@ def _turn_calls(image: Image, content: bytearray, *, to_targets: bool) -> None:
         if not section.is_code:
             continue
         code, at = section.of(content), 0
-        while (found := NEAR.search(code, at)) and found.end() + 4 <= len(code):
-            at = found.end() + 4
+        while (opcode := NEAR.search(code, at)) and opcode.end() + 4 <= len(code):
+            at = opcode.end() + 4
             (value,) = struct.unpack_from("<i", code, at - 4)
             place = section.address + at
             if not -place <= value < image.size:
@@ -166,8 +166,8 @@ def _candidates(image: Image, content: bytes | bytearray) -> Iterator[int]:
     for section in image.sections:
         part = section.of(content)
         step = 1 if section.is_code and image.width == 4 else image.width
-        for found in top.finditer(part):
-            at = found.start() - 3
+        for top_byte in top.finditer(part):
+            at = top_byte.start() - 3
             if at < 0 or at % step or at + image.width > len(part):
                 continue
             if image.base <= address.unpack_from(part, at)[0] < end:

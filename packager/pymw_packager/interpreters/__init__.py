@@ -65,10 +65,11 @@ def build(
     assemble = partial(assemble, lean=True) if lean else assemble
     with staged(destination) as tree:
         version = assemble(platform, python_version, requirements, tree, progress)
-        for folder in tree.glob("[Ll]ib/**/*-packages") if lean else ():
-            package_imports.require_importable(folder)
-            for note in package_imports.notes(folder):
-                progress(note)
+        if lean:
+            for folder in tree.glob("[Ll]ib/**/*-packages"):
+                package_imports.require_importable(folder)
+                for note in package_imports.notes(folder):
+                    progress(note)
     runtime = Runtime(destination, platform.python, version)
     if python_version is None and runtime.minor != library.RUNNING:
         # Each source takes the running Python's version if it has that.

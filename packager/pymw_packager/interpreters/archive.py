@@ -176,8 +176,8 @@ def _find(folder: Path, platform: Platform, source: Path) -> Path:
             return Path(os.path.realpath(path))
         if machines:
             other_platforms.append(machine_types.describe(machines))
-    what = f"a Python that is {other_platforms[0]}" if other_platforms else "no Python"
-    raise InterpreterError(f"{source} holds {what}, but one for {platform.title} is needed; name another.")
+    content = f"a Python that is {other_platforms[0]}" if other_platforms else "no Python"
+    raise InterpreterError(f"{source} holds {content}, but one for {platform.title} is needed; name another.")
 
 
 def _version(prefix: Path, program: Path, source: Path) -> str:
@@ -193,8 +193,8 @@ def _version(prefix: Path, program: Path, source: Path) -> str:
     minors = {f"3.{match[1]}" for name in names if (match := re.search(r"python3\.?(\d+)", name))}
     for minor in sorted(minors, reverse=True):
         for binary in binaries:
-            if found := runtime.find_version(binary.read_bytes(), minor):
-                return found
+            if version := runtime.find_version(binary.read_bytes(), minor):
+                return version
     raise InterpreterError(
         f"the version of the Python in {source} is unknown; name a complete Python, with its library."
     )

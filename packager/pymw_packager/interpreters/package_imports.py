@@ -27,17 +27,23 @@ def unneeded_tests(folder: Path) -> list[Path]:
     kept = [folder] if unneeded else []
     while kept:
         files = [file for path in kept for file in path.rglob("*.py") if unneeded.isdisjoint(file.parents)]
-        modules = {
-            module
-            for file in files
-            if file.name != "conftest.py" and _may_import_tests(file.read_bytes())  # only pytest imports that
-            for module in _imported(file, folder, ast.walk)
-        }
-        names = {name for module in modules for name in _with_packages(module)}
+        names = _imported_with_tests(files, folder)
         # Tests that stay may import the tests of other packages.
         kept = [path for path in unneeded if ".".join(path.relative_to(folder).parts) in names]
         unneeded.difference_update(kept)
     return sorted(path for path in unneeded if unneeded.isdisjoint(path.parents))
+
+
+def _imported_with_tests(files: Iterable[Path], folder: Path) -> set[str]:
+    """Return all modules and packages that those of the files import whose imports mention tests."""
+    names: set[str] = set()
+    for file in files:
+        if file.name == "conftest.py":  # only pytest imports that
+            continue
+        if _may_import_tests(file.read_bytes()):
+            for module in _imported(file, folder, ast.walk):
+                names |= _with_packages(module)
+    return names
 
 
 def _may_import_tests(source: bytes) -> bool:
@@ -56,7 +62,9 @@ def require_importable(folder: Path) -> None:
         package, module = pending.pop()
         path = folder.joinpath(*module.split("."))
         file = path / "__init__.py" if path.is_dir() else path.with_suffix(".py")
-        for name in _imported(file, folder, _unconditional) if file.is_file() else ():
+        if not file.is_file():
+            continue
+        for name in _imported(file, folder, _unconditional):
             if _is_lacking(name, folder):
                 raise UsageError(
                     f"{package} needs {name}, which a lean Python lacks; leave out --lean, or {package}."

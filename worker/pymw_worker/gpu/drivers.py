@@ -65,7 +65,7 @@ def _info(function, handle, name, value=None):
 
 def opencl():
     """Return the Cards that OpenCL has, numbered as BOINC's client/gpu_opencl.cpp does. Raises NoCard."""
-    library, found = _library(cards.OPENCL), []
+    library, listed = _library(cards.OPENCL), []
     platforms = _handles(library.clGetPlatformIDs)
     titles = [_info(library.clGetPlatformInfo, platform, _PLATFORM_NAME) for platform in platforms]
     for position, platform in enumerate(platforms):
@@ -78,7 +78,7 @@ def opencl():
         ]
         for device in gpus + accelerators:
             vendor, name, driver = [
-                _info(library.clGetDeviceInfo, device, what) for what in (_VENDOR, _NAME, _DRIVER)
+                _info(library.clGetDeviceInfo, device, parameter) for parameter in (_VENDOR, _NAME, _DRIVER)
             ]
             type = cards.type_of(vendor)
             memory = _info(library.clGetDeviceInfo, device, _MEMORY, ctypes.c_uint64())
@@ -86,17 +86,17 @@ def opencl():
             index = type != cards.NVIDIA and [each.value for each in everything].index(device.value) or 0
             variables = {"PYOPENCL_CTX": "%s:%d" % (choice, index)}
             driver = "%s %s" % (titles[position], driver)
-            found.append(Card(type, _count(found, type), memory, name, driver, variables, device.value))
-    return found
+            listed.append(Card(type, _count(listed, type), memory, name, driver, variables, device.value))
+    return listed
 
 
-def _count(found, type):
-    return len([card for card in found if card.type == type])
+def _count(listed, type):
+    return len([card for card in listed if card.type == type])
 
 
 def cuda():
     """Return the Cards that CUDA's driver API has. Raises NoCard."""
-    library, found = _library(cards.CUDA), []
+    library, listed = _library(cards.CUDA), []
     count, version = ctypes.c_int(), ctypes.c_int()
     _call(library.cuInit, 0)
     _call(library.cuDriverGetVersion, ctypes.byref(version))
@@ -107,8 +107,8 @@ def cuda():
         _call(library.cuDeviceGet, ctypes.byref(device), number)
         _call(library.cuDeviceGetName, name, len(name), device)
         _call(library.cuDeviceTotalMem_v2, ctypes.byref(memory), device)
-        found.append(Card(cards.NVIDIA, number, memory.value, _text(name), driver, None, device))
-    return found
+        listed.append(Card(cards.NVIDIA, number, memory.value, _text(name), driver, None, device))
+    return listed
 
 
 def webgpu():
@@ -122,7 +122,7 @@ def webgpu():
         unmatched = opencl()
     except NoCard:
         unmatched = []
-    adapters, found = _best_adapters(everything), []
+    adapters, listed = _best_adapters(everything), []
     twins = [_take(unmatched, "name", adapter.info["device"]) for adapter in adapters]
     has_hardware = [adapter for adapter in adapters if adapter.info["adapter_type"] != "CPU"]
     for adapter, twin in zip(adapters, twins):
@@ -131,12 +131,12 @@ def webgpu():
         if is_software and has_hardware:
             continue
         twin = twin or _take(unmatched, "type", type)
-        card = twin or Card(type, type == cards.DECLARED and len(found) or _count(found, type))
+        card = twin or Card(type, type == cards.DECLARED and len(listed) or _count(listed, type))
         driver = "%s %s%s" % (info["backend_type"], info["description"], is_software and cards.SOFTWARE or "")
         variables = dict(card.variables, WGPUPY_WGPU_ADAPTER_NAME=adapter.summary)
         variables[cards.ADAPTER_VARIABLE] = "%d" % everything.index(adapter)
-        found.append(Card(card.type, card.number, card.memory, info["device"], driver, variables, adapter))
-    return found
+        listed.append(Card(card.type, card.number, card.memory, info["device"], driver, variables, adapter))
+    return listed
 
 
 def _best_adapters(everything):
@@ -157,11 +157,11 @@ def _type_of(adapter):
     return type in _PCI_VENDORS.values() and type or cards.DECLARED
 
 
-def _take(found, attribute, value):
+def _take(unmatched, attribute, value):
     """Remove and return the first Card with this value of an attribute; None if there is none."""
-    for card in found:
+    for card in unmatched:
         if getattr(card, attribute) == value:
-            found.remove(card)
+            unmatched.remove(card)
             return card
     return None
 
@@ -188,7 +188,7 @@ def _made(function, *values):
     """Call one of OpenCL's clCreate functions, and return the new object. Raises NoCard."""
     status = ctypes.c_int()
     function.restype = ctypes.c_void_p
-    made = function(*(values + (ctypes.byref(status),)))
-    if not made:
+    handle = function(*(values + (ctypes.byref(status),)))
+    if not handle:
         raise NoCard("%s failed with error %d" % (function.__name__, status.value))
-    return ctypes.c_void_p(made)
+    return ctypes.c_void_p(handle)

@@ -59,11 +59,11 @@ def main():
         watch.start()
         from pymw_worker.gpu import drivers
 
-        found = drivers.LISTS[kind]()
+        listed = drivers.LISTS[kind]()
         if task:
-            found = [cards.choose(found, cards.parse(task[0]))]
-            drivers.try_out(kind, found[0])
-        _end([card.line() for card in found])
+            listed = [cards.choose(listed, cards.parse(task[0]))]
+            drivers.try_out(kind, listed[0])
+        _end([card.line() for card in listed])
     except Exception:
         _end([_FAILED + " ".join(text.message_of(sys.exc_info()[1]).split())])
 

@@ -58,5 +58,5 @@ def _version(loader):
         child = subprocess.Popen([loader, "--version"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     except EnvironmentError:
         return ()
-    found = re.search("version ([0-9]+)\\.([0-9]+)", decode(child.communicate()[0]))
-    return found and tuple([int(number) for number in found.groups()]) or ()
+    match = re.search("version ([0-9]+)\\.([0-9]+)", decode(child.communicate()[0]))
+    return match and tuple([int(number) for number in match.groups()]) or ()

@@ -78,17 +78,17 @@ def descendants(outsiders):
 
     Processes that are being started at this moment may be missing.
     """
-    found = children()
-    if found is None:
+    pids = children()
+    if pids is None:
         return None
-    found = [pid for pid in found if pid not in outsiders]
-    for parent in found:  # the list grows during the loop
+    pids = [pid for pid in pids if pid not in outsiders]
+    for parent in pids:  # the list grows during the loop
         try:
             for thread in os.listdir("%s/%d/task" % (_PROC, parent)):
-                found += _children(parent, int(thread))
+                pids += _children(parent, int(thread))
         except EnvironmentError:
             pass  # ended meanwhile
-    return found
+    return pids
 
 
 def living(pids):

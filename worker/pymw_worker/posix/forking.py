@@ -112,15 +112,15 @@ class _Started(object):
 
 def _pipes(count):
     """Return `count` pipes as (reading end, writing end); closes them all if the system refuses one."""
-    made = []
+    pipes = []
     try:
         for _ in range(count):
-            made.append(os.pipe())
+            pipes.append(os.pipe())
     except OSError:
-        for descriptor in sum(made, ()):
+        for descriptor in sum(pipes, ()):
             descriptors.close(descriptor)
         raise
-    return made
+    return pipes
 
 
 def _read(descriptor):

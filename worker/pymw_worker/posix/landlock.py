@@ -87,19 +87,14 @@ def enter(slot, readable, network, scratch, gpu=False):
     try:
         for path in _READABLE + list(readable):
             _allow(rules, path, _READ)
-        for path in _settings() + list(gpu and _DRIVER_SETTINGS or ()):
-            for part, rights in _public(os.path.realpath(path)):
-                _allow(rules, part, rights)
-        for path in _DEVICES + (gpu and _graphics() or []):
+        _allow_public(rules, _settings())
+        for path in _DEVICES:
             _allow(rules, path, everything & ~_EXECUTE)
-        if gpu and os.path.exists("/dev/nvidiactl"):
-            # CUDA fails unless it can name its threads in /proc/PID/task (NVIDIA/OpenShell#1486). Only a rule
-            # for all of /proc covers the task's children, but root could then change the kernel's settings.
-            _allow(
-                rules, os.geteuid() and "/proc" or "/proc/self/task", everything & (_WRITE_FILE | _TRUNCATE)
-            )
-        for path in network and _RESOLVERS or ():
-            _allow(rules, path, everything & _CONNECT_TO_PATHS)
+        if gpu:
+            _allow_cards(rules, everything)
+        if network:
+            for path in _RESOLVERS:
+                _allow(rules, path, everything & _CONNECT_TO_PATHS)
         _allow(rules, scratch, everything)
         if not _allow(rules, slot, everything):
             return 0
@@ -107,9 +102,32 @@ def enter(slot, readable, network, scratch, gpu=False):
 
         if ctypes.CDLL(None).prctl(_NO_NEW_PRIVILEGES, 1, 0, 0, 0) != 0:
             return 0
-        return _call(_RESTRICT_SELF, rules, 0) == 0 and interface or 0
+        if _call(_RESTRICT_SELF, rules, 0) != 0:
+            return 0
+        return interface
     finally:
         os.close(rules)
+
+
+def _allow_public(rules, paths):
+    """Allow reading the parts of these files and folders that all users may read."""
+    for path in paths:
+        for part, rights in _public(os.path.realpath(path)):
+            _allow(rules, part, rights)
+
+
+def _allow_cards(rules, everything):
+    """Allow what the drivers of graphics cards need: their settings and their devices."""
+    _allow_public(rules, _DRIVER_SETTINGS)
+    for path in _graphics():
+        _allow(rules, path, everything & ~_EXECUTE)
+    if os.path.exists("/dev/nvidiactl"):
+        # CUDA fails unless it can name its threads in /proc/PID/task (NVIDIA/OpenShell#1486). Only a rule for
+        # all of /proc covers the task's children, but root could then change the kernel's settings.
+        threads = "/proc"
+        if os.geteuid() == 0:
+            threads = "/proc/self/task"
+        _allow(rules, threads, everything & (_WRITE_FILE | _TRUNCATE))
 
 
 def _files_rights(interface):

@@ -64,18 +64,33 @@ def _enter_linux(slot, readable, network, gpu):
         # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed from one mount to another.
         short_path.replace(temporary, scratch)
     short_path.mend_variables()
-    files = attempt(landlock.enter, slot, readable, network, scratch, gpu)
-    calls = attempt(call_filter.enter, network, gpu)
-    parts = [files and "landlock %d" % files, calls and "seccomp", gpu and "gpu"]
-    if not files and not calls:
+    landlock_version = attempt(landlock.enter, slot, readable, network, scratch, gpu)
+    has_seccomp = attempt(call_filter.enter, network, gpu)
+    return _description(landlock_version, has_seccomp, network, gpu)
+
+
+def _description(landlock_version, has_seccomp, network, gpu):
+    """Describe a sandbox on Linux for the task's log."""
+    from pymw_worker.posix import call_filter, landlock
+
+    parts = []
+    if landlock_version:
+        parts.append("landlock %d" % landlock_version)
+    if has_seccomp:
+        parts.append("seccomp")
+    if not parts:
         return "none"
+    if gpu:
+        parts.append("gpu")
     if network:
         parts.append("network")
-    elif calls and call_filter.sees_all_sockets() or files >= landlock.FORBIDS_UDP:
+    elif (has_seccomp and call_filter.sees_all_sockets()) or landlock_version >= landlock.FORBIDS_UDP:
         parts.append("no network")
+    elif landlock_version >= landlock.FORBIDS_TCP:
+        parts.append("no TCP")
     else:
-        parts.append(files >= landlock.FORBIDS_TCP and "no TCP" or "network")
-    return ", ".join([part for part in parts if part])
+        parts.append("network")
+    return ", ".join(parts)
 
 
 def _works_in_fork(function, *values):

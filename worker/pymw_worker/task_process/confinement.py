@@ -134,17 +134,17 @@ def network_hint(error):
     """
     waiting, seen = [error], []
     while _offline and waiting and len(seen) < _MOST_EXCEPTIONS:
-        one = waiting.pop()
-        if not isinstance(one, BaseException) or [True for other in seen if other is one]:
+        cause = waiting.pop()
+        if not isinstance(cause, BaseException) or [True for other in seen if other is cause]:
             continue
-        seen.append(one)
-        if _is_refusal(one):
-            _add_hint(one)
+        seen.append(cause)
+        if _is_refusal(cause):
+            _add_hint(cause)
             return HINT
         # Not by getattr, which could run the exception's own code.
         for name in ("args", "__cause__", "__context__"):
             descriptor = BaseException.__dict__.get(name)
-            value = descriptor is not None and descriptor.__get__(one) or ()
+            value = descriptor is not None and descriptor.__get__(cause) or ()
             waiting += isinstance(value, tuple) and value or [value]
     return ""
 

@@ -24,13 +24,13 @@ def find(kind, memory, paths):
     try:
         if names.CARD_VARIABLE not in os.environ:
             raise NoCard("it has been given none")
-        found = probe.run(kind, [os.environ[names.CARD_VARIABLE]] + paths)
-        if not found:
+        working = probe.run(kind, [os.environ[names.CARD_VARIABLE]] + paths)
+        if not working:
             raise NoCard("the driver has ended its process")
         # A client describes only the best of a vendor's cards, but may use them all (use_all_gpus).
-        if 0 < found[0].memory < memory:
-            raise NoCard("%s has only %d of %d bytes" % (found[0].name, found[0].memory, memory))
-        return found[0]
+        if 0 < working[0].memory < memory:
+            raise NoCard("%s has only %d of %d bytes" % (working[0].name, working[0].memory, memory))
+        return working[0]
     except NoCard:
         needed = cards.TITLES.get(kind, kind)
         return NoCard("the task needs a graphics card for %s: %s" % (needed, sys.exc_info()[1]))

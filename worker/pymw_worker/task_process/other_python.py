@@ -17,7 +17,7 @@ def compiled(text, path):
         except SyntaxError:
             codes = [compile(text, path, "exec", _AWAIT_OUTSIDE, True)]
         for code in codes:  # the list grows during the loop
-            codes.extend([one for one in code.co_consts if isinstance(one, types.CodeType)])
+            codes.extend([constant for constant in code.co_consts if isinstance(constant, types.CodeType)])
         _found[text] = codes
     return _found[text]
 

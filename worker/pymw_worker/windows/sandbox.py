@@ -144,33 +144,33 @@ def _lower(token):
 
 def _is_low(token):
     """Return whether the token has low integrity, since Wine claims to lower one but does not."""
-    found = _queried(token, _INTEGRITY)
-    if found is None:
+    label = _queried(token, _INTEGRITY)
+    if label is None:
         return False
     # The last of a SID's numbers is the level.
-    sid = _Integrity.from_address(ctypes.addressof(found)).sid
+    sid = _Integrity.from_address(ctypes.addressof(label)).sid
     count = ord(ctypes.string_at(sid + 1, 1))
     return DWORD.from_address(sid + 4 + 4 * count).value <= 0x1000
 
 
 def _remove_privileges(token):
     """Permanently remove all privileges of this process except one; return whether that succeeded."""
-    found = _queried(token, _PRIVILEGES)
-    if found is None:
+    privileges = _queried(token, _PRIVILEGES)
+    if privileges is None:
         return False
-    words = (DWORD * (ctypes.sizeof(found) // 4)).from_address(ctypes.addressof(found))
+    words = (DWORD * (ctypes.sizeof(privileges) // 4)).from_address(ctypes.addressof(privileges))
     for number in range(words[0]):
         at = 1 + 3 * number  # two words of the privilege's name, one of its attributes
         if words[at] != _SEE_PATHS:
             words[at + 2] = _REMOVED
-    return bool(_adjust(token, 0, found, 0, None, None))
+    return bool(_adjust(token, 0, privileges, 0, None, None))
 
 
-def _queried(token, what):
+def _queried(token, kind):
     """Return the system's structure with a fact about a token, or None."""
     size = DWORD()
-    _query_token(token, what, None, 0, ctypes.byref(size))
-    found = ctypes.create_string_buffer(size.value + 4)
-    if not size.value or not _query_token(token, what, found, size, ctypes.byref(size)):
+    _query_token(token, kind, None, 0, ctypes.byref(size))
+    structure = ctypes.create_string_buffer(size.value + 4)
+    if not size.value or not _query_token(token, kind, structure, size, ctypes.byref(size)):
         return None
-    return found
+    return structure

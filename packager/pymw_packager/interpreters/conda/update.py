@@ -68,8 +68,21 @@ async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, 
     # On Linux the program has all of CPython in it.
     unused = (*UNUSED, "libpython") if "__linux" in system else UNUSED
     return [
-        one for one in records if not one.name.normalized.startswith(unused) and one.name.normalized != "vc"
+        record
+        for record in records
+        if not record.name.normalized.startswith(unused) and record.name.normalized != "vc"
     ]
+
+
+async def _newest_build(gateway: Any, sources: list[str], release: str) -> Any:
+    """Return the record of the newest usual build of a release of Python, such as ``3.11.9``."""
+    by_source = await gateway.query(sources, ["linux-64"], [f"python =={release}"], recursive=False)
+    builds = []
+    for record in itertools.chain.from_iterable(by_source):
+        is_free_threaded = str(record.build).endswith("t")
+        if record.file_name.endswith(".conda") and not is_free_threaded:
+            builds.append(record)
+    return max(builds, key=lambda record: record.timestamp)
 
 
 async def _pins() -> str:
@@ -87,17 +100,15 @@ async def _pins() -> str:
         if any(releases):
             solved[name, minor] = await _solve(rattler, gateway, sources, name, f"{minor}.*")
     for minor, release in wheels.releases().items():
-        found = await gateway.query(sources, ["linux-64"], [f"python =={release}"], recursive=False)
-        records = [one for source in found for one in source if one.file_name.endswith(".conda")]
-        python = max(
-            (one for one in records if not str(one.build).endswith("t")), key=lambda one: one.timestamp
-        )
-        licensed = [one for one in solved["x86_64-pc-linux-gnu", minor] if one.name.normalized in LICENSED]
+        python = await _newest_build(gateway, sources, release)
+        of_linux = solved["x86_64-pc-linux-gnu", minor]
+        licensed = [record for record in of_linux if record.name.normalized in LICENSED]
         solved["windows_intelx86", minor] = [python, *licensed]
     users: dict[tuple[str, str, str], list[str]] = {}
     for (platform, minor), records in solved.items():
-        for one in records:
-            users.setdefault((platform, f"{one.subdir}/{one.file_name}", one.sha256.hex()), []).append(minor)
+        for record in records:
+            path = f"{record.subdir}/{record.file_name}"
+            users.setdefault((platform, path, record.sha256.hex()), []).append(minor)
     lines = (
         f"{platform} {','.join(minors)} {path} {sha256}\n"
         for (platform, path, sha256), minors in sorted(users.items())

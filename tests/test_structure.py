@@ -136,7 +136,8 @@ def test_text_files_are_opened_with_an_encoding() -> None:
 
 def test_the_worker_runs_under_python_2_5() -> None:
     vermin = str(Path(sys.executable).with_name("vermin"))
-    command = [vermin, "--no-tips", "-t=2.5-", "-t=3.0-", str(ROOT / "worker")]
+    stubs = r"\.pyi$"  # only type checkers read them
+    command = [vermin, "--no-tips", "-t=2.5-", "-t=3.0-", "--exclude-regex", stubs, str(ROOT / "worker")]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
 

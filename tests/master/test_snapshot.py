@@ -333,9 +333,14 @@ def test_computed_names_reach_all_variables_or_give_a_warning(names: Any, line: 
 @pytest.mark.parametrize(
     ("source", "arguments", "words"),
     [
-        ("cached(1)\ndef task(): return cached(1)", "()", "cached of cached"),
-        ("cached(1)\ndef task(function): pass", "(cached,)", "cached of cached"),
-        ("fast = functools.cache(helper); fast(1)\ndef task(): return fast", "()", "cached of helper"),
+        # A task checks a cache itself (test_call_checks.py), unless it has too much to compare.
+        ("cached(1)\ndef task(): return cached(1)", "()", None),
+        (
+            "fast = functools.cache(lambda n: n); [*map(fast, range(10_001))]\ndef task(): fast",
+            "()",
+            "cached",
+        ),
+        ("fast = functools.cache(lambda: (n for n in ())); fast()\ndef task(): fast", "()", "cached"),
         ("cached(1); cached.cache_clear()\ndef task(): return cached(1)", "()", None),
         ("cached(1)\ndef task(): return helper(1)", "()", None),
         ("OPTIONS.sizes = {id(THING): 1}\ndef task(): return OPTIONS.sizes[id(THING)]", "()", "calls id()"),

@@ -84,12 +84,12 @@ def test_an_array_that_was_unlocked_in_between_has_its_new_contents(master):
 
 
 def test_a_generator_that_all_tasks_have_is_warned_of_once(master):
-    with pytest.warns(UserWarning, match="draws the same numbers") as caught:
+    with pytest.warns(UserWarning, match="draw the same numbers") as caught:
         for _ in range(3):
-            master.submit(draw_again)
+            master.submit(draw_again).result(SOON)
     assert {Path(warning.filename) for warning in caught} == {Path(__file__)}
     with pytest.warns(UserWarning, match="spawn"):
-        master.submit(functools.partial(random.Random(1).gauss, 0, 1))
+        master.submit(functools.partial(random.Random(1).gauss, 0, 1)).result(SOON)
 
 
 @pytest.mark.parametrize("draw", [gauss, normal, random.random])

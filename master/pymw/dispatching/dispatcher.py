@@ -38,6 +38,7 @@ from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
 from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.dispatching.stage_display import StageDisplay
+from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.errors import InterfaceError, UntrustedResult
 from pymw.future import Owner, Reports
@@ -86,6 +87,7 @@ class Dispatcher(Owner):
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
         self._folders = TaskFolders()
+        self._findings = TaskFindings()
         self._match = match
         self._limits = Limits()
         # By function: whether its first value was refused. If so, the program can't use any of its values.
@@ -296,6 +298,8 @@ class Dispatcher(Owner):
             end.finished = now
             if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
                 task.started = end.started
+            if end.stderr:
+                self._findings.take(task.work.name, task.work.function, end)
             if "left" in end.facts:
                 self._files.warn(task, end)
             if task.options.outputs:

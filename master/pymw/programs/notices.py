@@ -54,12 +54,14 @@ class Workers:
         is_stored: Whether a run keeps the bundles. They need keys then, and may reach volunteers later.
         is_program: Whether tasks run in the program's own process, where nothing differs.
         gets_environment: Whether they follow the program's changes of environment variables.
+        sent_generators: The random generators that were arguments of their tasks, by id and state.
     """
 
     is_local: bool = False
     is_stored: bool = True
     is_program: bool = False
     gets_environment: bool = False
+    sent_generators: dict[tuple[int, int], Any] = field(default_factory=dict)
     _environment: _Environment = field(default_factory=_Environment)
     _warnings: WarnOnce = field(default_factory=WarnOnce)
 

@@ -71,6 +71,13 @@ def test_what_the_program_s_objects_were_given_is_there_once(tmp_path: Path, int
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
+def test_generators_shared_arrays_and_caches_give_warnings_on_evidence(
+    tmp_path: Path, interface: str
+) -> None:
+    run(tmp_path, "findings.py", interface)
+
+
+@pytest.mark.parametrize("interface", INTERFACES)
 def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
     tmp_path: Path, interface: str
 ) -> None:

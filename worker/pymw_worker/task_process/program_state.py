@@ -29,7 +29,7 @@ import types
 import weakref
 
 from pymw_worker import text
-from pymw_worker.task_process import library_settings
+from pymw_worker.task_process import call_checks, library_settings
 
 try:
     from _thread import _local  # novm
@@ -89,6 +89,7 @@ class State(object):
         self.named = named
         self.context = {}  # the program's values of context variables
         self.settings = library_settings.Settings(settings)
+        self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
         self._imported_names, self._token, _ = modules
         self._submodules, self._importable_by_value = imports
         self._groups = [_Group(*arguments) for arguments in groups]
@@ -242,7 +243,11 @@ class State(object):
         for variable in self.context:
             variable.set(self.context[variable])
         self.settings.put_all()
-        return function(*args, **kwargs)
+        checks_of_call = self.checks.before_call()
+        try:
+            return function(*args, **kwargs)
+        finally:
+            self.checks.after_call(checks_of_call)
 
 
 class _Imported(object):

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from pymw.errors import ArgumentError
 from pymw.interfaces.multicore import shared_objects
-from pymw.interfaces.multicore.shared_objects import is_shared, is_shared_array
 from pymw.programs import code_bundle
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import parts
 from pymw.programs.graph.traversal import take_snapshot
+from pymw.programs.large_data.shared_memory import is_shared, is_shared_array
 from pymw.programs.notices import Workers
 from pymw.programs.pickles import pickling, synchronizers
 from pymw.programs.user_function import UserFunction

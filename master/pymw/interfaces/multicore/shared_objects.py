@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import mmap
 import sys
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
 from pymw.programs.graph import parts
+from pymw.programs.large_data.shared_memory import is_shared, is_shared_array
 from pymw.programs.own_modules import imported
 
-_SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
 _PLAIN = {list, tuple, dict}  # a program may have millions
 
 
@@ -34,21 +33,3 @@ def _own_variables() -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:
         for value in names.values():
             if issubclass(type(value), type) and value.__module__ == name:
                 yield (name, value.__qualname__), dict(vars(value))
-
-
-def is_shared(value: Any) -> bool:
-    """Return whether multiprocessing passes an object only to processes that it starts."""
-    homes = {str(kind.__module__) for kind in type(value).__mro__}
-    return not _SHARED.isdisjoint(homes) or (
-        "_ctypes" in homes and "_wrapper" in getattr(value, "__dict__", ())
-    )
-
-
-def is_shared_array(value: Any) -> bool:
-    """Return whether it is a writable array in memory that other processes may have as well."""
-    array: Any = getattr(sys.modules.get("numpy"), "ndarray", ())
-    if not issubclass(type(value), array) or not value.flags.writeable:
-        return False
-    while isinstance(value, array | memoryview):
-        value = value.obj if isinstance(value, memoryview) else value.base
-    return type(value) is mmap.mmap or is_shared(value)

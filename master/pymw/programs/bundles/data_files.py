@@ -1,10 +1,12 @@
 """The data files of a function: small ones are sent in its code bundle, large ones beside it.
 
-def count(word):
-    return Path("corpus.txt").read_text().count(word)
-master.submit(count, "whale", files=["corpus.txt"])
-Path("corpus.txt").write_text(next_book)
-master.submit(count, "whale", files=["corpus.txt"])    # must get the new text: see `stamps`
+    def count(word):
+        return Path("corpus.txt").read_text().count(word)
+    master.submit(count, "whale", files=["corpus.txt"])
+    Path("corpus.txt").write_text(next_book)
+    master.submit(count, "whale", files=["corpus.txt"])
+
+The second task must get the new text, but reading all files for each task would be slow: see `stamps`.
 """
 
 from __future__ import annotations

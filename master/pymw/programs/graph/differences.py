@@ -17,11 +17,8 @@ from pymw.programs.graph import array_views, call_arguments
 from pymw.programs.graph.array_views import NamedArray
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.graph.variables import CALLED, PickledValue, Variable
+from pymw.programs.graph.variables import PickledValue, Variable
 from pymw.programs.notices import Workers
-from pymw.programs.own_modules.module_origin import is_own
-from pymw.programs.pickles import library_objects
-from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
 from pymw.programs.pickles.references import References
 from pymw.programs.settings import handles
 
@@ -52,18 +49,11 @@ class Differences:
                     f"each task opens {name} again, without what the program has done with it since, such as "
                     "settings and temporary tables: do that in the function that the task calls"
                 )
-        elif pickled.error is not None:
-            if variable.module in snapshot.modules.imported:
-                self._workers.warn(
-                    f"{name} cannot be sent ({call_arguments.reason(pickled.error)}), so tasks have the "
-                    f"value that importing {variable.module} gives it, which may be another: "
-                    "pass plain values instead"
-                )
-        elif any(map(library_objects.is_random_generator, pickled.references.types)):
-            user = name if variable == CALLED else f"through {name}, the function"
+        elif pickled.error is not None and variable.module in snapshot.modules.imported:
             self._workers.warn(
-                f"{user} uses a random generator that the program created. Each task starts with the same "
-                "copy and draws the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
+                f"{name} cannot be sent ({call_arguments.reason(pickled.error)}), so tasks have the "
+                f"value that importing {variable.module} gives it, which may be another: "
+                "pass plain values instead"
             )
 
     def check_program(self, sent: dict[Variable, PickledValue]) -> None:
@@ -75,7 +65,7 @@ class Differences:
                 "the like, but these tasks have only the variables that its code names: "
                 "keep the others in a dictionary"
             )
-        self._check_objects(snapshot.readable_objects())
+        self._check_ids(snapshot.readable_objects())
         if snapshot.code.may_write:
             self._arrays = array_views.arrays_in(
                 (variable.display_name(), pickled.value)
@@ -91,8 +81,7 @@ class Differences:
         if snapshot.code.may_write and array_views.has_arrays(references):
             for owner_id, arrays in array_views.arrays_in([("the arguments", call)]).items():
                 self._check_overlap(arrays + self._arrays.get(owner_id, []))
-        if "id" in snapshot.code.read:
-            self._check_objects(objects.values())
+        self._check_ids(objects.values())
         # Each worker creates these with their class or module, and only a name could lead to them there.
         for function_id in objects.keys() & snapshot.definitions.function_ids:
             function = objects[function_id]
@@ -110,16 +99,11 @@ class Differences:
             "does not change the other: pass its index or key instead"
         )
 
-    def _check_objects(self, objects: Iterable[Any]) -> None:
-        calls_id = "id" in self._snapshot.code.read
+    def _check_ids(self, objects: Iterable[Any]) -> None:
+        if "id" not in self._snapshot.code.read:
+            return
         for obj in objects:
-            if type(obj) is CACHED_FUNCTION and is_own(obj.__module__) and obj.cache_info().currsize:
-                name = getattr(obj, "__qualname__", "a function")
-                self._workers.warn(
-                    f"tasks compute again what the program has cached of {name}, and get other values if "
-                    "these or their inputs have changed since: call its cache_clear() before you submit"
-                )
-            elif calls_id and issubclass(type(obj), dict | set) and any(map(_looks_like_id, obj)):
+            if issubclass(type(obj), dict | set) and any(map(_looks_like_id, obj)):
                 self._workers.warn(
                     f"the function calls id(), and has a {type(obj).__name__} whose keys look like ids. In a "
                     "task, objects have other ids: use the objects themselves as keys, or their names"

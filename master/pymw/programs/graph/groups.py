@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 from pymw_worker.task_process import program_state
 
 from pymw.programs.changes.immutable import ATOMS
+from pymw.programs.graph import task_checks
 from pymw.programs.graph.definitions import has_identity
 from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.snapshot import Snapshot
@@ -40,6 +41,7 @@ class Group(NamedTuple):
         objects: The objects in it that have an identity, by id.
         replacements: What the pickle has instead of paths into a module's folder, by their ids.
         stored: The large data that the pickle refers to.
+        checks: What tasks check of its objects; see task_checks.py.
     """
 
     variables: tuple[Variable, ...]
@@ -48,6 +50,7 @@ class Group(NamedTuple):
     objects: dict[int, Any]
     replacements: dict[int, Replacement]
     stored: list[Any]
+    checks: list[PickledCall]
 
 
 class _Component(NamedTuple):
@@ -106,17 +109,22 @@ def _objects_with_identity(pickled: PickledValue) -> dict[int, Any]:
 
 def _pickle_group(component: _Component, snapshot: Snapshot, is_local: bool) -> Group:
     replacements: dict[int, Replacement] = {}
+    checks: list[PickledCall] = []
     for variable, pickled in component.values.items():
+        checks += task_checks.of_variable(variable.display_name(), pickled.objects, pickled.references)
         if variable.module in snapshot.modules.imported:
             replacements |= _moving_paths(pickled.objects.values(), variable.module, is_local)
     values = [pickled.value for pickled in component.values.values()]
-    if len(values) == 1 and not replacements:  # the variable's own pickle will do
+    if len(values) == 1 and not replacements and not checks:  # the variable's own pickle will do
         (pickled,) = component.values.values()
         data, references = pickled.data, pickled.references
     else:
         pickler = GraphPickler(as_text=snapshot.as_text)
-        data, references = pickler.dumps(values, replacements=replacements), pickler.references
-    return Group(tuple(component.values), values, data, component.objects, replacements, references.stored)
+        data = pickler.dumps(task_checks.after(values, checks), replacements=replacements)
+        references = pickler.references
+    return Group(
+        tuple(component.values), values, data, component.objects, replacements, references.stored, checks
+    )
 
 
 def _moving_paths(objects: Iterable[Any], module_name: str, is_local: bool) -> dict[int, Replacement]:

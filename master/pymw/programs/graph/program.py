@@ -19,13 +19,14 @@ from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
 from pymw.programs.changes.versions import Versions
-from pymw.programs.graph import call_arguments, parts, secret_variables
+from pymw.programs.graph import call_arguments, parts, secret_variables, task_checks
 from pymw.programs.graph.definition_pickler import DefinitionPickler
 from pymw.programs.graph.definitions import has_identity
 from pymw.programs.graph.differences import Differences
 from pymw.programs.graph.groups import Group, make_groups
 from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.task_checks import TaskChecks
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Workers
@@ -61,6 +62,7 @@ class Program:
         self.snapshot = snapshot
         self._workers = workers
         self._differences = Differences(snapshot, workers)
+        self._task_checks = TaskChecks(snapshot, workers)
         sendable = self._sendable_variables()
         self.sent = {variable: pickled.value for variable, pickled in sendable.items()}
         self._groups = make_groups(sendable, snapshot, workers.is_local, cache.groups)
@@ -156,7 +158,7 @@ class Program:
             settings,
             self._workers.folder(),
         )
-        data = pickler.dumps(state)
+        data = pickler.dumps(self._task_checks.added_to(state))
         self._note_imports(pickler.references, are_certain=False)
         self.packages |= pickler.references.packages()
         stored = list(pickler.references.stored)
@@ -182,18 +184,26 @@ class Program:
         data = mapped_data.pickled(data, pickler.references.stored)
         objects = pickler.written_objects()
         self._differences.check_arguments(call, pickler.references, objects)
-        shared_ids = self._group_with.keys() & objects.keys()
-        if not shared_ids:
-            return data
-        touched = [self._group_with[object_id] for object_id in shared_ids]
-        groups = list({id(group): group for group in touched}.values())
-        if sum(len(group.data) for group in groups) <= len(data) + _MAX_CARRIED:
-            return self._pickle_with_groups(call, groups)
-        if _can_program_notice(call, [objects[object_id] for object_id in shared_ids]):
-            self._differences.warn_of_copied_argument(groups[0].variables[0])
+        groups = self._groups_to_carry(call, objects, len(data))
+        checks = self._task_checks.of_arguments(objects, pickler.references)
+        if groups or checks:
+            return self._pickle_with_groups(call, groups, checks)
         return data
 
-    def _pickle_with_groups(self, call: Any, groups: list[Group]) -> bytes:
+    def _groups_to_carry(self, call: Any, objects: dict[int, Any], size: int) -> list[Group]:
+        """Return the groups that share an object with a call, unless they are much larger than it."""
+        shared_ids = self._group_with.keys() & objects.keys()
+        if not shared_ids:
+            return []
+        touched = [self._group_with[object_id] for object_id in shared_ids]
+        groups = list({id(group): group for group in touched}.values())
+        if sum(len(group.data) for group in groups) <= size + _MAX_CARRIED:
+            return groups
+        if _can_program_notice(call, [objects[object_id] for object_id in shared_ids]):
+            self._differences.warn_of_copied_argument(groups[0].variables[0])
+        return []
+
+    def _pickle_with_groups(self, call: Any, groups: list[Group], checks: list[PickledCall]) -> bytes:
         variables: list[tuple[Any, ...]] = []
         values: list[Any] = []
         replacements: dict[int, Replacement] = {}
@@ -201,9 +211,10 @@ class Program:
             variables += map(tuple, group.variables)
             values += group.values
             replacements |= group.replacements
+            checks = checks + group.checks
         pickler = GraphPickler(as_text=self.snapshot.as_text, for_arguments=True)
         pickler.remakes_locks = True  # locks in the arguments themselves were refused before
-        assignment = PickledCall(program_state.carry, variables, values)
+        assignment = PickledCall(program_state.carry, variables, task_checks.after(values, checks))
         data = pickler.dumps(assignment, call, replacements=replacements)
         return mapped_data.pickled(data, pickler.references.stored)
 

@@ -75,8 +75,14 @@ def _visit_cache(search: Search, owner: Owner) -> None:
     """Make workers clear their cache of a function whenever the program has cleared its own."""
     function = owner.obj
     clearing = cache_clearing.counter_of(function)
-    search.snapshot.watch.result(lambda: (clearing.count, function.cache_info().currsize > 0))
+    search.snapshot.watch.result(lambda: (clearing.count, _rough_size(function)))
     search.add_variable(owner.variable("cache_clear()"), clearing.count)
+
+
+def _rough_size(function: Any) -> tuple[int, int]:
+    """Return what changes when tasks get a cache's digests anew: with each entry, later when it doubles."""
+    size: int = function.cache_info().currsize
+    return min(size, 32), size.bit_length()
 
 
 def _visit_function(search: Search, owner: Owner) -> None:

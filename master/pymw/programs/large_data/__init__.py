@@ -12,4 +12,6 @@ On this computer, all processes map one copy:
     written_pages.py     asks Linux whether an array was written to, which is faster than comparing it
 Volunteers download it once:
     shared_arguments.py  moves it from the arguments of the calls into their code bundle
+
+shared_memory.py recognizes the arrays that the program itself shares with other processes.
 """

@@ -13,5 +13,6 @@
 4. handles.py finds the statement that opened a handle, which tasks also run again.
 
 in_text.py collects 2 and 3 for the whole program, values.py reads the values of 1 to 3, and packing.py
-pickles them for workers. program_text.py and blocks.py help the others to read the program's source.
+pickles them for workers. seeds.py finds the one setting that tasks do not get. program_text.py and
+blocks.py help the others to read the program's source.
 """

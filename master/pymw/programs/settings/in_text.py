@@ -22,10 +22,18 @@ from pymw_worker.task_process.library_settings.place import Place, find
 from pymw import errors
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
-from pymw.programs.settings import effects, evidence, in_libraries, program_text, registrations, statements
+from pymw.programs.settings import (
+    effects,
+    evidence,
+    in_libraries,
+    program_text,
+    registrations,
+    seeds,
+    statements,
+)
 from pymw.programs.settings.effects import Effects, LibraryCall
 from pymw.programs.settings.evidence import Verdict
-from pymw.programs.settings.program_text import Dotted
+from pymw.programs.settings.program_text import Dotted, Text
 from pymw.programs.settings.registrations import Registration, Unrepeated
 from pymw.programs.settings.statements import ANY_LIBRARY, Repeated
 
@@ -54,11 +62,13 @@ class TextSearch:
     Attributes:
         unrepeated: The registrations that tasks do not repeat, each with the name of its module.
         made_by_workers: The functions among these that some task or initializer calls itself.
+        seeds_random: Whether the program seeds the module `random`.
     """
 
     def __init__(self) -> None:
         self.unrepeated: list[tuple[str, Unrepeated]] = []
         self.made_by_workers: set[Dotted] = set()
+        self.seeds_random = False
         self._places: tuple[Place, ...] = ()
         self._verdicts: dict[ast.Call, Verdict] = {}
         self._searched_at: Progress | None = None
@@ -75,14 +85,16 @@ class TextSearch:
     def places(self) -> tuple[Place, ...]:
         """Return the places where the program makes settings, with registrations in the order they ran."""
         if self._searched_at != self.progress():
-            self._places = self._search()
+            texts = list(program_text.texts())
+            self._places = self._search(texts)
+            self.seeds_random = seeds.is_random_seeded(texts)
             self._searched_at = self.progress()  # now: the search itself may import modules
         places = self._places
         repeated = [Repeated.at(place).text for place in places if place.kind == statements.KIND]
         return *places, *_other_accessors(repeated)
 
-    def _search(self) -> tuple[Place, ...]:
-        module_sources, main_sources = _read_sources()
+    def _search(self, texts: list[Text]) -> tuple[Place, ...]:
+        module_sources, main_sources = _read_sources(texts)
         sources = [*module_sources, *main_sources]  # the main program has imported the others
         self._next_registration = None
         unrepeated = [
@@ -151,12 +163,12 @@ class TextSearch:
             self._next_registration = line
 
 
-def _read_sources() -> tuple[list[_Source], list[_Source]]:
+def _read_sources(texts: list[Text]) -> tuple[list[_Source], list[_Source]]:
     """Return the texts of the program's modules, and those of the main program: a notebook has several."""
     module_sources: list[_Source] = []
     main_sources: list[_Source] = []
     imports_of_main: effects.Imports = ()
-    for source, package, module in program_text.texts():
+    for source, package, module in texts:
         if module == "__main__":
             text_effects = effects.of_text(source, package, imports_of_main)
             imports_of_main = text_effects.imports

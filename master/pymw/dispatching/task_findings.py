@@ -1,0 +1,73 @@
+"""Warns of what a task has found out about itself: pymw_worker/task_process/call_checks.py reports it."""
+
+from __future__ import annotations
+
+import logging
+import re
+import warnings
+from functools import partial
+from typing import Any
+
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker.task_process import call_checks
+
+from pymw.tasks.ending import Ending
+
+log = logging.getLogger("pymw")
+
+_MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
+# The name comes from a volunteer, too. It can only be a variable's name, or a few words.
+_REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
+_NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
+_MESSAGES = {
+    call_checks.COPIED_GENERATOR: (
+        "{function} uses a random generator that the program created, through {name}. Tasks start with the "
+        "same copy and draw the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
+    ),
+    call_checks.SEEDED_GENERATOR: (
+        "{function} draws from {name}, which the program has seeded. Tasks do not get that seed, so their "
+        "numbers differ from the program's and from run to run: pass each task a seed, and use it there"
+    ),
+    call_checks.SHARED_ARRAY: (
+        "{function} has written to an array in shared memory or in a mapped file, through {name}. The task "
+        "has only a copy of it, so the program does not see the change: return the values instead"
+    ),
+    call_checks.CACHED_VALUE: (
+        "{function} has computed another value than the program has cached of {name}, whose inputs or "
+        "values have changed since: call its cache_clear() before you submit"
+    ),
+}
+
+
+class TaskFindings:
+    """Turns the reports of one master's tasks into warnings, each once."""
+
+    def __init__(self) -> None:
+        self._warnings = WarnOnce()
+        self._count = 0
+
+    def take(self, function_name: str, function: Any, end: Ending) -> None:
+        """Remove the reports from the stderr of a task that has ended, and warn of them."""
+        if call_checks.REPORT not in end.stderr:
+            return
+        for report in _REPORT.finditer(end.stderr):
+            template = _MESSAGES.get(report["finding"])
+            if template is None or self._count >= _MAX_WARNINGS:
+                continue
+            name = report["name"].rstrip("\r")
+            if not _NAME.fullmatch(name):
+                name = "a variable"
+            message = template.format(function=function_name, name=name)
+            self._warnings.warn(message, show=partial(self._show, function))
+        end.stderr = _REPORT.sub("", end.stderr)
+
+    def _show(self, function: Any, message: str) -> None:
+        """Warn at the function's definition: this thread has no line of the program."""
+        self._count += 1
+        called = getattr(function, "function", function)  # of SeveralCalls
+        code = getattr(called, "__code__", None)
+        file, line = (code.co_filename, code.co_firstlineno) if code else ("pymw", 0)
+        try:
+            warnings.warn_explicit(message, UserWarning, file, line)
+        except UserWarning:  # the program has made warnings errors, but nothing could catch one here
+            log.warning("%s", message)

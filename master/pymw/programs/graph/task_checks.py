@@ -1,0 +1,159 @@
+"""Chooses what a task checks after each call, so that a warning needs evidence.
+
+    model = RandomForestRegressor(random_state=numpy.random.RandomState(1)).fit(x, y)
+    master.submit(model.predict, x)                # holds a generator, but draws nothing: no warning
+    master.submit(model.fit, x, y)                 # draws from its copy: a warning
+
+pymw_worker/task_process/call_checks.py makes the checks, and pymw/dispatching/task_findings.py warns. The
+checks are pickled together with their objects, so that they refer to the task's copies.
+"""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from pymw_worker.task_process import call_checks
+
+from pymw.programs import notices
+from pymw.programs.graph.definitions import is_definition
+from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.large_data.shared_memory import is_array_type, is_shared_array
+from pymw.programs.notices import Workers
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.pickles import library_objects
+from pymw.programs.pickles.pickled_call import PickledCall
+from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
+from pymw.programs.pickles.references import References
+from pymw.programs.settings import seeds, values
+
+_MAX_COMPARED_ENTRIES = 10_000  # of a cache
+_MAX_REMEMBERED_GENERATORS = 1000
+
+
+def of_variable(name: str, objects: dict[int, Any], references: References) -> list[PickledCall]:
+    """Return the checks of the objects in a variable's pickle."""
+    checks = []
+    for array in _shared_arrays(objects, references):
+        checks.append(PickledCall(call_checks.SharedArray, name, array))
+    for generator in _generators(objects, references):
+        checks.append(PickledCall(call_checks.CopiedGenerator, name, generator))
+    for function in _filled_caches(objects.values()):
+        if not is_definition(function):  # as in `fast = functools.cache(slow)`
+            digests = _digests_of(function) or {}
+            checks.append(PickledCall(call_checks.CachedValues, name, function, digests))
+    return checks
+
+
+def after(variable_values: list[Any], checks: list[PickledCall]) -> list[Any]:
+    """Return the values of variables, followed by what begins checks. A worker ignores that extra value."""
+    if not checks:
+        return variable_values
+    return [*variable_values, PickledCall(call_checks.watch, checks)]
+
+
+class TaskChecks:
+    """Chooses the checks for one snapshot of the program, and for the arguments of its calls."""
+
+    def __init__(self, snapshot: Snapshot, workers: Workers) -> None:
+        self._snapshot = snapshot
+        self._workers = workers
+        # As in `numpy.random.seed(n)`, `rng.seed(n)` and `seed_everything(n)`, but not the constant SEED.
+        lower_case_names = filter(str.islower, snapshot.code.names)
+        self._seeds_itself = any("seed" in notices.words(name) for name in lower_case_names)
+        self._caches = list(self._of_caches(snapshot.readable_objects()))
+        snapshot.watch.result(seeds.is_numpy_seeded)
+
+    def added_to(self, state: PickledCall) -> PickledCall:
+        """Return a program_state.State with the checks that concern its function."""
+        seeded = [] if self._seeds_itself else _seeded_modules()
+        if not (self._caches or seeded or self._seeds_itself):
+            return state
+        libraries = set(map(top_of, self._snapshot.modules.libraries))
+        packages = sorted(libraries.intersection(map(top_of, seeded)))
+        checks = PickledCall(call_checks.FunctionChecks, self._caches, seeded, packages, self._seeds_itself)
+        return PickledCall(call_checks.with_checks, state, checks)
+
+    def of_arguments(self, objects: dict[int, Any], references: References) -> list[PickledCall]:
+        """Return the checks of a call's arguments, given the objects in their pickle."""
+        name = call_checks.ARGUMENT
+        checks = []
+        for array in _shared_arrays(objects, references):
+            checks.append(PickledCall(call_checks.SharedArray, name, array))
+        for generator in _generators(objects, references):
+            is_seeded_again = self._seeds_itself and hasattr(generator, "seed")
+            # A generator for each task is what we recommend.
+            if self._was_sent_before(generator) and not is_seeded_again:
+                checks.append(PickledCall(call_checks.CopiedGenerator, name, generator))
+        return checks
+
+    def _was_sent_before(self, generator: Any) -> bool:
+        """Return whether an earlier call has had the same generator in the same state."""
+        sent = self._workers.sent_generators
+        key = id(generator), hash(pickle.dumps(generator))
+        if key in sent:
+            return True
+        if len(sent) >= _MAX_REMEMBERED_GENERATORS:
+            sent.clear()
+        sent[key] = generator  # so that no other one gets its id
+        return False
+
+    def _of_caches(self, objects: Iterable[Any]) -> Iterator[PickledCall]:
+        """Yield the checks of the program's cached functions. Warn at once of those that cannot have one."""
+        for function in _filled_caches(objects):
+            name = getattr(function, "__qualname__", "a function")
+            digests = _digests_of(function)
+            if digests is None:
+                self._workers.warn(
+                    f"tasks compute again what the program has cached of {name}, and get other values if "
+                    "these or their inputs have changed since: call its cache_clear() before you submit"
+                )
+            elif is_definition(function):  # the others are checked with their variables
+                yield PickledCall(call_checks.CachedValues, name, function, digests)
+
+
+def _filled_caches(objects: Iterable[Any]) -> Iterator[Any]:
+    """Yield the program's functions whose functools.cache has values. In a task it starts empty."""
+    functions = {id(obj): obj for obj in objects if type(obj) is CACHED_FUNCTION}
+    for function in functions.values():
+        if is_own(function.__module__) and function.cache_info().currsize:
+            yield function
+
+
+def _digests_of(function: Any) -> dict[int, int] | None:
+    """Return what a task compares its cache with; None if there is too much, or a value cannot be pickled."""
+    if function.cache_info().currsize > _MAX_COMPARED_ENTRIES:
+        return None
+    try:
+        digests: dict[int, int] = call_checks.digests_of_cache(function)
+    except Exception:
+        return None
+    return digests
+
+
+def _seeded_modules() -> list[str]:
+    modules = []
+    if values.reader.search.seeds_random:
+        modules.append("random")
+    if seeds.is_numpy_seeded():
+        modules.append("numpy.random")
+    return modules
+
+
+def _generators(objects: dict[int, Any], references: References) -> list[Any]:
+    """Return the generators of which a task gets a copy. A library's own one is sent by its name."""
+    types = set(filter(library_objects.is_random_generator, references.types))
+    if not types:  # the usual case, in which millions of objects need not be looked at
+        return []
+    generators = [obj for obj in objects.values() if type(obj) in types]
+    return [generator for generator in generators if library_objects.global_name_of(generator) is None]
+
+
+def _shared_arrays(objects: dict[int, Any], references: References) -> list[Any]:
+    """Return the arrays whose changes other processes would see in the program."""
+    types = set(filter(is_array_type, references.types))
+    if not types:
+        return []
+    arrays = [obj for obj in objects.values() if type(obj) in types and is_shared_array(obj)]
+    return [array for array in arrays if getattr(array, "mode", None) != "c"]  # a memmap with private changes

@@ -1,0 +1,152 @@
+"""A program whose tasks get a warning only if they have done something that makes them differ."""
+
+import dataclasses
+import functools
+import multiprocessing
+import random
+import sys
+import warnings
+from multiprocessing import shared_memory
+from pathlib import Path
+
+import numpy as np
+import pymw
+
+rng = np.random.default_rng(1)
+legacy = random.Random(1)
+raw = np.frombuffer(multiprocessing.RawArray("d", 4))
+memory = shared_memory.SharedMemory(create=True, size=32)
+in_memory = np.ndarray(4, buffer=memory.buf)
+mapped = np.memmap("mapped", "f8", "w+", shape=(2, 4))
+SCALE = 1
+
+
+@dataclasses.dataclass
+class Model:
+    generator: object
+
+    def predict(self, x):
+        return 2 * x
+
+    def sample(self):
+        return self.generator.random()
+
+
+@functools.cache
+def pure(n):
+    return {"table": np.arange(n), "names": {"a", "b", "c"}, "model": Model(None)}
+
+
+@functools.lru_cache(maxsize=8)
+def scaled(n, offset=0):
+    return n * SCALE + offset
+
+
+def slow_read(name):
+    return Path(name).read_text(encoding="utf-8")
+
+
+read = functools.cache(slow_read)
+
+
+def draw(_=None):
+    return rng.random()
+
+
+def reseed(seed):
+    legacy.seed(seed)
+    np.random.seed(seed)
+    random.seed(seed)
+    return legacy.random(), np.random.random(), random.random()
+
+
+def write(array):
+    array[0] = 1
+
+
+def fill():
+    raw[0] = in_memory[1] = mapped[1, 1] = 1
+
+
+def seed_random():
+    random.seed(1)
+
+
+def expect(phrases, function, *args):
+    """Run a task, and compare the warnings that it causes."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        future = master.submit(function, *args)
+        future.result(100)
+    compare(phrases, caught)
+    assert future.stderr == "", future.stderr
+
+
+def expect_of_map(phrases, function, values):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        list(master.map(function, values, chunksize=2))
+    compare(phrases, caught)
+
+
+def compare(phrases, caught):
+    messages = [str(each.message) for each in caught]
+    assert len(messages) == len(phrases), (phrases, messages)
+    assert all(any(phrase in message for message in messages) for phrase in phrases), (phrases, messages)
+
+
+def generators():
+    model = Model(np.random.RandomState(2))
+    expect([], model.predict, 1)
+    expect([], lambda: len([rng, legacy]))
+    expect(["sample uses a random generator that the program created, through the function"], model.sample)
+    expect_of_map(["draw uses a random generator that the program created, through rng"], draw, range(4))
+    expect([], draw)  # once is enough
+    expect_of_map([], lambda own: own.random(), rng.spawn(4))
+    expect_of_map(["through an argument"], lambda same: same.random(), [np.random.default_rng(3)] * 2)
+
+
+def seeds():
+    def normal():
+        return np.random.normal()
+
+    expect([], normal)
+    np.random.seed(1)
+    seed_random()
+    expect(["normal draws from numpy.random, which the program has seeded"], normal)
+    expect(["draws from random, which"], lambda: random.choice("ab"))
+    expect([], reseed, 3)
+
+
+def shared_arrays():
+    expect([], lambda: raw.sum() + in_memory.sum() + float(mapped.sum()))
+    expect(["through raw.", "through in_memory.", "through mapped."], fill)
+    expect([], write, np.zeros(2))
+    expect(["write has written to an array in shared memory"], write, mapped[:, 1])
+
+
+def caches():
+    global SCALE  # noqa: PLW0603
+    name = str(Path("text").absolute())
+    Path(name).write_text("first", encoding="utf-8")
+    pure(3), scaled(1), scaled(2, offset=1), read(name)
+
+    def use():
+        return len(pure(3)), len(pure(4)), scaled(2, offset=1), scaled(5), read(name)
+
+    expect([], use)
+    SCALE = 2
+    Path(name).write_text("second", encoding="utf-8")
+    expect(["cached of scaled", "cached of read"], use)
+
+
+if __name__ == "__main__":
+    try:
+        with pymw.Master(sys.argv[-1], max_workers=1) as master:
+            generators()
+            seeds()
+            shared_arrays()
+            caches()
+    finally:
+        memory.unlink()
+    print("right")

@@ -1,0 +1,318 @@
+"""Checks after a call whether the task has done something that makes it differ from its program.
+
+    rng = numpy.random.default_rng(1)
+    def noisy(x):
+        return x + rng.normal()    # each task draws the same number from its copy
+    master.map(noisy, range(10))
+
+Holding a generator is harmless, and so is reading a shared array or using a cache. Only the task can tell
+whether more has happened. The master chooses what to check (pymw/programs/graph/task_checks.py). The task
+reports each finding once, as a line of its stderr, which the master turns into a warning.
+
+The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
+workers have.
+"""
+
+import binascii
+import gc
+import pickle
+import sys
+import time
+import types
+import weakref
+
+VERSION = 1
+
+REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
+# The findings:
+COPIED_GENERATOR = "copied-generator"
+SEEDED_GENERATOR = "seeded-generator"
+SHARED_ARRAY = "shared-array"
+CACHED_VALUE = "cached-value"
+
+ARGUMENT = "an argument"  # the name of what is not in a variable
+
+# Checks may take this many seconds, and this share of the time since. Later calls go unchecked until then.
+_FREE_SECONDS = 1.0
+_SHARE_OF_TIME = 0.1
+_MAX_DIGESTED_OBJECTS = 500000  # in one cache
+
+
+class _Check(object):
+    """Looks for evidence of one finding. It begins to look when it is created.
+
+    Attributes:
+        name: What it is about, as the program calls it.
+    """
+
+    finding = None
+
+    def has_evidence(self):
+        """Return whether the task has done what this check is for."""
+        raise NotImplementedError
+
+    def excuse_seeding(self):
+        """Disregard what the last call may have done by seeding a generator."""
+
+
+class CopiedGenerator(_Check):
+    """Finds out whether a task has drawn from its copy of a random generator."""
+
+    finding = COPIED_GENERATOR
+
+    def __init__(self, name, generator):
+        self.name = name
+        self._generator = generator
+        self._state = pickle.dumps(generator, -1)
+
+    def has_evidence(self):
+        return pickle.dumps(self._generator, -1) != self._state
+
+    def excuse_seeding(self):
+        if hasattr(self._generator, "seed"):  # numpy's Generator has none
+            self._state = pickle.dumps(self._generator, -1)
+
+
+class SharedArray(_Check):
+    """Finds out whether a task has written to its copy of an array in shared memory."""
+
+    finding = SHARED_ARRAY
+
+    def __init__(self, name, array):
+        self.name = name
+        self._array = weakref.ref(array)  # it may be large, and the process may outlive the function
+        # Some interfaces map the program's own file, and then nothing is lost.
+        self._is_copy = getattr(array, "filename", None) is None
+        self._checksum = self._checksum_now()
+
+    def has_evidence(self):
+        return self._checksum_now() not in (None, self._checksum)
+
+    def _checksum_now(self):
+        array = self._array()
+        if array is None or not self._is_copy:
+            return None
+        elements = sys.modules["numpy"].asarray(array).ravel("K")
+        return binascii.crc32(elements.view("u1"))
+
+
+class CachedValues(_Check):
+    """Finds out whether a task has computed another value than the one that the program has cached."""
+
+    finding = CACHED_VALUE
+
+    def __init__(self, name, function, digests):
+        """`digests` is the result of `digests_of_cache` in the program."""
+        self.name = name
+        self._function = function
+        self._digests = digests
+        self._misses = 0
+        self._compared_keys = set()
+
+    def has_evidence(self):
+        misses = self._function.cache_info().misses
+        if misses == self._misses:
+            return False
+        self._misses = misses
+        digester = _Digester()
+        for key, value in _cache_items(self._function):
+            if key in self._compared_keys:
+                continue
+            self._compared_keys.add(key)
+            expected = self._digests.get(digester.of_key(key))
+            if expected is not None and expected != digester.of_value(value):
+                return True
+        return False
+
+
+class _SeededGenerator(_Check):
+    """Finds out whether a task has drawn from a library's own generator, which the program has seeded."""
+
+    finding = SEEDED_GENERATOR
+
+    def __init__(self, module_name):
+        self.name = module_name
+        __import__(module_name)
+        self._module = sys.modules[module_name]
+        self._state = self._state_now()
+
+    def has_evidence(self):
+        return self._state_now() != self._state
+
+    def _state_now(self):
+        if self.name == "random":
+            return self._module.getstate()
+        return pickle.dumps(self._module.get_state(), -1)
+
+
+class _Process(object):
+    """The checks of the objects that this process has loaded, and the time that checks have taken."""
+
+    def __init__(self):
+        self.checks = {}  # lists, by the name of their variable
+        self._began = time.time()
+        self._seconds = 0.0
+
+    def watch(self, checks):
+        """Make these checks after each call, instead of those for earlier values of their variables."""
+        for check in checks:
+            self.checks[check.name] = []
+        for check in checks:
+            self.checks[check.name].append(check)
+
+    def has_time(self):
+        """Return whether checks have not taken more than their share: calls may be short, arrays large."""
+        return self._seconds <= _FREE_SECONDS + _SHARE_OF_TIME * (time.time() - self._began)
+
+    def run(self, checks, after_seeding=False):
+        """Report the findings of some checks; return the names in these findings."""
+        began = time.time()
+        names = []
+        for check in checks:
+            if after_seeding:
+                check.excuse_seeding()
+            if check.name not in names and _has_evidence(check):
+                names.append(check.name)
+                _report(check)
+        self._seconds += time.time() - began
+        return names
+
+
+_process = _Process()
+
+
+def watch(checks):
+    """Begin to check the variables or arguments that are being loaded. Their pickle calls this."""
+    _process.watch(checks)
+
+
+class FunctionChecks(object):
+    """Makes the checks around each call of one function.
+
+    Attributes:
+        caches: The CachedValues of the program's functions.
+        seeded: The names of the modules whose generator the program has seeded, such as "numpy.random".
+        packages: The packages that the function imports.
+        seeds_itself: Whether the function seeds generators, so that their new state is no evidence.
+    """
+
+    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False):
+        self.caches = list(caches)
+        self.seeded = list(seeded)
+        self.packages = packages
+        self.seeds_itself = seeds_itself
+
+    def before_call(self):
+        """Return the checks that begin anew with each call, for `after_call`."""
+        checks = []
+        for module_name in self.seeded:
+            package = module_name.split(".")[0]
+            if package in sys.modules or package in self.packages:  # otherwise the task has no use for it
+                try:
+                    checks.append(_SeededGenerator(module_name))
+                except Exception:  # the task gets this exception if it imports the module
+                    pass
+        return checks
+
+    def after_call(self, checks_of_call):
+        """Report what the call has done."""
+        if not (checks_of_call or self.caches or _process.checks):
+            return
+        of_arguments = _process.checks.pop(ARGUMENT, [])
+        if not _process.has_time():
+            return
+        reported = _process.run(checks_of_call)
+        self.seeded = [name for name in self.seeded if name not in reported]
+        reported = _process.run(self.caches)
+        self.caches = [check for check in self.caches if check.name not in reported]
+        _process.run(of_arguments)
+        of_variables = [check for checks in list(_process.checks.values()) for check in checks]
+        for name in _process.run(of_variables, self.seeds_itself):
+            _process.checks.pop(name, None)
+
+
+def with_checks(state, checks):
+    """Give a program_state.State its FunctionChecks, and return it. The function's pickle calls this."""
+    state.checks = checks
+    return state
+
+
+def _has_evidence(check):
+    try:
+        return check.has_evidence()
+    except Exception:  # a check must not fail its task, and doubt counts as evidence
+        return True
+
+
+def _report(check):
+    line = "%s%s %s\n" % (REPORT, check.finding, check.name)
+    try:
+        # A pool's process shows its stderr at once, but can also save a line without showing it.
+        keep = getattr(getattr(sys.stderr, "buffer", None), "keep", None)
+        if keep is None:
+            sys.stderr.write(line)
+        else:
+            keep(line.encode("utf-8", "backslashreplace"))
+    except Exception:  # the task has closed or replaced its stderr
+        pass
+
+
+def digests_of_cache(function):
+    """Return the digests of a functools.lru_cache's values by those of their keys. Raises if it cannot."""
+    digester = _Digester()
+    return dict([(digester.of_key(key), digester.of_value(value)) for key, value in _cache_items(function)])
+
+
+def _cache_items(function):
+    """Return the keys and values in a functools.lru_cache, which shows them only to the garbage collector."""
+    referents = gc.get_referents(function)
+    dictionaries = [obj for obj in referents if type(obj) is dict and obj is not vars(function)]
+    cache = dictionaries[-1]
+    info = function.cache_info()
+    if info.maxsize is None:
+        items = list(cache.items())
+    else:  # the dictionary has the links of a list. The referents have each link's key, and then its value.
+        key_ids = set(map(id, cache))
+        remaining = iter(referents)
+        items = [(obj, next(remaining)) for obj in remaining if id(obj) in key_ids]  # novm
+    if len(items) != info.currsize:
+        raise LookupError("this Python keeps its caches in another way")
+    return items
+
+
+class _Digester(object):
+    """Computes checksums that are equal for equal values in different processes."""
+
+    def __init__(self):
+        self._checksum = 0
+        self._objects_left = _MAX_DIGESTED_OBJECTS
+
+    def of_key(self, key):
+        """Return the checksum of a cache's key."""
+        outer_checksum = self._checksum
+        self._checksum = 0
+        pickler = pickle.Pickler(self, 4)
+        pickler.fast = True  # without a memo, it does not matter which equal objects are the same one
+        pickler.persistent_id = self._substitute
+        pickler.dump(key)
+        checksum, self._checksum = self._checksum, outer_checksum
+        return checksum
+
+    def of_value(self, value):
+        """Return a checksum that is too short to reveal the value: volunteers get it."""
+        return self.of_key(value) & 0xFFFF
+
+    def write(self, data):
+        """Take a part of a pickle."""
+        self._checksum = binascii.crc32(data, self._checksum)
+
+    def _substitute(self, obj):
+        """Return a string for an object whose own pickle would differ between processes; None for others."""
+        self._objects_left -= 1
+        if self._objects_left < 0:
+            raise OverflowError("the cache is too large to compare")
+        if isinstance(obj, (type, types.FunctionType)):
+            return obj.__qualname__  # novm
+        if type(obj) in (set, frozenset):
+            return repr(sorted(map(self.of_key, obj)))
+        return None

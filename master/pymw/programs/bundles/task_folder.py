@@ -121,9 +121,16 @@ class TaskFolders:
 
 
 def _mentions_file_search(code: CodeBundle) -> bool:
+    """Return whether the function's code, or the source of a module that is sent with it, looks for files."""
+    names = {code.entry, *code.named_packages}
+    if code.program is not None:
+        names |= code.program.snapshot.code.names
+    if _LOOKS_FOR_FILES.search(" ".join(names).encode("utf-8", "replace")):
+        return True
     box = container.read(code.data, bundle.KIND)
     for name, member in box.members.items():
-        if name.startswith(f"{bundle.MODULES}pymw_") or member.size >= _MAX_SEARCHED_BYTES:
+        is_pickle = name == "function" and code.form == bundle.PICKLE
+        if is_pickle or name.startswith(f"{bundle.MODULES}pymw_") or member.size >= _MAX_SEARCHED_BYTES:
             continue
         if _LOOKS_FOR_FILES.search(box.read(name)):
             return True

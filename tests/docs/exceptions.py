@@ -47,6 +47,7 @@ NOT_RUN = [
         "boinccmd",
         "needs the key that `create` printed; tests/embedded has such clients",
     ),
+    ("docs/tutorial.md", "import matplotlib", "needs matplotlib, which .venv lacks"),
     (
         "docs/tutorial.md",
         "pymw account add",

@@ -23,8 +23,11 @@ _COMMANDS = {
 }
 
 DESCRIPTION = """\
-Shows runs: the tasks and results that programs save with pymw.Master(run=NAME), even while they run.
-`pymw project` creates and serves a BOINC project; `pymw keys` creates the keys that sign tasks."""
+PyMW runs the function calls of a Python program on this computer's cores, on a cluster, or on volunteers'
+computers through BOINC. Programs use it with `import pymw`.
+
+This command shows runs: the tasks and results that programs save with pymw.Master(run=NAME), even while they
+run. `pymw project` creates and serves a BOINC project; `pymw keys` creates the keys that sign tasks."""
 
 EXAMPLES = """\
 examples:

@@ -11,7 +11,9 @@ const $ = (id) => document.getElementById(id);
 const tasks = new Map(); // their list items, by name
 const transfers = new Map(); // "downloading" or "uploading", by the name of a task that does not compute now
 const problems = new Map(); // by the name of their task, if they have one; one success does not end the others
+const seconds = new Map(); // that each task has computed, by its name, until the totals include them
 let client, tabs, wakeLock;
+let totals = {}; // of the tasks that have ended
 let news = {}; // what the project `says`, and `pausedUntil` if it demands a long pause
 
 // --- What is shown ---
@@ -21,7 +23,7 @@ const clock = (time) => new Date(time).toLocaleTimeString();
 
 function span(seconds) {
   if (seconds < 120) return `${Math.round(seconds)} s`;
-  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
+  return seconds < 7200 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3600)} hours`;
 }
 
 // Screen readers repeat a status whenever it is set.
@@ -61,9 +63,11 @@ function showTask({ name, transfer, fraction, cpu, saved }) {
   if (saved) part(".saved").textContent = `, saved at ${clock(saved)}`;
 }
 
-function showTotals({ done = 0, cpu = 0, credit = 0 }) {
+function showTotals() {
+  const { done = 0, cpu = 0, credit = 0 } = totals,
+    unfinished = [...seconds.values()].reduce((sum, each) => sum + each, 0);
   $("done").textContent = number(done);
-  $("cpu").textContent = span(cpu);
+  $("cpu").textContent = span(cpu + unfinished);
   $("credit").textContent = number(credit);
 }
 
@@ -103,19 +107,21 @@ function recall(name) {
 // --- The client ---
 
 function hear(message) {
-  const { name, hasLeft, problem, cpu, totals, saved, unsaved, end, isRefused } = message;
+  const { name, hasLeft, problem, cpu, saved, unsaved, end, isRefused } = message;
   if (end !== undefined) {
     return stop(isRefused ? `The project does not take this browser: ${end}.` : `This browser cannot help: ${end}`);
   }
   if (hasLeft) {
     tasks.get(name)?.remove();
-    for (const map of [tasks, transfers, problems]) map.delete(name);
+    for (const map of [tasks, transfers, problems, seconds]) map.delete(name);
   } else if (name) showTask(message);
   if (problem !== undefined || cpu !== undefined) problems.set(name, problem);
-  if (totals) {
-    showTotals(totals);
+  if (name && cpu) seconds.set(name, cpu);
+  if (message.totals) {
+    totals = message.totals;
     remember("totals", totals);
   }
+  showTotals();
   if (saved || unsaved) $("full").hidden = !unsaved;
   for (const part of ["says", "pausedUntil"]) news[part] = message[part] ?? news[part];
   showStatus();
@@ -187,7 +193,8 @@ const all = navigator.hardwareConcurrency || 1,
 for (let count = 1; count <= all; count++) $("processors").append(new Option(`${count} of ${all}`, count));
 $("processors").value = Math.min(all, chosen.processors ?? Math.ceil(all / 2));
 for (const id of ["share", "name"]) $(id).value = chosen[id] ?? $(id).value;
-showTotals(recall("totals"));
+totals = recall("totals");
+showTotals();
 if ($("everybody")) showEverybody();
 $("lend").addEventListener("change", applyChoices);
 $("lend").addEventListener("submit", (event) => {

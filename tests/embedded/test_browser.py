@@ -116,7 +116,7 @@ def test_the_owner_signs_in_sees_why_a_task_failed_and_cancels_another(
         browser.size(390)
         browser.errors()
         sign_in(browser, url, project.owner_key())
-        browser.sees("Why tasks fail")
+        browser.sees("Why attempts fail")
         browser.click("nav a[href$=failed]")
         browser.click("tbody tr:last-child a")
         browser.sees("MemoryError: too much")

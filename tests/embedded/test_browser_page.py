@@ -95,7 +95,7 @@ def test_progress_counts_the_calls_of_a_map(
     with (
         served(project) as port,
         pymw.Master(
-            "boinc", project=f"http://127.0.0.1:{port}/pymw/" if by_url else project.folder
+            "boinc", project=f"http://127.0.0.1:{port}/pymw/" if by_url else project.folder, runtime="wasi"
         ) as master,
     ):
         master.submit(math.sqrt, 1)  # by URL, this is a batch by itself

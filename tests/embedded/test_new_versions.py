@@ -114,7 +114,7 @@ def test_the_doctor_names_the_package_that_a_computer_lacks(
     assert commands.main(["doctor", str(project.folder)]) == 1
     said = capsys.readouterr().out
     assert "has failed 2 times in a row" in said
-    (number,) = re.findall(r"type: pymw-package .* --package pytest --app-version (\S+)", said)
+    (number,) = re.findall(r"type: pymw-package .* --app-version (\S+) --package pytest", said)
     with project._reading() as db:
         assert (
             names.version_num(number) > db.execute("SELECT max(version_num) FROM app_version").fetchone()[0]

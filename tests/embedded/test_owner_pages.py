@@ -92,10 +92,12 @@ def test_the_owner_cancels_a_task_and_a_batch(full: Site) -> None:
 
 
 def test_what_runs_is_listed_with_who_has_it_and_until_when(full: Site) -> None:
+    with full.project._writing() as db:
+        db.execute("UPDATE host SET last_rpc = ?, domain_name = ?", (time.time(), filled.HOSTILE))
     full.sign_in()
     page = read(full, f"{OWNER}/running")
     assert len(re.findall('data-label="deadline"', page)) == 18
-    assert "sweep_000553" in page and "ago</time>" in page and "in 2" in page
+    assert "sweep_000553" in page and "in 2" in page
     assert "&lt;script&gt;" in page and "<script" not in page
 
 
@@ -119,25 +121,25 @@ def test_a_damaged_log_does_no_harm(full: Site, content: bytes) -> None:
     assert "The log " in read(full, f"{OWNER}/task/23")
 
 
-def test_the_first_page_shows_counts_problems_and_how_far_batches_are(full: Site) -> None:
+def test_the_first_page_shows_counts_problems_and_how_far_the_work_is(full: Site) -> None:
     with full.project._writing() as db:
         problems.put_notice(db, "test", "The certificate ends in 9 days.", time.time())
     assert full.sign_in().headers["location"] == f"{OWNER}/overview"
     page = read(full, f"{OWNER}/overview")
     places = [
-        page.index(text) for text in ("The certificate ends", "<dt>tasks waiting", "<figure>", "<progress")
+        page.index(text) for text in ("The certificate ends", "<dt>tasks waiting", ">Functions<", "<figure>")
     ]
     assert places == sorted(places)
     assert "24×</span> <a" in page and "MemoryError: too much" in page
     assert re.search(r"\d+ of \d+, about \d+", page)
 
 
-def test_the_first_page_says_who_is_connected_and_stays_up_to_date(full: Site) -> None:
+def test_the_first_page_says_how_many_are_connected_and_stays_up_to_date(full: Site) -> None:
     with full.project._writing() as db:
         db.execute("UPDATE host SET last_rpc = ? - CASE id WHEN 3 THEN 1 ELSE 100 END", (time.time(),))
     full.sign_in()
     page = read(full, f"{OWNER}/overview")
-    assert re.findall(r"owner/computer/(\d+)", page) == ["3"]
+    assert re.search(r"computers connected now</dt><dd><a [^>]+>1<", page)
     assert 'http-equiv="refresh"' in page
     assert 'http-equiv="refresh"' not in read(full, f"{OWNER}/overview?still")
 

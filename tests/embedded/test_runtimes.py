@@ -94,8 +94,8 @@ def test_why_a_task_waits_for_a_wasi_app_version(
         return project.reasons([name])[name].text
 
     with serve.only_server(Layout(project.folder)):  # as the fake clients' server runs in a thread
-        none = "the project has no wasi app version: build one with pymw-package --runtime wasi"
-        assert why("wasi") == none
+        assert why("wasi").startswith("the project has no wasi app version: build one with `pymw-package ")
+        assert " --runtime wasi " in why("wasi")
         add(project, f"{WINDOWS}__wasi")
         assert "no wasi app version for any known computer" in why("wasi")
         assert why("native") == "a computer gets it when it has room for it"

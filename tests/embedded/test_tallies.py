@@ -8,7 +8,7 @@ import pytest
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import database, schema, tallies
-from pymw.boinc.embedded.web import figures, listings
+from pymw.boinc.embedded.web import figures, listings, timeline
 
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer
@@ -41,6 +41,7 @@ def test_a_page_costs_the_same_with_a_hundred_thousand_workunits(project: Projec
     looks: dict[str, Callable[[sqlite3.Connection], object]] = {
         "front": lambda db: figures.read(db, True, 1.8e9),
         "running": lambda db: listings.running(db, ""),
+        "timeline": lambda db: timeline.read(db, 1.9e9, 1.9e9, 1.9e9),
         "retries": listings.retries,
         "failed": lambda db: listings.failed(db, "50000"),
         "all": lambda db: listings.newest(db, "50000"),

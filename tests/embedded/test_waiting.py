@@ -1,5 +1,6 @@
 """Futures, masters, the log, commands and pages give the same reason why a task waits."""
 
+import html
 import logging
 import shutil
 import sqlite3
@@ -48,13 +49,17 @@ def why(project: Project, name: str = "wu") -> str:
     return project.reasons([name])[name].text
 
 
+def no_version(project: Project) -> str:
+    return f"the project has no app version: build one with `{project.packaging_command()}`"
+
+
 def test_a_missing_server_app_version_or_computer_is_reported(project: Project, submit: Submit) -> None:
     submit()
     assert why(project) == (
         f"no server runs for the project: start it with `pymw project serve {project.folder}`"
     )
     with serve.only_server(Layout(project.folder)):
-        assert why(project) == "the project has no app version: build one with pymw-package"
+        assert why(project) == no_version(project)
     shutil.rmtree(project.folder)
     assert why(project) == f"the project's folder {project.folder} is gone"
 
@@ -186,7 +191,7 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
 ) -> None:
     monkeypatch.setattr(waiting_reasons, "_CHECK_PERIOD", 0.1)
     monkeypatch.setenv(VARIABLE, project.owner_key())
-    sentence = "the project has no app version: build one with pymw-package"
+    sentence = no_version(project)
     with serve.only_server(Layout(project.folder)), served(project) as port, caplog.at_level(logging.WARNING):
         where = f"http://127.0.0.1:{port}/pymw/" if by_url else project.folder
         with pymw.Master("boinc", where) as master:
@@ -201,7 +206,7 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
             assert commands.main(["project", "status", str(project.folder)]) == 0
             assert f"no tasks are given out: {sentence}" in " ".join(capsys.readouterr().out.split())
             site.sign_in()
-            assert sentence in read(site, f"{OWNER}/running")
+            assert sentence in html.unescape(read(site, f"{OWNER}/running"))
             master.cancel()
         assert futures[0].state == "cancelled"
 

@@ -10,9 +10,8 @@ import platform
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from pymw_packager import names
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.errors import MissingToolError, PackagerError
 from pymw_packager.user_path import user_path
@@ -21,9 +20,6 @@ from pymw_packager.version import __version__
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.errors import ProjectError, PyMWError
 from pymw.terminal import in_a_line, typed
-
-if TYPE_CHECKING:
-    from pymw.boinc.embedded.project import Project
 
 DESCRIPTION = """\
 Checks this computer, or what you name:
@@ -129,26 +125,30 @@ def _embedded(folder: Path) -> Iterator[Finding]:
         }
         obstacles = project.obstacles()
         for obstacle in obstacles:
-            yield fault(obstacle.text, remedies.get(obstacle.kind, ""))
+            remedy = remedies.get(obstacle.kind, "")
+            text = obstacle.text.removesuffix(f" with `{remedy}`")  # it follows on the next line
+            yield fault(text, remedy) if obstacle.is_fixable else ok(text)
         if not obstacles:
             yield ok("the server runs, and computers ask for tasks")
+            for share in project.account().waits:
+                yield fault(share.line, "") if share.reason.is_fixable else ok(share.line)
         for computer in computers:
             if problem := failures(computer):
                 module = _MISSING.search(problem)
                 command = project.packaging_command([computer.platform])
-                yield fault(problem, f"{command} {_with_package(module[1], project)}" if module else "")
+                yield fault(problem, f"{command} {_with_package(module[1])}" if module else "")
         for sentence in [*project.problems(), *project.weaknesses()]:
             yield fault(sentence.rstrip("."), "")
         for version in app_versions_in(layout):
             yield from _app_version(version)
 
 
-def _with_package(module: str, project: Project) -> str:
-    """Return the options that put a module into the next app version, which replaces the last one."""
+def _with_package(module: str) -> str:
+    """Return the option that puts a module into an app version."""
     from importlib import metadata  # noqa: PLC0415  slow to import
 
     package = metadata.packages_distributions().get(module, [module])[0]
-    return f"--package {typed(package)} --app-version {names.version_text(project.last_version() + 1)}"
+    return f"--package {typed(package)}"
 
 
 def _stock(folder: Path) -> Iterator[Finding]:

@@ -77,8 +77,8 @@ def status(options: argparse.Namespace) -> int:
     with Project.open(options.folder) as project:
         hosts = project.hosts(-1 if options.computers or options.json else _COMPUTERS)
         counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
-        problems = project.problems()
         layers = project.large_files()
+        problems, account = project.problems(), project.account()
         if options.json:
             facts = {
                 "name": project.settings.name,
@@ -89,12 +89,14 @@ def status(options: argparse.Namespace) -> int:
                 "weaknesses": weaknesses,
                 "delay": delay,
                 "problems": problems,
+                "functions": [dataclasses.asdict(function) for function in account.functions],
+                "waiting": [{"tasks": share.count, "reason": share.reason.text} for share in account.waits],
             }
             print(json.dumps(facts, indent=2))
         else:
             from pymw.cli import project_tables  # noqa: PLC0415
 
-            project_tables.print_status(project.settings, counts, hosts, delay)
+            project_tables.print_status(project.settings, counts, hosts, delay, account)
             if layers.files:
                 print(project_tables.layers(layers))
             for sentence in [*problems, *weaknesses]:

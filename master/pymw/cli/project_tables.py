@@ -6,19 +6,26 @@ import time
 from collections.abc import Sequence
 
 from pymw.boinc.embedded.records.bans import AccountSummary
+from pymw.boinc.embedded.records.functions import FunctionSummary
 from pymw.boinc.embedded.records.input_files import LargeFiles
 from pymw.boinc.embedded.records.job_queries import Counts, HostSummary
+from pymw.boinc.embedded.records.waiting import Account
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol import waiting_reasons
+from pymw.boinc.protocol.job_names import label_of
 from pymw.cli.tables import print_table
 from pymw.durations import ago
 from pymw.terminal import in_a_line
 
+_STATES = ("waiting", "running", "done", "failed")
+_FUNCTIONS = 20  # rows
 _COLUMNS = ("computer", "account", "platform", "processors", "client", "tasks", "credit", "errors", "seen")
 _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", "made", "")
 
 
-def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str = "") -> None:
+def print_status(
+    settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str, account: Account
+) -> None:
     """Print a project's status; `delay` says why no tasks are being sent."""
     print(f"{settings.name}  {settings.url}")
     unfinished = counts.workunits - counts.succeeded - counts.failed
@@ -27,8 +34,12 @@ def print_status(settings: Settings, counts: Counts, hosts: Sequence[HostSummary
         f"results: {counts.results_unsent} unsent, {counts.results_in_progress} in progress, "
         f"{counts.results_over} over; app versions: {counts.app_versions}"
     )
+    _print_functions(account.functions)
     if delay:
         print(f"no tasks are given out: {in_a_line(delay)}")
+    for share in account.waits:
+        if share.reason.text != delay:
+            print(f"waiting, {in_a_line(share.line)}")
     if not hosts:
         hint = waiting_reasons.no_computer(settings.url)
         if hint != delay:
@@ -60,6 +71,17 @@ def layers(large: LargeFiles) -> str:
     """Return the line about the layers on the project's disk."""
     size = waiting_reasons.size(large.nbytes)
     return f"layers and large data files: {large.files}, {size}; kept for two weeks after their last job"
+
+
+def _print_functions(functions: Sequence[FunctionSummary]) -> None:
+    rows = []
+    for each in functions[:_FUNCTIONS]:
+        counts = [f"{getattr(each, state):,}" for state in _STATES]
+        rows.append([each.function or "–", label_of(each.batch) or "–", *counts])
+    if rows:
+        print_table(["function", "program", *_STATES], rows, set(_STATES))
+    if len(functions) > len(rows):
+        print(f"and {len(functions) - len(rows)} more functions (--json lists all)")
 
 
 def failures(host: HostSummary) -> str:

@@ -65,6 +65,9 @@ class EmbeddedBackend(Backend):
         is_older = Layout(self._project.folder).has_older_server()
         return [replace(each, takes_layers=False) if is_older else each for each in self._project.targets()]
 
+    def packaging_command(self) -> str:
+        return self._project.replacing_command()
+
     def stage(self, data: bytes | Path, batch: str) -> str:
         return self._project.stage(data, "large" if isinstance(data, Path) else "bundle")
 

@@ -23,9 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw_packager.layers.targets import Target
-from pymw_packager.names import normal_version, version_num
 from pymw_packager.user_path import user_path
-from pymw_platforms import all_platforms
 
 from pymw.boinc.embedded import settings, task_key_files
 from pymw.boinc.embedded.http.uploads import Uploads
@@ -39,7 +37,7 @@ from pymw.boinc.embedded.records import (
     input_files,
     job_queries,
     messages,
-    problems,
+    packaging,
     removal,
     submission,
     tallies,
@@ -86,7 +84,6 @@ __all__ = [
     "Workunit",
 ]
 
-_COMMON_PLATFORMS = ("x86_64-pc-linux-gnu", "windows_intelx86")  # 32-bit programs run on every Windows
 _POLL_SECONDS = 0.05
 _STORED_AT_ONCE = 16  # files, each of which waits for the disk
 _PER_TRANSACTION = 500  # workunits; the server has to wait for each transaction
@@ -198,7 +195,7 @@ class Project:
     def problems(self) -> list[str]:
         """Return the problems that stop the project until its owner fixes them."""
         with self._reading() as db:
-            sentences = problems.notices(db, time.time())
+            sentences = waiting.warnings(db, self.settings, time.time())
         try:
             self.require_room()
         except ProjectError as error:
@@ -229,18 +226,18 @@ class Project:
 
     def last_version(self) -> int:
         """Return the highest number of an app version, added or only built; 99, before 1.00, for none."""
-        built = [normal_version(path.parent.name) for path in self._layout.apps.glob("pymw/[0-9]*/[!.]*")]
         with self._reading() as db:
-            added = [version.version_num for version in app_versions.all_versions(db)]
-        return max([*map(version_num, built), *added], default=99)
+            return packaging.last_version(db, self._layout)
 
     def packaging_command(self, platforms: Iterable[str] = ()) -> str:
         """Return the command that builds app versions for these platforms, or for the most common ones."""
-        known = {platform.name for platform in all_platforms()}.intersection(platforms) if platforms else ()
-        options = [f"--platform {name}" for name in sorted(known) or _COMMON_PLATFORMS]
-        if not self.settings.unsigned:
-            options.append(f"--key {typed(self._layout.task_key.with_suffix('.pub'))}")
-        return f"pymw-package {' '.join(options)} --output {typed(self._layout.apps)}"
+        with self._reading() as db:
+            return packaging.command(db, self._layout, self.settings, platforms)
+
+    def replacing_command(self) -> str:
+        """Return the command that builds new app versions in place of the current ones."""
+        with self._reading() as db:
+            return packaging.replacing(db, self._layout, self.settings)
 
     def pythons(self) -> list[Pythons]:
         """Return the Pythons of the app versions that volunteers get now."""

@@ -229,6 +229,10 @@ class Backend(ABC):
         """Return the app versions that the project's computers get; empty if it does not report them."""
         return ()
 
+    def packaging_command(self) -> str:
+        """Return the command that builds the next app versions on the server; options may follow it."""
+        return "pymw_setup --upgrade"
+
     def demand(self) -> Demand:
         """Return the default requirements of a job."""
         return Demand()

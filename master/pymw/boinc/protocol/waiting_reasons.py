@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import chain
@@ -88,6 +88,7 @@ class Situation:
         runtime: which these app versions have, if only they count; NATIVE for a normal Python.
         url: of the project, as clients know it; "" if that is not known.
         builds: the app versions that the server builds and has not added yet, in their order.
+        packaging: returns the command that builds app versions, given platforms and a runtime.
     """
 
     stopped: str = ""
@@ -99,6 +100,7 @@ class Situation:
     runtime: str = ""
     url: str = ""
     builds: Sequence[Build] = ()
+    packaging: Callable[[Iterable[str], str], str] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,12 +210,13 @@ def failed_build(build: Build) -> str:
 def _no_version(project: Situation) -> Reason:
     """Return that an app version is missing, and nothing is building it."""
     kind = f"{project.runtime} " if project.runtime else ""
-    option = f" --runtime {project.runtime}" if project.runtime not in ("", NATIVE) else ""
+    own_platforms = {platforms[0] for platforms in project.computers if platforms}
     lack = f"the project has no {kind}app version"
     if project.versions:
-        own_platforms = {platforms[0] for platforms in project.computers if platforms}
         lack = f"no {kind}app version for any known computer ({', '.join(sorted(own_platforms)[:5])})"
-    return Reason("version", f"{lack}: build one with pymw-package{option}", True)
+    runtime = "" if project.runtime == NATIVE else project.runtime
+    tool = "pymw-package" if project.packaging is None else f"`{project.packaging(own_platforms, runtime)}`"
+    return Reason("version", f"{lack}: build one with {tool}", True)
 
 
 def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:

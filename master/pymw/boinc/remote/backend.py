@@ -229,6 +229,14 @@ class RemoteBackend(DescribedBackend):
                 self._facts = replace(self._facts, targets=_read_facts(self._http).targets)
         return self._facts.targets
 
+    def packaging_command(self) -> str:
+        if not self.learns:
+            return super().packaging_command()
+        try:
+            return self._quick_rpc.packaging_command()
+        except (Unreachable, Rejected):  # servers of earlier versions lack the call
+            return "pymw-package"
+
     def lost(self, names: Sequence[str]) -> set[str]:
         """Return the jobs that earlier answers of the project have shown to be missing."""
         return {name for name in names if self._jobs.status(name) is None}

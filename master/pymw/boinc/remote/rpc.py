@@ -33,7 +33,7 @@ T = TypeVar("T")
 INIT, ABORTED = 0, 3  # two of the states of a batch
 BAD_KEY = "bad authenticator"
 HANDLER, JOB_FILE, OUTPUT = "submit_rpc_handler.php", "job_file.php", "get_output.php"
-_LONGEST_REASON = 500
+_LONGEST_REASON = 2000
 _KEPT_LONGER = "job_file->update() failed"
 _PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)  # seconds before a call is repeated; the last one stays
 
@@ -200,6 +200,11 @@ class Rpc:
             reason = Reason(fields.name("kind"), sentence, is_fixable, is_running=is_running)
             reasons[fields.name("job_name")] = reason
         return reasons
+
+    def packaging_command(self) -> str:
+        """Return the command that builds the next app versions. Only embedded projects support this call."""
+        command = Fields(self._query("query_packaging")).text("command", _LONGEST_REASON)
+        return in_a_line(html.unescape(command))
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
         """Report the earlier result that one agrees with; "" for none. Both are names."""

@@ -13,7 +13,6 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import replace
 from typing import Any
 
 from pymw_worker.errors import Unloadable
@@ -33,7 +32,7 @@ _PROCESSORS = 2  # assumed for a computer if the number is unknown
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
-_UNPACKED = Reason("unpacked", "it goes into a job when earlier calls have shown how many fit into one")
+_UNPACKED = Reason("unpacked", "it goes into a later job, as the computers have enough for now")
 
 log = logging.getLogger("pymw")
 
@@ -150,15 +149,14 @@ class Packer(Interface):
         """Return the reasons of the tasks' jobs. A call without a job waits as the jobs before it do."""
         with self._lock:
             untaken = next((job for group in self._all_groups() for job in group.untaken), None)
-            jobs = {task: self._job_of(task, untaken) for task in tasks}
-        asked = [job for job in dict.fromkeys(jobs.values()) if job is not None]
-        of_jobs = self._interface.reasons(asked)
-        reasons = {}
-        for task, job in jobs.items():
-            reason = _UNPACKED if job is None else of_jobs.get(job)
-            if reason is not None:
-                reasons[task] = reason if task.running() else replace(reason, is_running=False)
-        return reasons
+            jobs = {task: self._job_of(task) for task in tasks}
+        asked = dict.fromkeys(job or untaken for job in jobs.values())
+        of_jobs = self._interface.reasons([job for job in asked if job is not None])
+        in_line = of_jobs.get(untaken) if untaken else None
+        if in_line is None or in_line.is_running:
+            in_line = _UNPACKED
+        reasons = {task: in_line if job is None else of_jobs.get(job) for task, job in jobs.items()}
+        return {task: reason for task, reason in reasons.items() if reason is not None}
 
     def records(self, task: Task) -> bytes:
         """Return the task's reports; nothing for a call that shares a job."""
@@ -226,11 +224,11 @@ class Packer(Interface):
             for groups in by_digest.values():
                 yield from groups
 
-    def _job_of(self, task: Task, untaken: Task | None) -> Task | None:
-        """Return the job of a task; `untaken` for a call that has none yet."""
+    def _job_of(self, task: Task) -> Task | None:
+        """Return the job of a task; None for a call that has none yet."""
         if task in self._jobs:
             return self._jobs[task][0]
-        return untaken if not task.done() and _may_share(task) else task
+        return None if not task.done() and _may_share(task) else task
 
     def _group(self, task: Task) -> Group:
         """Return the group of tasks that this one may share a job with."""

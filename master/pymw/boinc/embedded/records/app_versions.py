@@ -207,6 +207,12 @@ def can_tidy(layout: Layout, version: AppVersion) -> bool:
     return _any_has(layout, [version], "supervisor/tidying.")
 
 
+def without_layers(layout: Layout, versions: Sequence[AppVersion]) -> list[str]:
+    """Return the platforms whose newest version with a Python has a worker that knows no layers."""
+    current = newest([version for version in versions if not version.runtime])
+    return sorted(version.platform for version in current if not _any_has(layout, [version], "layers/"))
+
+
 def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
     files = [file.name for version in newest(versions) for file in version.files]
     archives = [name for name in files if name.startswith("pymw_worker") and name.endswith(".zip")]

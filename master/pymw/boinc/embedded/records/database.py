@@ -52,6 +52,11 @@ def connect(path: Path) -> sqlite3.Connection:
     return connection
 
 
+def layout_of(connection: sqlite3.Connection) -> Layout:
+    """Return the folder of the project whose database this is."""
+    return Layout(Path(connection.execute("PRAGMA database_list").fetchone()["file"]).parent)
+
+
 def schema_of(connection: sqlite3.Connection) -> int:
     """Return the version of the tables, from OLDEST to SCHEMA."""
     return int(connection.execute("PRAGMA user_version").fetchone()[0])

@@ -6,10 +6,20 @@ import dataclasses
 import math
 import sqlite3
 from collections.abc import Iterable, Sequence
+from functools import partial
 
 from pymw_packager import names
 
-from pymw.boinc.embedded.records import app_versions, builds, functions, hosts, messages
+from pymw.boinc.embedded.records import (
+    app_versions,
+    builds,
+    database,
+    functions,
+    hosts,
+    messages,
+    packaging,
+    problems,
+)
 from pymw.boinc.embedded.records.functions import FunctionSummary
 from pymw.boinc.embedded.scheduling import pauses, workload
 from pymw.boinc.embedded.settings import Settings
@@ -78,6 +88,14 @@ def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str
     return Account(summaries, census.shares())
 
 
+def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:
+    """Return the problems that the owner should fix, a sentence or two each."""
+    layout = database.layout_of(db)
+    failed = [waiting_reasons.failed_build(build) for build in builds.unfinished(db) if build.problem]
+    sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
+    return [*problems.notices(db, now), *sentences, *packaging.too_old(db, layout, settings)]
+
+
 def active_since(settings: Settings, now: float) -> float:
     """Return the unix time before which a computer's last request counts as too long ago."""
     return now - pauses.silence(settings.next_rpc_delay)
@@ -122,6 +140,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         next_try=hosts.next_try(db, settings, now - DAY),
         url=settings.url,
         builds=() if stopped else builds.unfinished(db),
+        packaging=partial(packaging.command, db, database.layout_of(db), settings),
     )
 
 

@@ -71,6 +71,7 @@ class RemoteHandler:
         self._queries: dict[str, Query] = {
             **queries.QUERIES,
             "query_reasons": partial(queries.query_reasons, settings),
+            "query_packaging": partial(queries.query_packaging, settings),
         }
 
     def routes(self) -> list[Route]:

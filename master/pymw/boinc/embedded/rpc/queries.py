@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pymw_packager.names import APP
 
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import job_queries, messages, waiting
+from pymw.boinc.embedded.records import job_queries, messages, packaging, waiting
 from pymw.boinc.embedded.records.job_queries import Success
 from pymw.boinc.embedded.rpc import batches
 from pymw.boinc.embedded.rpc.batches import Batch
@@ -169,6 +169,11 @@ def query_reasons(settings: Settings, db: sqlite3.Connection, layout: Layout, re
         )
         for name, reason in reasons.items()
     )
+
+
+def query_packaging(settings: Settings, db: sqlite3.Connection, layout: Layout, request: str) -> str:
+    """Return the command that builds the next app versions."""
+    return element("command", html.escape(packaging.replacing(db, layout, settings)))
 
 
 def server_status(db: sqlite3.Connection) -> str:

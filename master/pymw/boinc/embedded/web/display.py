@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import re
+import sqlite3
 import time
 import unicodedata
 
@@ -92,6 +93,14 @@ def _platform_titles() -> dict[str, str]:
 def batch(name: str, longest: int = 40) -> str:
     """Return a batch's label: the name of its program or run, or else its own."""
     return line(label_of(name), longest)
+
+
+def task(row: sqlite3.Row) -> str:
+    """Return a job's name for people, given its name, function and calls: "simulate 17 (60 calls)"."""
+    if not row["function"]:
+        return str(row["name"])
+    name = f"{line(row['function'])} {row['name'].rpartition('_')[2]}"
+    return name if row["calls"] == 1 else f"{name} ({number(row['calls'])} calls)"
 
 
 def mask(number: int, errors: int) -> str:

@@ -21,6 +21,7 @@ from pymw.boinc.embedded.records.schema import HOUR
 from pymw.boinc.embedded.records.tallies import Tally
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.web import display, listings, plots
+from pymw.boinc.protocol import jobs
 
 DAY = 86_400.0
 PLATFORM_DAYS = 30
@@ -145,10 +146,9 @@ def connected_seconds(settings: Settings) -> float:
 
 
 def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict[str, object]:
-    """Return the totals of all volunteers and the newest unfinished batch's progress, for browsers."""
-    row = next(
-        (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["tasks"]), None
-    )
+    """Return the totals of all volunteers, and the progress of the newest batch that browsers can help."""
+    unfinished = (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["tasks"])
+    row = next((row for row in unfinished if _runs_in_browsers(db, row["batch"])), None)
     return {
         "connected": active(db, now, connected_seconds(settings)),
         "results": tallies.totals(db)[0],
@@ -156,6 +156,11 @@ def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict
         "work": row
         and {"name": display.batch(row["batch"]), "ended": row["calls_ended"], "calls": row["calls"]},
     }
+
+
+def _runs_in_browsers(db: sqlite3.Connection, batch: str) -> bool:
+    row = db.execute("SELECT job FROM workunit WHERE batch = ? ORDER BY id DESC LIMIT 1", (batch,)).fetchone()
+    return row is not None and jobs.read(row["job"]).runtime == names.WASI
 
 
 def results_of_day(db: sqlite3.Connection, now: float) -> int:

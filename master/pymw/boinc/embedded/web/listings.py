@@ -17,6 +17,7 @@ from pymw_worker.errors import FormatError
 
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.records import bans, problems
+from pymw.boinc.embedded.records.functions import IS_RUNNING
 from pymw.boinc.embedded.web import display
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import Fault
@@ -24,28 +25,25 @@ from pymw.boinc.protocol.statuses import State
 
 ROWS = 50
 SHOWN = 10  # rows of a list beside another one
-_RECENT = 50  # most recently seen computers, of which the busiest are shown
 
+_NAMED = "workunit.name, workunit.function, workunit.calls, workunit.batch"  # for parts.task
 _RUNNING = f"""
-SELECT result.id, result.name, result.workunit, result.host, result.sent, result.deadline,
-    workunit.name AS workunit_name, workunit.batch, account.name AS account_name
+SELECT result.id, result.workunit, result.host, coalesce(result.started, result.sent) AS started,
+    result.deadline, {_NAMED}, host.domain_name, account.name AS account_name,
+    (SELECT max(progress) FROM message WHERE result = result.id) AS progress
 FROM result JOIN workunit ON workunit.id = result.workunit
-    LEFT JOIN account ON account.id = result.account
-WHERE result.state = {State.IN_PROGRESS:d} AND (result.deadline, result.id) > (?, ?)
-ORDER BY result.deadline, result.id LIMIT ?"""
-# The state of an open workunit follows from its results.
+    LEFT JOIN host ON host.id = result.host LEFT JOIN account ON account.id = result.account
+WHERE {IS_RUNNING} AND (result.deadline, result.id) > (:deadline, :id)
+ORDER BY result.deadline, result.id LIMIT :limit"""
 _COLUMNS = f"""
-id, name, batch, created, error_mask, canonical, target_nresults, min_quorum,
-EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.IN_PROGRESS:d}) AS is_computed,
-EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.UNSENT:d} AND retry = 1)
-AS is_retried,
+id, name, function, calls, batch, created, error_mask, canonical, target_nresults, min_quorum,
 (SELECT count(*) FROM result WHERE workunit = workunit.id AND fault IN ({Fault.TASK:d}, {Fault.HOST:d}))
 AS errors,
 (SELECT problem FROM result WHERE workunit = workunit.id AND problem != ''
     ORDER BY id DESC LIMIT 1) AS problem,
-(SELECT problem FROM result WHERE id = workunit.canonical) AS raised"""
+(SELECT problem FROM result WHERE id = workunit.canonical) AS exception"""
 _FAILED = f"""
-SELECT {_COLUMNS} FROM workunit WHERE error_mask != 0 AND id < ? ORDER BY id DESC LIMIT ?"""
+SELECT {_COLUMNS} FROM workunit WHERE (error_mask != 0 OR raised) AND id < ? ORDER BY id DESC LIMIT ?"""
 _NEWEST = f"SELECT {_COLUMNS} FROM workunit WHERE id < ? ORDER BY id DESC LIMIT ?"
 _OF_BATCH = f"SELECT {_COLUMNS} FROM workunit WHERE batch = ? AND id < ? ORDER BY id DESC LIMIT ?"
 # Progress counts calls if the program reports them: a map puts many into a workunit, and makes few at a time.
@@ -57,21 +55,10 @@ FROM batch_tally LEFT JOIN (SELECT batch AS noted, calls, calls_ended FROM batch
     ON noted IN (batch, rtrim(batch, '0123456789') || '1')"""
 _BATCHES = f"{_PROGRESS} WHERE (created, batch) < (?, ?) ORDER BY created DESC, batch DESC LIMIT ?"
 _BATCH = f"{_PROGRESS} WHERE batch = ?"
-_CONNECTED = f"""
-SELECT host.id, account.name AS account_name,
-    EXISTS (SELECT 1 FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS is_computing
-FROM host INDEXED BY host_seen LEFT JOIN account ON account.id = host.account
-WHERE last_rpc >= ? ORDER BY host.id DESC LIMIT {ROWS}"""
 _RETRIES = f"""
-SELECT result.id, result.workunit, result.created, workunit.name AS workunit_name, workunit.batch
+SELECT result.id, result.workunit, result.created, {_NAMED}
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.state = {State.UNSENT:d} AND result.retry = 1 ORDER BY result.id LIMIT {SHOWN}"""
-_WHO = f"""
-SELECT host.id, host.platform, host.ncpus, account.name AS account_name,
-    (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS tasks
-FROM (SELECT * FROM host ORDER BY last_rpc DESC, id DESC LIMIT {_RECENT}) AS host
-    LEFT JOIN account ON account.id = host.account
-WHERE tasks > 0 ORDER BY tasks DESC, host.id LIMIT {SHOWN}"""
 _HOSTS = f"""
 SELECT host.id, host.domain_name, host.platform, host.os, host.client, host.ncpus, host.last_rpc,
     host.credit, host.errors, host.cards, account.name AS account_name,
@@ -86,9 +73,8 @@ SELECT host.*, account.name AS account_name, account.email,
     (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS in_progress,
     EXISTS (SELECT 1 FROM ban WHERE kind = '{bans.COMPUTER}' AND id = host.id) AS is_banned
 FROM host LEFT JOIN account ON account.id = host.account WHERE host.id = ?"""
-_PROBLEMS_OF_HOST = """
-SELECT result.id, result.workunit, result.problem, result.received, workunit.name AS workunit_name,
-    workunit.batch
+_PROBLEMS_OF_HOST = f"""
+SELECT result.id, result.workunit, result.problem, result.received, {_NAMED}
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.problem != '' AND result.id < ? ORDER BY result.id DESC LIMIT ?"""
 _WORKUNIT = f"SELECT {_COLUMNS}, max_error_results, max_total_results, job FROM workunit WHERE id = ?"
@@ -111,14 +97,19 @@ class Page:
     after: str
 
 
-def running(db: sqlite3.Connection, after: str) -> Page:
-    """Return results in progress, the nearest deadline first."""
-    start = _pair(after, (-1e300, 0))
-    return _page(db, _RUNNING, start, lambda row: f"{row['deadline']!r},{row['id']}")
+def running(db: sqlite3.Connection, after: str, since: float = 0.0) -> Page:
+    """Return the results that computers are computing, the nearest deadline first.
+
+    Args:
+        since: The unix time after which a computer must have asked.
+    """
+    deadline, identity = _pair(after, (-1e300, 0))
+    values = {"since": since, "deadline": deadline, "id": identity, "limit": ROWS + 1}
+    return _cut(db.execute(_RUNNING, values).fetchall(), lambda row: f"{row['deadline']!r},{row['id']}", ROWS)
 
 
 def failed(db: sqlite3.Connection, after: str) -> Page:
-    """Return workunits that have failed, the newest first."""
+    """Return workunits that have failed or raised an exception, the newest first."""
     return _page(db, _FAILED, (_number(after, 2**62),), _identity)
 
 
@@ -146,16 +137,6 @@ def batch(db: sqlite3.Connection, name: str) -> sqlite3.Row | None:
 def retries(db: sqlite3.Connection) -> list[sqlite3.Row]:
     """Return the first queued results that are retries."""
     return db.execute(_RETRIES).fetchall()
-
-
-def who_computes(db: sqlite3.Connection) -> list[sqlite3.Row]:
-    """Return the recently seen computers with the most tasks."""
-    return db.execute(_WHO).fetchall()
-
-
-def connected(db: sqlite3.Connection, since: float) -> list[sqlite3.Row]:
-    """Return the newest computers among those that have contacted the scheduler since a time."""
-    return db.execute(_CONNECTED, (since,)).fetchall()
 
 
 def hosts(db: sqlite3.Connection, after: str, search: str = "", by_errors: bool = False) -> Page:
@@ -202,7 +183,11 @@ def _page(
     cursor: Callable[[sqlite3.Row], str],
     count: int = ROWS,
 ) -> Page:
-    rows = db.execute(query, (*start, count + 1)).fetchall()
+    return _cut(db.execute(query, (*start, count + 1)).fetchall(), cursor, count)
+
+
+def _cut(rows: Sequence[sqlite3.Row], cursor: Callable[[sqlite3.Row], str], count: int) -> Page:
+    """Return the first `count` rows as a page; one more row shows that another page follows."""
     return Page(rows[:count], cursor(rows[count - 1]) if len(rows) > count else "")
 
 

@@ -6,6 +6,7 @@ import asyncio
 import hashlib
 import hmac
 import logging
+import math
 import secrets
 import sqlite3
 import time
@@ -26,12 +27,13 @@ from pymw.boinc.embedded.http import request_limits
 from pymw.boinc.embedded.http.request_limits import Rate
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import bans, problems, submission, tallies, waiting
+from pymw.boinc.embedded.records import bans, functions, problems, submission, tallies, waiting
 from pymw.boinc.embedded.records.problems import Cause
 from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import browser, figures, listings, metrics, plots
+from pymw.boinc.embedded.web import browser, figures, listings, metrics, plots, timeline
 from pymw.boinc.embedded.web.listings import Page
 from pymw.boinc.embedded.web.rendering import Renderer
+from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
 
 T = TypeVar("T")
@@ -198,42 +200,57 @@ class OwnerPages:
         return Response(text, headers={"Cache-Control": "no-store"}, media_type=metrics.MEDIA_TYPE)
 
     async def _overview(self, http: Request) -> Response:
-        def read(db: sqlite3.Connection) -> dict[str, Any]:
-            now, seconds = time.time(), figures.connected_seconds(self._settings)
-            invitation = self._settings.url + BROWSER_PAGE if self._browsers and browser.download(db) else ""
-            return {
-                "tally": tallies.tally(db),
-                "total": tallies.totals(db)[0],
-                "day": figures.results_of_day(db, now),
-                "connected": figures.active(db, now, seconds),
-                "computers": listings.connected(db, now - seconds),
-                "notices": problems.notices(db, now),
-                "plot": plots.read(db, now),
-                "causes": problems.causes(db)[:_CAUSES],
-                "invitation": invitation,
-                "qr_code": invitation and browser.qr_code(invitation),
-                "refresh": 0 if http.query_params else _REFRESH_SECONDS,
-            }
-
-        if self._session(http) is None:
+        session = self._session(http)
+        if session is None:
             return self._render.redirect("owner")
-        return await self._listing(http, "overview.html", listings.batches, **await self._read(read))
+        content = await self._read(self._read_overview)
+        return self._page(
+            "overview.html", session, refresh=0 if http.query_params else _REFRESH_SECONDS, **content
+        )
+
+    def _read_overview(self, db: sqlite3.Connection) -> dict[str, Any]:
+        now, settings = time.time(), self._settings
+        invitation = settings.url + BROWSER_PAGE if self._browsers and browser.download(db) else ""
+        account = waiting.account(db, settings, now)
+        # The timeline begins with the work that is going on, or else with the latest.
+        current = [each for each in account.functions if each.waiting or each.running] or account.functions[
+            :1
+        ]
+        began = min((each.created for each in current), default=now)
+        delay = waiting.of_project(db, settings, now)
+        return {
+            "account": account,
+            "timeline": timeline.read(db, began, waiting.active_since(settings, now), now),
+            "total": tallies.totals(db)[0],
+            "connected": figures.active(db, now, figures.connected_seconds(settings)),
+            "delay": delay.text if delay else "",
+            "notices": waiting.warnings(db, settings, now),
+            "plot": plots.read(db, now),
+            "causes": problems.causes(db)[:_CAUSES],
+            "invitation": invitation,
+            "qr_code": invitation and browser.qr_code(invitation),
+        }
 
     async def _running(self, http: Request) -> Response:
         if self._session(http) is None:
             return self._render.redirect("owner")
-        retries, computers = await self._read(
-            lambda db: (listings.retries(db), listings.who_computes(db)),
+        now = time.time()
+        retries, account = await self._read(
+            lambda db: (listings.retries(db), waiting.account(db, self._settings, now))
         )
-        return await self._listing(
-            http, "running.html", listings.running, retries=retries, computers=computers
-        )
+        find = partial(listings.running, since=waiting.active_since(self._settings, now))
+        return await self._listing(http, "running.html", find, retries=retries, account=account)
 
     async def _failed(self, http: Request) -> Response:
         if self._session(http) is None:
             return self._render.redirect("owner")
-        causes = await self._read(problems.causes)
-        return await self._listing(http, "failed.html", listings.failed, causes=causes)
+        causes, summaries = await self._read(
+            lambda db: (problems.causes(db), functions.summaries(db, math.inf))
+        )
+        failed = sum(function.failed for function in summaries)
+        return await self._listing(
+            http, "failed.html", listings.failed, causes=causes, failed=failed, reasons={}
+        )
 
     async def _computers(self, http: Request) -> Response:
         search, by_errors = http.query_params.get("search", "")[:100], "errors" in http.query_params
@@ -263,8 +280,16 @@ class OwnerPages:
             causes, tally = await self._read(
                 lambda db: (problems.causes(db, batch), listings.batch(db, batch)),
             )
-        find = partial(listings.newest, batch=batch)
-        return await self._listing(http, "all.html", find, batch=batch, causes=causes, batch_tally=tally)
+        reasons = dict[str, Reason]()
+
+        def find(db: sqlite3.Connection, after: str) -> Page:
+            page = listings.newest(db, after, batch)
+            names = [row["name"] for row in page.rows]
+            reasons.update(waiting.of_workunits(db, self._settings, names, time.time()))
+            return page
+
+        content = {"batch": batch, "causes": causes, "batch_tally": tally, "reasons": reasons}
+        return await self._listing(http, "all.html", find, **content)
 
     async def _listing(
         self, http: Request, template: str, find: Callable[[sqlite3.Connection, str], Page], **content: Any
@@ -306,7 +331,7 @@ class OwnerPages:
             "task.html",
             session,
             workunit=workunit,
-            reason=reasons[name].text if name in reasons else "",
+            reasons=reasons,
             attempts=list(zip(page.rows, logs, strict=True)),
             first=not after,
             next=_next(page, {"after": page.after}),

@@ -141,4 +141,4 @@ def test_the_end_of_a_program_leaves_its_jobs(project: Project, run: Path) -> No
     )
     assert withdrawn.stdout.startswith(f"{TASKS} tasks cancelled")
     assert project.counts().workunits == 0
-    assert done.stderr.count("\n") == 1 and "withdraw them with `pymw cancel`" in done.stderr
+    assert done.stderr.count("\n") == 1 and "withdraw them with `pymw cancel " in done.stderr

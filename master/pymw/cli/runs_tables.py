@@ -28,9 +28,13 @@ def print_runs(runs: Sequence[dict[str, Any]]) -> None:
 def print_status(facts: dict[str, Any]) -> None:
     """Print everything about one run."""
     counts = ", ".join(f"{facts[name]:,} {name}" for name in _COUNTS[1:])
+    if facts["running"] and not facts["in_use"]:  # only the project knows which of them are running
+        counts = counts.replace(" running", " left to the project")
     _line(f"{facts['folder']}: {facts['tasks']:,} tasks: {counts}")
     if facts["earlier"]:
         _line(f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
+    for line in facts["waits"]:
+        _line(f"waiting, {in_a_line(line)}")
     _line(_program(facts))
     _line(_speed(facts))
     for title, what in (("function", "functions"), ("worker", "workers")):

@@ -10,7 +10,8 @@ from pathlib import Path
 from pymw_packager.user_path import user_path
 
 from pymw.boinc.protocol.backend import Backend
-from pymw.errors import InterfaceError, ProjectError
+from pymw.errors import InterfaceError
+from pymw.terminal import ProjectError, typed
 
 
 def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Path | None = None) -> Backend:
@@ -36,7 +37,7 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
     folder = user_path(home)
     if not folder.is_dir():
         raise InterfaceError(
-            f"the folder {folder} does not exist: `pymw project create {folder}` creates a project"
+            f"the folder {folder} does not exist: `pymw project create {typed(folder)}` creates a project"
         )
     if (folder / "config.xml").exists():
         if app_dir:
@@ -72,7 +73,7 @@ def require_closed(home: str, backend: Backend) -> None:
         raise InterfaceError(
             f"trusted=True would let strangers run code on this computer: anybody can create an account on "
             f"{home}. Set create_accounts = false in its pymw_project.toml, restart its server, and remove "
-            "the accounts that you do not know (`pymw project accounts` lists them)"
+            "the accounts that you do not know (the command accounts of pymw project lists them)"
         )
 
 

@@ -63,7 +63,7 @@ def _unpacked(app_version: Path, folder: Path) -> Path:
     """Unpack the program and its library from an app version."""
     config = launcher_config.of_app_version(app_version)
     if config.task_runtime is None or config.payload is None:
-        raise InterfaceError(f"{app_version} has no runtime: build it with pymw-package --runtime wasi")
+        raise InterfaceError(f"{app_version} has no runtime: add --runtime wasi to its pymw-package")
     path = folder / config.task_runtime
     for member, content in payload.read(app_version / config.payload.name):
         if content is not None and (folder / member.name).parent == path.parent:

@@ -24,7 +24,7 @@ from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
-from pymw.runs import record, run_folder, store
+from pymw.runs import live_account, record, run_folder, store
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
@@ -33,6 +33,7 @@ from pymw.system import interrupts
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
+from pymw.terminal import typed
 
 log = logging.getLogger("pymw")
 
@@ -78,6 +79,7 @@ class RunDispatcher(Dispatcher):
         except BaseException:
             self._recorder.close()
             raise
+        self._account = live_account.Writer(self._store.folder, self.shares)
 
     def _keep_origin(self, interface: Interface) -> None:
         """Save how `pymw retry` and `pymw cancel` create the interface again. Raises RunError."""
@@ -212,6 +214,7 @@ class RunDispatcher(Dispatcher):
 
     def close(self) -> None:
         """Accept no more tasks, stop the running ones, close the interface, and release the run."""
+        self._account.close()
         super().close()
         self._recorder.close()
 
@@ -238,9 +241,10 @@ class RunDispatcher(Dispatcher):
         if left:
             log.warning(
                 "%d tasks of the run %s continue without this program: start it again for their values, or "
-                "withdraw them with `pymw cancel`",
+                "withdraw them with `pymw cancel %s`",
                 len(left),
                 self._store.folder,
+                typed(self._store.folder),
             )
         return left
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.errors import RunError
-from pymw.runs import run_folder, store
+from pymw.runs import live_account, run_folder, store
 from pymw.runs.run_folder import error_context
 
 LATELY = 600.0  # the longest period that counts as "lately"
@@ -44,7 +44,9 @@ def summary(folder: Path) -> dict[str, Any]:
     Raises RunError. These keys need a word:
 
     * `earlier` counts the tasks of earlier versions of functions, which the other counts exclude.
-    * `running` counts the tasks that an interface has; without a program, those that volunteers have.
+    * `running` counts the tasks that are being computed, as the program says every few seconds. Without a
+      program it counts those that a BOINC project has.
+    * `waits` has a line for each reason why the program's tasks wait.
     * `last_change` is a Unix time, or None if nothing has happened.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
@@ -58,6 +60,9 @@ def _summary(folder: Path, connection: sqlite3.Connection) -> dict[str, Any]:
     in_use = run_folder.in_use(folder)
     handed = counts.get(store.HANDED, 0)
     running = handed if in_use else sum(left or 0 for state, _, left, *_ in rows if state == store.HANDED)
+    live = live_account.read(folder, run_folder.owner(folder).get("pid")) if in_use else None
+    if live is not None:
+        running = min(running, live.running)
     return {
         "name": folder.name,
         "folder": str(folder),
@@ -66,6 +71,7 @@ def _summary(folder: Path, connection: sqlite3.Connection) -> dict[str, Any]:
         "failed": counts.get(store.FAILED, 0),
         "running": running,
         "waiting": counts.get(store.WAITING, 0) + handed - running,
+        "waits": live.waits if live is not None else [],
         "earlier": connection.execute("SELECT COUNT(*) FROM tasks").fetchone()[0] - sum(counts.values()),
         "last_change": max(moments, default=None),
         "in_use": in_use,

@@ -14,8 +14,12 @@ from typing import Any
 
 import pytest
 from pymw import Master
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.runs import live_account, run_status
 
+from tests.master.inline import Inline
 from tests.master.runs.threads import Threads
+from tests.master.test_map import until
 
 pytestmark = pytest.mark.slow
 
@@ -172,3 +176,29 @@ def test_errors_are_reported_in_one_sentence(runs: Path, arguments: list[str], w
     assert done.stdout == ""
     assert words in done.stderr
     assert re.fullmatch(r"pymw: [^\n]+\.\n", done.stderr)
+
+
+def test_status_gives_the_program_s_account_of_its_tasks(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Distant(Inline):
+        """Accepts every task, and has started only the first."""
+
+        def start(self, tasks: list[Any]) -> None:
+            super().start(tasks[: 1 - len(self.held)])
+
+        def reasons(self, tasks: Any) -> Any:
+            return {task: Reason("queued", "queued on computer 3") for task in tasks if not task.running()}
+
+    monkeypatch.setattr(live_account, "_PERIOD", 0.01)
+    with Master(Distant(hold=True), run=tmp_path / "run") as master:
+        try:
+            for number in range(4):
+                master.submit(pow, 2, number)
+            until(lambda: run_status.summary(tmp_path / "run")["waits"] == ["3 tasks: queued on computer 3"])
+            until(lambda: run_status.summary(tmp_path / "run")["running"] == 1)
+            shown = pymw("status", tmp_path / "run", cwd=tmp_path).stdout
+        finally:
+            master.cancel()
+    assert "1 running, 3 waiting\nwaiting, 3 tasks: queued on computer 3\n" in shown
+    assert not (tmp_path / "run" / "account.json").exists()

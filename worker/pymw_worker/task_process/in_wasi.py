@@ -11,7 +11,7 @@ HERE = sys.platform == "wasi"
 
 _RUNTIME = "the wasi runtime"
 _RULE = "tasks there have no network, no threads, no other processes, and no compiled packages but numpy"
-_PACKAGE = "build it with `pymw-package --runtime wasi --package %s`"
+_PACKAGE = "add --package %s to the options of pymw-package that build the app version"
 
 # The runtime's own messages. Packages include them in their own exceptions, such as for a failed download.
 _RUNTIME_MESSAGE = re.compile(_RUNTIME + " (?:has no|cannot) [^\"'()<>]*")

@@ -89,12 +89,8 @@ _STORED_AT_ONCE = 16  # files, each of which waits for the disk
 _PER_TRANSACTION = 500  # workunits; the server has to wait for each transaction
 _LONGEST_PAUSE = 0.02  # seconds between two transactions
 _KEYS_IN_CLEAR = (
-    "The database is from an earlier PyMW, and stores account keys as plain text. Restart the server "
-    "(`pymw project serve`): it replaces them with hashes."
-)
-_KEY_ON_COMPUTERS = (
-    "The owner's key, which also submits and cancels tasks, is on attached computers ({count}). "
-    "`pymw project key {folder} --new` makes a new one; the old one can then only compute."
+    "The database is from an earlier PyMW, and stores account keys as plain text. Restart the server: "
+    "it replaces them with hashes."
 )
 
 
@@ -207,7 +203,11 @@ class Project:
         with self._reading() as db:
             sentences = [_KEYS_IN_CLEAR] if database.schema_of(db) == 1 else []
             if attached := accounts.computers_of_owner(db):
-                sentences.append(_KEY_ON_COMPUTERS.format(count=attached, folder=typed(self.folder)))
+                sentences.append(
+                    f"The owner's key, which also submits and cancels tasks, is on attached computers "
+                    f"({attached}). `pymw project key {typed(self.folder)} --new` makes a new one; the old "
+                    "one can then only compute."
+                )
         return sentences
 
     def add_version(self, folder: Path | str) -> bool:

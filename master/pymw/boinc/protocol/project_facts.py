@@ -80,7 +80,7 @@ def shortage(function: str, needed: str, is_source: bool, pythons: Sequence[Pyth
     if not brought and not certain:  # these app versions were built to use the volunteers' own Pythons
         return None
     oldest = "{}.{}".format(*bundle.check_python(needed)[0])
-    cure = f"build app versions with `pymw-package --python-version {oldest}`"
+    cure = f"build app versions with pymw-package and its option --python-version {oldest}"
     if not is_source:
         cure += ", or send the function's source with portable=True"
     has = f"bring Python {' and '.join(brought)}" if brought else "bring no Python"

@@ -350,7 +350,7 @@ class Rpc:
                 self._key = self._renew()
             raise Unreachable(
                 f"{self._http.url} does not know this account key any more: add the new one with "
-                "`pymw account add`"
+                f"`pymw account add {self._http.url}`"
             ) from error
 
     def _post(self, command: str, arguments: Iterable[str], path: str) -> Reply:

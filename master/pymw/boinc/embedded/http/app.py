@@ -125,7 +125,7 @@ class Application:
             else:
                 await self._writer.run(partial(problems.clear_notice, kind=kind))
         except (ProjectError, sqlite3.Error) as error:
-            log.error("%s (`pymw project status` will not show this: %s)", text, error)
+            log.error("%s (the project's status will not show this: %s)", text, error)
 
     def close(self) -> None:
         """End its threads, and close the database."""

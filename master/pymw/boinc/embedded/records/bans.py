@@ -6,10 +6,11 @@ import sqlite3
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from pymw.boinc.embedded.records import accounts
+from pymw.boinc.embedded.records import accounts, database
 from pymw.boinc.embedded.validation import transitions
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.errors import ProjectError
+from pymw.terminal import typed
 
 ACCOUNT, COMPUTER = "account", "computer"
 _BANNED = f"""
@@ -66,11 +67,13 @@ def _find_account(db: sqlite3.Connection, who: str) -> int:
     if row is None and who.isdecimal():
         row = db.execute("SELECT id, email FROM account WHERE id = ?", (int(who[:18]),)).fetchone()
     if row is None:
-        raise ProjectError(f"the account {who} does not exist: `pymw project accounts` lists them")
+        raise ProjectError(
+            f"the account {who} does not exist: `pymw project accounts {_typed_folder(db)}` lists them"
+        )
     if row["email"] in (accounts.OWNER, accounts.VOLUNTEERS):
         raise ProjectError(
             f"the account {row['email']} is the project's own: name a --computer, or replace your key with "
-            "`pymw project key --new`"
+            f"`pymw project key {_typed_folder(db)} --new`"
         )
     return int(row["id"])
 
@@ -101,7 +104,9 @@ def _computers(db: sqlite3.Connection, kind: str, identity: int) -> list[int]:
     column = "account" if kind == ACCOUNT else "id"
     computers = [row["id"] for row in db.execute(f"SELECT id FROM host WHERE {column} = ?", (identity,))]
     if kind == COMPUTER and not computers:
-        raise ProjectError(f"the computer {identity} does not exist: `pymw project status` lists them")
+        raise ProjectError(
+            f"the computer {identity} does not exist: `pymw project status {_typed_folder(db)}` lists them"
+        )
     return computers
 
 
@@ -110,3 +115,7 @@ def _give_up_tasks(db: sqlite3.Connection, computers: Iterable[int], now: float)
         held = "SELECT id, workunit FROM result WHERE host = ? AND state = ?"
         for row in db.execute(held, (computer, State.IN_PROGRESS)).fetchall():
             transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)
+
+
+def _typed_folder(db: sqlite3.Connection) -> str:
+    return typed(database.layout_of(db).folder)

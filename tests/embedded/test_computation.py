@@ -111,3 +111,10 @@ def test_the_timeline_shows_idle_computers_and_stragglers(project, new_client, s
     assert [drawn.style(attempt) for attempt in others] == ["f0"] * 5
     assert straggler.lane not in {attempt.lane for attempt in others}
     assert [earlier.end for earlier in others[1:]] == [later.start for later in others[:-1]]
+
+
+def test_the_public_page_counts_unpacked_packages_as_disk(project, new_client, site):
+    new_client().ask(0)
+    with project._writing() as db:
+        db.execute("INSERT INTO host_file (host, file, disk, used) VALUES (1, 'large_numpy', 9e9, 0)")
+    assert re.search(r"Disk</dt><dd>9.0.GB, with the packages", site.get("/pymw/").text)

@@ -146,6 +146,17 @@ def test_a_suspended_task_is_reported(
     assert why(project).startswith("computer 1 is computing it, 60 % done; ")
 
 
+def test_a_postponed_task_is_not_running_and_says_why(
+    project: Project, running: None, new_client: NewClient, submit: Submit
+) -> None:
+    submit()
+    client = new_client()
+    client.ask()
+    client.ask(0, message("wu_0", TaskMessages(postponed="The disk is full.")))
+    assert why(project) == "postponed on computer 1: The disk is full; an idle computer may take it"
+    assert (project.account().count("running"), project.account().count("waiting")) == (0, 1)
+
+
 def test_failures_on_all_computers_and_wrong_clocks_are_reported(
     project: Project, running: None, new_client: NewClient, submit: Submit
 ) -> None:

@@ -175,7 +175,7 @@ def test_an_agreement_that_the_project_does_not_offer_is_refused_at_once(
 ) -> None:
     with pymw.Master(BOINCInterface(project.home.folder)) as master:
         future = master.options(agreement=agreement).submit(math.sqrt, 4)
-        with pytest.raises(pymw.InterfaceError, match=f"run pymw_setup -p TASK_DIR --{option} --restart"):
+        with pytest.raises(pymw.InterfaceError, match=f"run pymw_setup --upgrade --{option} --restart"):
             future.result(20)
 
 

@@ -123,7 +123,7 @@ class Refusals:
             )
         option = "alike" if agreement == agreements.ALIKE else "agreement"
         return InterfaceError(
-            f"the project does not offer agreement={agreement!r}: run pymw_setup -p TASK_DIR --{option} "
+            f"the project does not offer agreement={agreement!r}: run pymw_setup --upgrade --{option} "
             "--restart on its server, or serve an embedded project with a newer PyMW"
         )
 

@@ -109,6 +109,7 @@ class Holder:
 
     Attributes:
         progress: from 0 to 1, as the task has reported it.
+        postponed: why the computer cannot start it now, in its own words; "" if it can.
     """
 
     computer: int
@@ -117,6 +118,7 @@ class Holder:
     suspended: float | None = None
     stage: Stage = Stage.HELD
     progress: float = 0.0
+    postponed: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,6 +264,9 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     if holder.suspended is not None:
         since = moment(holder.suspended, now)
         return Reason("suspended", f"suspended by the volunteer of {name} since {since}; {deadline}", True)
+    if holder.postponed:
+        cause = in_a_line(holder.postponed)[:_LONGEST_PROBLEM].rstrip(".")
+        return Reason("postponed", f"postponed on {name}: {cause}; an idle computer may take it", True)
     if holder.stage is Stage.DOWNLOADING:
         return Reason("downloading", f"{name} is downloading its packages or data")
     if holder.stage is Stage.QUEUED:

@@ -18,6 +18,7 @@ from pymw.tasks.counts import FunctionCounts
 IS_RUNNING = f"""
 result.state = {State.IN_PROGRESS:d} AND result.{ACTIVE}
 AND NOT EXISTS (SELECT 1 FROM suspension WHERE suspension.result = result.id)
+AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = result.id)
 AND (SELECT last_rpc FROM host WHERE host.id = result.host) >= :since"""
 
 _RUNNING = f"""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -81,16 +80,6 @@ def record(db: sqlite3.Connection, staged: Sequence[Staged], now: float) -> None
         " ON CONFLICT (name) DO UPDATE SET created = excluded.created",
         [(file.name, file.nbytes, file.md5, now) for file in staged],
     )
-
-
-def layers_download(db: sqlite3.Connection) -> int:
-    """Return the most bytes of layers that a computer downloads for the newest workunit."""
-    row = db.execute("SELECT job FROM workunit WHERE id = (SELECT max(id) FROM workunit)").fetchone()
-    sizes = Counter[str]()
-    for file in jobs.read(row["job"]).inputs if row else ():
-        (nbytes,) = db.execute("SELECT total(nbytes) FROM input_file WHERE name = ?", (file.file,)).fetchone()
-        sizes.update(dict.fromkeys(file.platforms, int(nbytes)))
-    return max(sizes.values(), default=0)
 
 
 def release(db: sqlite3.Connection, workunits: str, now: float) -> None:

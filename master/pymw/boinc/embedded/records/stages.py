@@ -21,7 +21,8 @@ _HELD = f"""
 SELECT result.id, result.name, result.sent, result.card, result.stage, result.started, workunit.job,
     app_version.platform,
     EXISTS (SELECT 1 FROM message WHERE result = result.id) AS has_reported,
-    EXISTS (SELECT 1 FROM suspension WHERE result = result.id) AS is_paused
+    EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
+        OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
 FROM result JOIN workunit ON workunit.id = result.workunit
     LEFT JOIN app_version ON app_version.id = result.app_version
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
@@ -52,9 +53,9 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
     changes = []
     for row in sorted(db.execute(_HELD, (host,)), key=_order):
         workunit = jobs.read(row["job"])
-        if row["is_paused"]:
-            continue
-        if row["has_reported"]:
+        if row["is_paused"]:  # it leaves its processor to others, and waits for one again
+            stage = Stage.QUEUED
+        elif row["has_reported"]:
             stage = Stage.COMPUTING
         elif _is_downloading(workunit.on(row["platform"]), client, is_new=row["sent"] >= now):
             stage = Stage.DOWNLOADING

@@ -33,7 +33,8 @@ _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
 _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
 _RESULTS = """
-SELECT result.*, host.last_rpc, (SELECT max(progress) FROM message WHERE result = result.id) AS progress
+SELECT result.*, host.last_rpc, (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
+    (SELECT reason FROM postponement WHERE result = result.id) AS postponed
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ? ORDER BY result.id"""
 
 _SAMPLE = 50  # workunits of each group whose reasons are looked up
@@ -171,6 +172,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
             messages.suspended_since(db, row["id"]),
             Stage(row["stage"]),
             row["progress"] or 0.0,
+            row["postponed"] or "",
         )
         for row in rows
         if row["state"] == State.IN_PROGRESS

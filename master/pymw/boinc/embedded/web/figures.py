@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import sqlite3
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +20,7 @@ from pymw.boinc.embedded.records import app_versions, tallies
 from pymw.boinc.embedded.records.app_versions import AppVersion
 from pymw.boinc.embedded.records.schema import HOUR
 from pymw.boinc.embedded.records.tallies import Tally
+from pymw.boinc.embedded.scheduling import volunteer_disk
 from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.embedded.web import display, listings, plots
 from pymw.boinc.protocol import jobs
@@ -34,6 +36,8 @@ _BY_CREDIT = f"""
 SELECT host.id, host.platform, host.ncpus, host.credit, account.name
 FROM host JOIN account ON account.id = host.account
 WHERE host.credit > 0 ORDER BY host.credit DESC, host.id LIMIT {_TOP}"""
+_LAYER = "SELECT total(nbytes), total(max(nbytes, disk)) FROM input_file WHERE name = ?"
+_RECENT = "SELECT id FROM host ORDER BY last_rpc DESC LIMIT 20"
 # The results of the tasks that have ended last.
 _LATEST = """
 SELECT result.received, result.elapsed, host.platform
@@ -51,6 +55,26 @@ class Costs:
 
     download: tuple[int, int]
     disk: tuple[int, int]
+
+
+@dataclass(frozen=True, slots=True)
+class Packages:
+    """The most bytes that a computer downloads for tasks' packages, and that they take when unpacked."""
+
+    download: int
+    disk: int
+
+
+def packages_of(db: sqlite3.Connection) -> Packages:
+    """Return what the packages of tasks cost, by the newest workunit and by what computers hold now."""
+    row = db.execute("SELECT job FROM workunit WHERE id = (SELECT max(id) FROM workunit)").fetchone()
+    downloads, disks = Counter[str](), Counter[str]()  # by platform
+    for file in jobs.read(row["job"]).inputs if row else ():
+        nbytes, disk = db.execute(_LAYER, (file.file,)).fetchone()
+        downloads.update(dict.fromkeys(file.platforms, int(nbytes)))
+        disks.update(dict.fromkeys(file.platforms, int(disk)))
+    held = [volunteer_disk.held(db, host["id"]) for host in db.execute(_RECENT).fetchall()]
+    return Packages(max(downloads.values(), default=0), max([*disks.values(), *held], default=0))
 
 
 def costs_of(layout: Layout, versions: Sequence[AppVersion]) -> Costs | None:

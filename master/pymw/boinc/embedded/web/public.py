@@ -20,7 +20,7 @@ from starlette.routing import Route
 
 from pymw.boinc.embedded.http.writer import Writer
 from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import app_versions, database, input_files
+from pymw.boinc.embedded.records import app_versions, database
 from pymw.boinc.embedded.settings import Settings, is_email
 from pymw.boinc.embedded.web import browser, figures
 from pymw.boinc.embedded.web.browser import BrowserPage
@@ -95,7 +95,7 @@ class Pages:
             private=False,
             figures=current,
             costs=await asyncio.to_thread(figures.costs_of, self._layout, versions),
-            layers=await self.read(input_files.layers_download),
+            packages=await self.read(figures.packages_of),
             browser_page=BROWSER_PAGE if takes_browsers else "",
             takes_clients=not takes_browsers or len({version.platform for version in versions}) > 1,
             # Only on request: not every reader wants a page that changes by itself.

@@ -10,8 +10,8 @@ from pathlib import Path
 from pymw_packager.user_path import user_path
 
 from pymw.boinc.protocol.backend import Backend
-from pymw.errors import InterfaceError
-from pymw.terminal import ProjectError, typed
+from pymw.errors import InterfaceError, ProjectError
+from pymw.terminal import typed
 
 
 def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Path | None = None) -> Backend:

@@ -198,7 +198,6 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
     capsys: pytest.CaptureFixture[str],
-    site: Site,
 ) -> None:
     monkeypatch.setattr(waiting_reasons, "_CHECK_PERIOD", 0.1)
     monkeypatch.setenv(VARIABLE, project.owner_key())
@@ -216,8 +215,9 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
             assert caplog.text.count(sentence) == 1
             assert commands.main(["project", "status", str(project.folder)]) == 0
             assert f"no tasks are given out: {sentence}" in " ".join(capsys.readouterr().out.split())
-            site.sign_in()
-            assert sentence in html.unescape(read(site, f"{OWNER}/running"))
+            with closing(Site(project, unsigned=True)) as site:  # the command depends on that setting
+                site.sign_in()
+                assert sentence in html.unescape(read(site, f"{OWNER}/running"))
             master.cancel()
         assert futures[0].state == "cancelled"
 

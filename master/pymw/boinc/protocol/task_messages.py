@@ -73,6 +73,8 @@ def read(message: str, most_reported: int = live.MOST_REPORTED) -> TaskMessages:
 def text(message: TaskMessages) -> str:
     """Write a message in the format that `read` reads."""
     parts = {"reports": message.records, "stdout": message.stdout, "stderr": message.stderr}
+    if message.postponed:
+        parts["postponed"] = message.postponed.encode()
     written = [element(tag, binascii.b2a_base64(data, newline=False).decode()) for tag, data in parts.items()]
     suspended = [element("suspended", message.suspended)] if message.suspended else []
     return "".join([element("progress", message.progress), *written, *suspended])

@@ -20,7 +20,7 @@ from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.errors import FunctionError, warn
 from pymw.future import Future
 from pymw.interfaces import registry
-from pymw.maps.chunking import CallSource, Chunking
+from pymw.maps.chunking import MEASURED, CallSource, Chunking
 from pymw.maps.map_piece import Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
 from pymw.programs.bundles.several_calls import SeveralCalls
@@ -241,7 +241,7 @@ class Master(concurrent.futures.Executor):
             and not buffersize
             and self._sees_each_call()
         ):
-            return super().map(fn, *iterables, timeout=timeout)
+            return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
         source = CallSource(iterables, self._interface.store)
         return self._map(fn, source, end, chunksize, buffersize, errors, ordered)
 
@@ -270,31 +270,36 @@ class Master(concurrent.futures.Executor):
         chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
         if errors not in ("raise", "return"):
             raise ValueError(f'errors is {errors!r}: it must be "raise" or "return"')
-        shares_jobs = chunksize is None and buffersize is None
+        # If the user chooses the size or the number of tasks, each is a job.
+        is_automatic = chunksize is None and buffersize is None
         at_once = self._collects and buffersize is None and not source.collect()
         sees_calls = buffersize is None and self._sees_each_call()
-        # A command cannot be part of another function.
-        if isinstance(fn, Command) or sees_calls or self._keeps_variables():
+        if sees_calls or self._needs_task_for_each_call(fn):
             chunksize = 1
-        if chunksize is None:
-            may_chunk = (
-                self._interface.chunk_width and buffersize is None and not at_once and self._may_chunk()
-            )
-            chunksize = 0 if may_chunk else 1
+        elif chunksize is None:
+            chunksize = MEASURED if is_automatic and not at_once and self._may_chunk() else 1
         width = self._interface.chunk_width or self._interface.width
         chunking = Chunking(chunksize, width, buffersize, self._run is not None)
-        other = self.for_many_calls(shares_jobs)
-        chunk = pack = None
-        if chunking.in_chunks:
+        returns_errors = errors == "return"
+        if sees_calls:
+            tasks = Tasks(self.submit, fn, None, None, self._interface.read, returns_errors)
+        else:
             # If the user sets the number of calls in a task, one that raises ends it, as in other executors.
-            chunk = SeveralCalls(fn, stops=errors == "raise" and not chunking.learns)
-            if not self._interface.in_process:
-                pack = partial(self._interface.pack_one, other._functions.get(chunk, other._options))
-        submit = self.submit if sees_calls else partial(Master.submit, other)
-        tasks = Tasks(submit, fn, chunk, pack, self._interface.read, errors == "return")
+            stops = not (returns_errors or chunking.learns)
+            many = self.for_many_calls(shares_jobs=is_automatic)
+            tasks = many._tasks(fn, chunking.in_chunks, stops, returns_errors)
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
+
+    def _tasks(self, fn: Callable[..., Any], in_chunks: bool, stops: bool, returns_errors: bool) -> Tasks:
+        """Return what makes tasks of a function's calls. With `stops`, an exception ends a chunk."""
+        chunk = pack = None
+        if in_chunks:
+            chunk = SeveralCalls(fn, stops)
+            if not self._interface.in_process:
+                pack = partial(self._interface.pack_one, self._functions.get(chunk, self._options))
+        return Tasks(partial(Master.submit, self), fn, chunk, pack, self._interface.read, returns_errors)
 
     def for_many_calls(self, shares_jobs: bool = True) -> Master:
         """Return the same master for many calls of one function, as `map` submits them.
@@ -318,13 +323,13 @@ class Master(concurrent.futures.Executor):
         """Return whether `map` must pass its calls to `submit`."""
         return False
 
-    def _keeps_variables(self) -> bool:
-        """Return whether each call must be a task, because workers set its variables anew."""
-        return False
+    def _needs_task_for_each_call(self, fn: Callable[..., Any]) -> bool:
+        """Return whether no task can make several calls, even if the user asks for it."""
+        return isinstance(fn, Command)  # it cannot be part of another function
 
     def _may_chunk(self) -> bool:
-        """Return whether a task may hold several calls: not if each has its own limits, or is saved."""
-        return self._run is None and self._options.may_share_task
+        """Return whether `map` may choose several calls for a task: not if each has limits, or is saved."""
+        return bool(self._interface.chunk_width) and self._run is None and self._options.may_share_task
 
     def as_completed(
         self, futures: Iterable[Future[T]], timeout: float | None = None

@@ -198,8 +198,12 @@ class Executor(Master):
     def _sees_each_call(self) -> bool:
         return type(self).submit is not Executor.submit  # a subclass may count or limit them
 
-    def _keeps_variables(self) -> bool:
-        return isinstance(self._interface, MulticoreInterface) and self._interface.keeps_variables()
+    def _needs_task_for_each_call(self, fn: Callable[..., Any]) -> bool:
+        # Workers set the variables that they keep before each task.
+        keeps_variables = (
+            isinstance(self._interface, MulticoreInterface) and self._interface.keeps_variables()
+        )
+        return keeps_variables or super()._needs_task_for_each_call(fn)
 
     def _may_chunk(self) -> bool:
         return not self._replaces_processes and super()._may_chunk()

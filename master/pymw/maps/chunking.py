@@ -16,6 +16,7 @@ from pymw.tasks.pace import Pace
 
 Arguments = tuple[Any, ...]
 
+MEASURED = 0  # as a chunk size: the best one is measured
 MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator may be endless
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
 _MAX_CHUNK = 4096  # calls in a task
@@ -53,12 +54,8 @@ class CallSource:
         self.taken = 0
         self.is_over = False
         self.error: BaseException | None = None
-        columns: list[Any] = [one if isinstance(one, list) else [] for one in iterables_now]
-        for position, iterable in enumerate(iterables_now):
-            if isinstance(iterable, repeat):
-                columns[position] = list(islice(iterable, 1))
-                iterables_now[position] = chain(columns[position], iterable)
-        limits = [*lengths, *(operator.length_hint(one) + 1 for one in others if _is_counted(one))]
+        columns = _known_values(iterables_now)
+        limits = [*lengths, *(operator.length_hint(other) + 1 for other in others if _is_counted(other))]
         self._waiting = WaitingArguments(columns, min(limits, default=0), store)
         self._calls: Iterator[Arguments] = zip(*iterables_now)  # noqa: B905  as map does
         if star:
@@ -104,6 +101,21 @@ class CallSource:
         return calls
 
 
+def _known_values(iterables: list[Iterable[Any]]) -> list[list[Any]]:
+    """Return the values of each iterable that can be seen without reading it.
+
+    An itertools.repeat shows its value only by yielding it, so the list gets an equal iterable in its place.
+    """
+    columns: list[list[Any]] = []
+    for position, iterable in enumerate(iterables):
+        if isinstance(iterable, repeat):
+            columns.append(list(islice(iterable, 1)))
+            iterables[position] = chain(columns[-1], iterable)
+        else:
+            columns.append(iterable if isinstance(iterable, list) else [])
+    return columns
+
+
 def _is_fixed(value: Any) -> bool:
     """Return whether nothing can change it, such as the tuples of numbers that itertools.product yields."""
     parts = immutable.parts(value)
@@ -138,13 +150,13 @@ class Chunking:
         """Start without measurements.
 
         Args:
-            chunksize: The calls in a task; 0 to measure the best number.
+            chunksize: The calls in a task, or MEASURED.
             width: How many tasks run at once; 0 if unknown.
             buffersize: How many tasks may run ahead; None to choose a good number.
             eager: Whether to submit as many as possible at once.
         """
         self.in_chunks = chunksize != 1
-        self.learns = chunksize == 0
+        self.learns = chunksize == MEASURED
         self.buffersize = buffersize
         self.is_free = False
         self._size = chunksize or 1

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from concurrent.futures import Future as AnyFuture
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw_worker.calls import load
 
@@ -32,6 +32,18 @@ Pack = Callable[[Arguments], Any]
 _SHARED = (WorkerDied, ValueLost, ResultLost, LoadError, ModuleMissing)
 _CLOSED = (RuntimeError, RunError)  # what a master raises that takes no more tasks
 _ENDED: Any = None
+
+
+class Outcomes(NamedTuple):
+    """How some calls have ended. Unless errors are returned, those after a failure may be missing.
+
+    Attributes:
+        values: A value for each call; None for one that has failed.
+        failures: The exceptions, by the position of their call.
+    """
+
+    values: list[Any]
+    failures: dict[int, BaseException]
 
 
 class Tasks:
@@ -138,7 +150,8 @@ class Piece:
             self._futures = tasks.each(calls)
         packed = getattr(self._futures[0], "call", None)
         self.weight = self.sent = len(packed) if isinstance(packed, bytes) else 0
-        self.stored = [(one.number, one.size) for one in getattr(packed, "stored", ()) if type(one) is Stored]
+        shared = getattr(packed, "stored", ())
+        self.stored = [(array.number, array.size) for array in shared if type(array) is Stored]
 
     def listen(self) -> None:
         """From now on, notice the ends of the tasks."""
@@ -167,31 +180,38 @@ class Piece:
         """Return the output files of the task; {} if there are several tasks."""
         return getattr(self._futures[0], "files", {}) if len(self._futures) == 1 else {}
 
-    def result(self) -> tuple[list[Any], BaseException | None]:
-        """Return the values, and the exception that ends the map after them. Raises CancelledError."""
-        values: list[Any] = []
-        for future in self._futures:
+    def outcomes(self) -> Outcomes:
+        """Return how the calls have ended. Raises CancelledError."""
+        if self._is_chunk:
+            return self._outcomes_of_chunk(self._futures[0])
+        outcomes = Outcomes([], {})
+        for number, future in enumerate(self._futures):
             error = future.exception()
-            failures: dict[int, Any] = {}
+            outcomes.values.append(future.result() if error is None else None)
             if error is not None:
+                outcomes.failures[number] = error
                 if not self._tasks.returns_errors:
-                    return values, error
-                values += [error] * (self.size if self._is_chunk else 1)
-            elif self._is_chunk:
-                values, failures, *others = future.result()
-                trace = others[0] if others else getattr(future, "traceback", "")
-                traces = job.traces(trace) if failures else {}
-            else:
-                values.append(future.result())
+                    break
+        return outcomes
+
+    def _outcomes_of_chunk(self, future: AnyFuture[Any]) -> Outcomes:
+        if (error := future.exception()) is not None:
+            return Outcomes([None] * self.size, dict.fromkeys(range(self.size), error))
+        values, failures, *others = future.result()
+        outcomes = Outcomes(values, {})
+        if failures:
+            traces = job.traces(others[0] if others else getattr(future, "traceback", ""))
             for number in sorted(failures):
                 end = job.ending_of(Ending(ending.EXCEPTION), failures[number], traces.get(number, ""))
-                error = results.value_of(end, self._tasks.read)[1]
-                if isinstance(future, Future) and future.options.files:
-                    file_hints.explain(error, end.traceback, future.options)
-                if not self._tasks.returns_errors:
-                    return values[:number], error
-                values[number] = error
-        return values, None
+                outcomes.failures[number] = self._exception_of(end, future)
+        return outcomes
+
+    def _exception_of(self, end: Ending, future: AnyFuture[Any]) -> BaseException:
+        _, error = results.value_of(end, self._tasks.read)
+        assert error is not None
+        if isinstance(future, Future) and future.options.files:
+            file_hints.explain(error, end.traceback, future.options)
+        return error
 
     def _ended(self, future: AnyFuture[Any]) -> None:
         """Note that a task has ended; several threads may call this for one piece."""

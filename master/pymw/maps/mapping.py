@@ -8,6 +8,7 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterator
+from enum import Enum, auto
 from itertools import repeat
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,28 @@ from pymw.system import interrupts
 
 _BREAK_DELAY = 2.0  # seconds in which a program that ends closes its master
 _BYTES_AT_ONCE = 1 << 30
+
+
+class Submission(Enum):
+    """Whether a map has more calls to submit."""
+
+    OPEN = auto()
+    COMPLETE = auto()  # all calls are submitted, or an error has ended the iterable
+    STOPPED = auto()  # the program wants no more; this is final
+
+
+class Reading(Enum):
+    """What the program does with the iterator of a map's values.
+
+    NOT_RETURNED -> UNREAD -> BEGUN -> LEFT
+                           -> DROPPED
+    """
+
+    NOT_RETURNED = auto()  # `start` is submitting the first calls
+    UNREAD = auto()
+    DROPPED = auto()  # it was collected as garbage before its first value: all calls are still made
+    BEGUN = auto()
+    LEFT = auto()  # before its end, and the map waits to see whether the program ends, too
 
 
 class Map:
@@ -64,9 +87,18 @@ class Map:
         self.files: dict[str, Path] = {}  # of the task whose value was read last
         self._error: BaseException | None = None  # why no more are submitted
         self._failures: list[BaseException] = []  # of a call, to be raised next
-        self._is_started = self._is_submitted = self._is_stopped = self._is_read = self._is_dropped = False
-        self._is_left = False  # by its reader, before the end
+        self._submission = Submission.OPEN
+        self._reading = Reading.NOT_RETURNED
         self._reader: weakref.ref[Iterator[Any]] | None = None
+
+    @property
+    def _is_open(self) -> bool:
+        return self._submission is Submission.OPEN
+
+    @property
+    def _has_reader(self) -> bool:
+        """Whether the program has asked for a value."""
+        return self._reading in (Reading.BEGUN, Reading.LEFT)
 
     def start(self, end: float | None, at_once: bool = False) -> Iterator[Any]:
         """Submit the first calls, or all that fit into memory, and return the values.
@@ -84,7 +116,7 @@ class Map:
         except BaseException:  # also Ctrl-C: the values will not be read
             self.stop()
             raise
-        self._is_started = True
+        self._reading = Reading.UNREAD
         values = self._values(end)
         self._reader = weakref.ref(values, self._drop)
         return values
@@ -94,7 +126,7 @@ class Map:
 
         While the values are being read, calls of a possibly endless iterable are submitted only as needed.
         """
-        if self._is_left:
+        if self._reading is Reading.LEFT:
             self.stop()
         self._chunking.is_free = True
         try:
@@ -111,7 +143,7 @@ class Map:
 
     def check(self) -> None:
         """Raise why not all calls were made, unless the reader of the values gets that error."""
-        if self._error is not None and not self._is_read:
+        if self._error is not None and not self._has_reader:
             self._unfinished.discard(self)
             raise self._error
 
@@ -124,14 +156,14 @@ class Map:
     def leave(self) -> None:
         """Submit no more."""
         with self._lock:
-            self._is_stopped = True
+            self._submission = Submission.STOPPED
             self._changed.notify_all()
 
     def stop(self) -> None:
         """Submit no more, and cancel the calls whose values were not read."""
         with interrupts.delayed:
             with self._lock:
-                self._is_stopped = True
+                self._submission = Submission.STOPPED
                 self._unfinished.discard(self)
                 pieces = [*self._pieces, *([self._awaited] if self._awaited else [])]
                 self._changed.notify_all()
@@ -141,18 +173,20 @@ class Map:
 
     def tasks_to_come(self) -> int:
         """Return about how many tasks will still be submitted; 0 if that is not known."""
-        left = 0 if self._is_stopped or self._is_submitted else self._source.left or 0
+        if not self._is_open:
+            return 0
+        left = self._source.left or 0
         return -(-left // self._chunking.size(left, self._source.taken))
 
     def _is_to_finish(self) -> bool:
-        if self._is_submitted or self._is_stopped:
+        if not self._is_open:
             return False
-        return self._source.any_thread or not self._is_read
+        return self._source.any_thread or not self._has_reader
 
     def _drop(self, reader: object) -> None:
         """Make all calls although their values are not read, as concurrent.futures does."""
-        if not self._is_read and self._chunking.buffersize is None:
-            self._is_dropped = True
+        if not self._has_reader and self._chunking.buffersize is None:
+            self._reading = Reading.DROPPED
             self._pieces.clear()
             self._turns.clear()
 
@@ -170,13 +204,13 @@ class Map:
 
     def _submit_all(self) -> None:
         size, stored = 0, set[int]()
-        while not self._is_submitted and self._source.taken < MOST_AT_ONCE and size < _BYTES_AT_ONCE:
+        while self._is_open and self._source.taken < MOST_AT_ONCE and size < _BYTES_AT_ONCE:
             if (piece := self._submit_next()) is not None:
                 size += piece.sent + sum(more for number, more in piece.stored if number not in stored)
                 stored.update(number for number, _ in piece.stored)
 
     def _has_room(self) -> bool:
-        if self._is_stopped or self._is_submitted:
+        if not self._is_open:
             return False
         return self._chunking.has_room(len(self._pieces), self._source.any_thread)
 
@@ -193,21 +227,22 @@ class Map:
             if calls:
                 piece = Piece(self._tasks, calls, self._note_end)
                 # The user hears of it at once, not after all other calls.
-                if not self._is_started and not self._tasks.returns_errors:
+                if self._reading is Reading.NOT_RETURNED and not self._tasks.returns_errors:
                     error = piece.refused or error
         except Exception as problem:  # the function cannot be sent, the master is closed
             error = problem
         with self._lock:
             if piece is not None:
                 self._chunking.begin(piece.weight)
-                if not self._is_dropped:
+                if self._reading is not Reading.DROPPED:
                     self._pieces[piece] = None
                     if self._ordered:
                         self._turns.append(piece)
             if error is not None or self._source.is_over:
                 self._error = error
-                self._is_submitted = True
-                if error is None or self._is_read:
+                if self._is_open:
+                    self._submission = Submission.COMPLETE
+                if error is None or self._has_reader:
                     self._unfinished.discard(self)
                 self._let_go()
             self._changed.notify_all()
@@ -231,13 +266,13 @@ class Map:
             self._feed()
 
     def _let_go(self) -> None:
-        if self._is_submitted and self._chunking.is_idle:
+        if self._submission is Submission.COMPLETE and self._chunking.is_idle:
             self._tasks.end()
 
     # Reading.
 
     def _values(self, end: float | None) -> Iterator[Any]:
-        self._is_read = True
+        self._reading = Reading.BEGUN
         try:
             while (values := self._next(end)) is not None:
                 if len(values) == 1:
@@ -260,7 +295,7 @@ class Map:
         if not self._can_detach or not (self._pieces or self._awaited):
             self.stop()
             return
-        self._is_left = True
+        self._reading = Reading.LEFT
         self.leave()
         self._unfinished.add(self)
         timer = threading.Timer(_BREAK_DELAY, self.stop)
@@ -288,9 +323,14 @@ class Map:
         with self._lock:
             self._chunking.read(piece.weight)
         self.files = piece.files()
-        values, failure = piece.result()
-        if failure is not None:
-            self._failures.append(failure)
+        values, failures = piece.outcomes()
+        if self._tasks.returns_errors:
+            for number, error in failures.items():
+                values[number] = error
+        elif failures:
+            first = min(failures)
+            self._failures.append(failures[first])
+            del values[first:]
         values.reverse()
         return values
 
@@ -307,7 +347,7 @@ class Map:
 
     def _has_turn(self) -> bool:
         """Return whether it is known which piece comes next, or that none does."""
-        return bool(self._turns) or (not self._pieces and (self._is_submitted or self._is_stopped))
+        return bool(self._turns) or not (self._pieces or self._is_open)
 
     def _take(self) -> Piece | None:
         """Return the next piece, for which the reader waits from now on; None after the last."""
@@ -320,7 +360,7 @@ class Map:
                 return self._awaited
             if self._error is not None:
                 raise self._error
-            if self._is_stopped:
+            if self._submission is Submission.STOPPED:
                 raise concurrent.futures.CancelledError
             return None
 

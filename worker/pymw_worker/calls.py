@@ -26,9 +26,13 @@ _ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
 
 
 class Calls(object):
-    """Wraps a function so that one task calls it several times."""
+    """Wraps a function so that one task calls it several times.
 
-    def __init__(self, function):
+    Without `is_sent`, the values stay in this process and are not copied, like the value of a single call.
+    """
+
+    def __init__(self, function, is_sent=True):
+        self._is_sent = is_sent
         self.function = function
         self.__name__ = getattr(function, "__name__", type(function).__name__)
         self.__globals__ = getattr(function, "__globals__", {})  # for older workers
@@ -57,7 +61,7 @@ class Calls(object):
                     args, kwargs = load(call)
                     value = function(*args, **kwargs)
                     args = kwargs = None
-                if type(value) not in _ATOMS:
+                if type(value) not in _ATOMS and self._is_sent:
                     value = fixed(value)
             except:
                 # In a fork that the function has made, function.call ends the process.
@@ -119,8 +123,7 @@ class _Ended(object):
         number = len(self.values)
         message = _ADDRESS.sub("", text.message_of(error))
         try:
-            # A process pool of the master's can send the program's classes. Older workers know no hosts.
-            pickler = getattr(getattr(reporting, "reports", None), "host", lambda: None)() or values
+            pickler = _host() or values  # a process pool of the master's can send the program's classes
             pickled = str(binascii.b2a_base64(pickler.dumps(error)).decode("ascii"))
         except Exception:
             pickled = None
@@ -164,18 +167,32 @@ def _is_of_computer():
 
 
 def fixed(value):
-    """Return a copy of a value, since later calls may change a part of it that the function still has."""
+    """Return a value as it is now, since later calls may change a part of it that the function still has.
+
+    It is pickled exactly as the value of a single call. Another pickler would give another value: the
+    standard one replaces a method that was assigned to an object by the method of its class.
+    """
     if type(value) is tuple and not [part for part in value if type(part) not in _ATOMS]:
         return value
-    if text.PYTHON_3:
-        try:
-            return pickle.loads(pickle.dumps(value, pickle.HIGHEST_PROTOCOL))
-        except Exception:  # it has what only cloudpickle can send, or what no pickle can
-            pass
+    host = _host()
+    try:
+        if host is not None:
+            return host.fixed(value)
+        # The project compares the values in a job's result, and so they cannot stay pickles.
+        return pickle.loads(values.dumps(value))
+    except MemoryError:
+        raise
+    except Exception:  # it cannot be loaded here; or not pickled, which the end of the job reports
+        pass
     try:
         return copy.deepcopy(value)
     except Exception:
         return value
+
+
+def _host():
+    """Return the master's object that serves a task in a process pool. Older workers know no hosts."""
+    return getattr(getattr(reporting, "reports", None), "host", lambda: None)()
 
 
 def _traceback(kind, error, frames):

@@ -50,7 +50,7 @@ class Forms(object):
             return True
         reducer = self._reducer(kind)
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES
-        is_mutable = not is_value and (reducer is None or reducer in _CHANGEABLE)
+        is_mutable = not is_value and (reducer in (None, _method) or reducer in _CHANGEABLE)
         if reducer is None and not is_value:
             reducer = instances.reducer(kind, self.copies)
         if reducer is not None:
@@ -67,6 +67,8 @@ class Forms(object):
             return _path
         if kind.__module__ == "fractions" and kind.__name__ == "Fraction":
             return _fraction
+        if kind is types.MethodType:
+            return text.PYTHON_3 and _method or None
         if kind is types.ModuleType:
             return instances.by_name
         enum = sys.modules.get("enum")
@@ -82,6 +84,18 @@ class Forms(object):
 def _moment(moment):
     """Reduce a time with protocol 4: protocol 3 loses `fold`, which marks the repeated hour in autumn."""
     return moment.__reduce_ex__(4)
+
+
+def _method(method):
+    """Reduce a method as pickle does, to its name, unless that would lead the reader to another method."""
+    owner, name = method.__self__, method.__name__
+    if isinstance(owner, type):
+        is_found = getattr(owner, name, None) == method
+    else:
+        is_found = getattr(type(owner), name, None) is method.__func__
+    if not is_found:
+        raise pickle.PicklingError("the method %s is not part of its object's class" % name)
+    return method.__reduce__()
 
 
 def _fraction(fraction):

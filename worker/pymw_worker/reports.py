@@ -43,7 +43,7 @@ def report(value):
 def host():
     """Return the receiver of this task's messages in a process without a supervisor; None in a worker.
 
-    It has `reporter`, `tell(fraction)` for the progress, and `dumps(value)`.
+    It has `reporter`, `tell(fraction)` for the progress, `dumps(value)`, and `fixed(value)` as in calls.py.
     """
     return host_finders and host_finders[0]() or None
 

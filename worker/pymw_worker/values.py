@@ -24,7 +24,7 @@ import pickle
 import sys
 import types
 
-from pymw_worker import states, text
+from pymw_worker import states, text, value_paths
 from pymw_worker.errors import Unreturnable
 from pymw_worker.forms import Forms
 
@@ -75,9 +75,27 @@ def dumps(value, restore=True):
         raise
     except:
         error = sys.exc_info()[1]
-        raise Unreturnable(
-            "a value of type %s cannot be pickled: %s" % (type_name(value), text.reason(error))
-        )
+        message = "a value of type %s cannot be pickled: %s" % (type_name(value), text.reason(error))
+        raise Unreturnable(message + _remedy(value))
+
+
+def _remedy(value):
+    """Return the end of a message that names the part of a value that cannot be pickled; "" if unknown."""
+    forms = Forms(None, False)
+    survey = _RememberingSurvey(forms, None, {})
+    try:
+        try:
+            _pickled(_fast_pickler, value, survey, forms, False)
+            return ""
+        except Exception:
+            path = value_paths.path_to(survey.last, value)
+    except:  # the value's own code may raise anything
+        return ""
+    if not path:
+        return ""
+    is_code = isinstance(survey.last, (types.FunctionType, types.MethodType))
+    kind = is_code and "code, which cannot come back from a volunteer" or "a " + type_name(survey.last)
+    return "; value%s is %s: in the task, set it or the object that has it to None" % (path, kind)
 
 
 def _can_pickle(value):
@@ -222,6 +240,21 @@ class _Survey(object):
             return None
 
         return look
+
+
+class _RememberingSurvey(_Survey):
+    """Keeps the last object that the pickler has come to: after an error, it is the cause."""
+
+    last = None
+
+    def look(self):
+        look = _Survey.look(self)
+
+        def remember(obj):
+            self.last = obj
+            return look(obj)
+
+        return remember
 
 
 def _define_by_name(obj):

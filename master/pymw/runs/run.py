@@ -22,6 +22,7 @@ from pymw.dispatching.output_files import OutputFiles
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
+from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import live_account, record, run_folder, store
@@ -31,6 +32,7 @@ from pymw.runs.recorder import Recorder
 from pymw.runs.store import Change, Store, StoredTask
 from pymw.system import interrupts
 from pymw.tasks import ending
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw.terminal import typed
@@ -286,13 +288,20 @@ class RunDispatcher(Dispatcher):
 
     def keep(self, settled: list[Settled]) -> None:
         """Save how tasks have ended; they are settled after that."""
-        for task, _, _, end in settled:
+        for task, _, error, end in settled:
             end.started = end.started or task.started
+            if error is None and self._has_nested_pickles(task):
+                end.data = None  # its value is pickled again, in a form that pymw.load_run accepts
             record.note_files(end, self._store.folder)
         settled = [_keepable(ended) for ended in settled]
         if not self._recorder.end([(ended[0].record, ended) for ended in settled]):
             assert self._recorder.error is not None
             self.settle([_failed(task, self._recorder.error) for task, *_ in settled])
+
+    def _has_nested_pickles(self, task: Task) -> bool:
+        """Return whether a process pool has made several calls in a task: it pickles each value apart."""
+        is_pool = self._interface.kind in Interfaces.MULTICORE | Interfaces.EXECUTOR
+        return is_pool and isinstance(getattr(task.work, "function", None), SeveralCalls)
 
     def _give_up(self, error: RunError, lost: list[Settled]) -> None:
         """Fail all tasks, because the run cannot be written any more.

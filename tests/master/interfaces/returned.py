@@ -4,6 +4,7 @@ import dataclasses
 import enum
 import sys
 import threading
+from types import MethodType, SimpleNamespace
 
 import pymw
 import pytest
@@ -105,6 +106,25 @@ def shared():
     return part, [part], Frozen(1), Colour.RED
 
 
+class Result:
+    def copy(self):
+        return "the class's"
+
+
+def copy(self):
+    return "its own"
+
+
+def with_own_method(_):
+    result = Result()
+    result.copy = MethodType(copy, result)
+    return result
+
+
+def with_lambda(_):
+    return {"atoms": [SimpleNamespace(calc=SimpleNamespace(cutoff=lambda r: r))]}
+
+
 class Returned:
     """A part of Conformance."""
 
@@ -142,6 +162,19 @@ class Returned:
         part, parts, frozen, colour = master.submit(shared).result(SOON)
         assert parts[0] is part
         assert (type(frozen), frozen.code, colour) == (Frozen, 1, Colour.RED)
+
+    @pytest.mark.parametrize("function", [with_own_method, with_lambda])
+    def test_a_value_comes_back_the_same_however_calls_are_grouped(self, master, function):
+        single = master.submit(function, 0)
+        grouped = list(master.map(function, range(2), chunksize=2, errors="return", timeout=SOON))
+        for value in [single.exception(SOON) or single.result(), *grouped]:
+            if not self.returns_code:
+                part = "value.copy" if function is with_own_method else "value['atoms'][0].calc.cutoff"
+                assert isinstance(value, errors.ValueLost) and f"{part} is code" in str(value)
+            elif function is with_own_method:
+                assert value.copy() == "its own"
+            else:
+                assert value["atoms"][0].calc.cutoff(3) == 3
 
     def test_the_log_tells_how_long_it_took(self, master):
         future = master.submit(same, 1)

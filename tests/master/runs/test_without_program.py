@@ -98,6 +98,13 @@ def note_and_fail(mark: str) -> None:
         raise ValueError
 
 
+def test_the_values_of_a_task_with_several_calls_can_be_loaded(run: Path) -> None:
+    with pymw.Master("multicore", 1, run=run) as master:
+        assert list(master.map(list, ["ab", "c"], chunksize=2)) == [["a", "b"], ["c"]]
+    (task,) = pymw.load_run(run)
+    assert task.value[0] == [["a", "b"], ["c"]]
+
+
 def test_a_task_that_is_done_again_has_its_output_files(run: Path) -> None:
     mark = run.with_name("mark")
     for _ in range(2):

@@ -90,6 +90,10 @@ class TaskFeedback:
         """Pickle a value of the task."""
         return returned.dumps(value, self.portable)
 
+    def fixed(self, value: Any) -> returned.Pickled:
+        """Return what stands for the value of one of several calls, in the value of their task."""
+        return returned.Pickled(self.dumps(value))
+
 
 class Files:
     """Files through which a task reports to a master on the same computer. They are not created elsewhere."""

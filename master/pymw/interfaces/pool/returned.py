@@ -111,6 +111,25 @@ def dumps(value: Any, portable: bool = False) -> bytes:
     return stream.getvalue()
 
 
+class Pickled:
+    """A value that was pickled already. A pickle that contains it gives the master the value itself."""
+
+    __slots__ = ("_data",)
+
+    def __init__(self, data: bytes) -> None:
+        self._data = data
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return read, (self._data,)
+
+
+def read(data: bytes) -> Any:
+    """Return the value of a Pickled, in the master."""
+    from pymw import results  # noqa: PLC0415  workers only write the name
+
+    return results.read_trusted(data)
+
+
 def _can_pickle(value: Any) -> bool:
     try:
         _Pickler(io.BytesIO(), None).dump(value)

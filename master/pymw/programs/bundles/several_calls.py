@@ -33,7 +33,7 @@ class SeveralCalls:
         """Make the calls in this process, for threads. The arguments are those of pymw_worker.calls."""
         if stops is None:
             stops = self.stops
-        return calls.Calls(self.function)(arguments, seconds, stops)
+        return calls.Calls(self.function, is_sent=False)(arguments, seconds, stops)
 
 
 def making_calls(single: CodeBundle) -> CodeBundle:

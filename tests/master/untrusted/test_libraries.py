@@ -356,6 +356,28 @@ def test_a_package_brings_its_own_description(tmp_path):
         libraries.of_packages.cache_clear()
 
 
+def test_a_description_that_cannot_be_loaded_says_so(tmp_path):
+    files = {
+        "waves.py": "def wave(m): raise SystemExit(1)",
+        "waves_pymw.py": "import waves, absent_helper",
+        "waves-1.dist-info/METADATA": "Name: waves\nVersion: 1",
+        "waves-1.dist-info/entry_points.txt": "[pymw.values]\nwaves = waves_pymw",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text, encoding="ascii")
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.syspath_prepend(tmp_path)
+            libraries.of_packages.cache_clear()
+            with pytest.raises(
+                UntrustedResult, match=r"description of waves cannot be loaded.*absent_helper"
+            ):
+                read_untrusted(b"cwaves\nwave\nK\x02\x85R.")
+    finally:
+        libraries.of_packages.cache_clear()
+
+
 def test_values_with_different_attributes_do_not_agree():
     """A server compares results without the program's classes: it must not leave attributes out."""
     for one, other in (

@@ -10,7 +10,7 @@ from typing import Any
 
 from pymw.errors import UntrustedResult
 from pymw.programs.own_modules.module_origin import Owner, is_installed
-from pymw.results.untrusted import program_classes
+from pymw.results.untrusted import libraries, program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
 from pymw.results.untrusted.nesting import contents_with
 from pymw.results.untrusted.placeholders import Name, Refusal
@@ -93,6 +93,9 @@ class Tolerant(StandInReader):
 
 def advice(missing: Iterable[str]) -> str:
     """Return the allow= that admits all of these names, or say why there is none."""
+    missing = list(missing)
+    if problem := next(filter(None, map(libraries.problem, missing)), None):
+        return problem
     allowed: dict[str, None] = {}
     imports: dict[str, None] = {}
     hopeless = []

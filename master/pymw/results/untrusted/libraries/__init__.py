@@ -18,7 +18,7 @@ from importlib import import_module
 from importlib.metadata import EntryPoint, entry_points
 from pkgutil import iter_modules
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 GROUP = "pymw.values"
 _OWN = frozenset(module.name for module in iter_modules(__path__))
@@ -58,17 +58,41 @@ def of_packages() -> dict[str, EntryPoint]:
     return {entry.name: entry for entry in entry_points(group=GROUP)}
 
 
+class _Loaded(NamedTuple):
+    """The description of a library, or None; and the reason if it exists but cannot be imported."""
+
+    description: Any
+    problem: str = ""
+
+
 @lru_cache(maxsize=1024)
-def _description(library: str) -> Any:
-    """Import the description of a library; None if it has none, or is not installed."""
+def _load(library: str) -> _Loaded:
     if library in sys.stdlib_module_names:
         library = "python"
     try:
         if library in _OWN:
-            return import_module(f"{__name__}.{library}")
-        return of_packages()[library].load() if library in of_packages() else None
-    except ImportError:
-        return None
+            return _Loaded(import_module(f"{__name__}.{library}"))
+        return _Loaded(of_packages()[library].load() if library in of_packages() else None)
+    except Exception as error:  # a release of the library may lack what its description uses
+        is_installed = not (isinstance(error, ModuleNotFoundError) and error.name == library)
+        return _Loaded(None, f"{type(error).__name__}: {error}" if is_installed else "")
+
+
+def _description(library: str) -> Any:
+    """Import the description of a library; None if it has none, is not installed, or that fails."""
+    return _load(library).description
+
+
+def problem(name: str) -> str:
+    """Return a sentence if a class or function is of a library whose description cannot be loaded; or ""."""
+    library = _library_of(name.rpartition(".")[0] or name)
+    if not (reason := _load(library).problem):
+        return ""
+    return f"PyMW's description of {library} cannot be loaded ({reason}): install or upgrade what it needs"
+
+
+def _library_of(module: str) -> str:
+    return _LIBRARY_OF.get(module) or module.partition(".")[0]
 
 
 def _of(library: str, table: str) -> Any:
@@ -104,9 +128,8 @@ def import_part(module: str) -> None:
 
 def call(key: tuple[str, str]) -> Function | None:
     """Return what builds the value of a call of this module and name."""
-    library = _LIBRARY_OF.get(key[0]) or key[0].partition(".")[0]
-    found: Function | None = _of(library, "CALLS").get(".".join(key))
-    return found
+    builder: Function | None = _of(_library_of(key[0]), "CALLS").get(".".join(key))
+    return builder
 
 
 def value(key: tuple[str, str]) -> Any:

@@ -1,16 +1,23 @@
 """pint: a number and the names of its units, which must be in the program's own registry."""
 
 import re
+from contextlib import suppress
 from decimal import Decimal
 from fractions import Fraction
 from functools import partial
 from typing import Any
 
-import numpy
 import pint
 from pint.util import UnitsContainer
 
-_NUMBERS = (int, float, complex, Decimal, Fraction, numpy.number, numpy.ndarray)
+_POWERS: tuple[type, ...] = (int, float, Fraction)
+_NUMBERS: tuple[type, ...] = (*_POWERS, complex, Decimal)
+with suppress(ImportError):  # pint works without numpy
+    import numpy
+
+    _POWERS += (numpy.number,)
+    _NUMBERS += (numpy.number, numpy.ndarray)
+
 _NAME = re.compile(r"\w{1,100}|\[\w{1,100}\]")  # of a unit, or of a dimension such as [length]
 
 
@@ -33,12 +40,12 @@ def _unit(_cls: Any, units: Any) -> Any:
 
 
 def _fill_units(made: Any, state: Any) -> None:
-    names, one, kind = state
-    if not isinstance(names, dict) or type(one) not in (int, float) or kind is not float:
+    names, unity, kind = state
+    if not isinstance(names, dict) or type(unity) not in (int, float) or kind is not float:
         raise TypeError("invalid units")
     if not all(type(name) is str and _NAME.fullmatch(name) for name in names):
         raise ValueError("invalid name of a unit")
-    if not all(isinstance(power, int | float | Fraction | numpy.number) for power in names.values()):
+    if not all(isinstance(power, _POWERS) for power in names.values()):
         raise TypeError("invalid power of a unit")
     made.__setstate__(state)
 

@@ -61,7 +61,9 @@ _LATER = {
     "Future": "future",
     "Master": "master",
     "Options": "tasks.options",
+    "Pool": "executor.pool",
     "load_run": "runs.loaded",
+    "replace_pools": "executor.replacement",
 }
 _INTERFACES = {
     "BOINCInterface",
@@ -74,7 +76,9 @@ _INTERFACES = {
 _MODULES = {"dispatcher", "future", "master", "options", "results"}
 
 if _typing.TYPE_CHECKING:
+    from pymw.executor.pool import Pool as Pool
     from pymw.executor.process_pool import Executor as Executor
+    from pymw.executor.replacement import replace_pools as replace_pools
     from pymw.future import Future as Future
     from pymw.interfaces import BOINCInterface as BOINCInterface
     from pymw.interfaces import ExecutorInterface as ExecutorInterface

@@ -180,11 +180,15 @@ class Master(concurrent.futures.Executor):
             args, kwargs, large = fn.sendable(args, kwargs)
             options = options.changed(files=(*options.files, *large.items())) if large else options
         self._check_support(options)
-        work = self._functions.get(fn, options)
+        work = self._functions.get(self._as_sent(fn, options), options)
         bundle, call = self._interface.prepare(work, args, kwargs)
         task = self._task_class(work, bundle, call, options, self._dispatcher)
         self._dispatcher.identify(task, *keyed or (args, kwargs))
         return task
+
+    def _as_sent(self, fn: Callable[..., Any], options: Options) -> Callable[..., Any]:
+        """Return what tasks call for a function: a subclass may add to it. Raises FunctionError."""
+        return fn
 
     def _check_support(self, options: Options) -> None:
         """Raise FunctionError if the interface refuses one of the options; warn once of those it ignores."""
@@ -287,16 +291,18 @@ class Master(concurrent.futures.Executor):
             # If the user sets the number of calls in a task, one that raises ends it, as in other executors.
             stops = not (returns_errors or chunking.learns)
             many = self.for_many_calls(shares_jobs=is_automatic)
-            tasks = many._tasks(fn, chunking.in_chunks, stops, returns_errors)
+            tasks = many._task_maker(fn, chunking.in_chunks, stops, returns_errors)
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 
-    def _tasks(self, fn: Callable[..., Any], in_chunks: bool, stops: bool, returns_errors: bool) -> Tasks:
+    def _task_maker(
+        self, fn: Callable[..., Any], in_chunks: bool, stops: bool, returns_errors: bool
+    ) -> Tasks:
         """Return what makes tasks of a function's calls. With `stops`, an exception ends a chunk."""
         chunk = pack = None
         if in_chunks:
-            chunk = SeveralCalls(fn, stops)
+            chunk = SeveralCalls(self._as_sent(fn, self._options), stops)
             if not self._interface.in_process:
                 pack = partial(self._interface.pack_one, self._functions.get(chunk, self._options))
         return Tasks(partial(Master.submit, self), fn, chunk, pack, self._interface.read, returns_errors)

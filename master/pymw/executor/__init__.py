@@ -1,6 +1,7 @@
-"""pymw.Executor, in the place of other pools: the standard library's, loky's, and joblib's.
+"""PyMW in the place of other pools: the standard library's, loky's, and joblib's.
 
-process_pool: the class itself. joblib_backend: runs joblib's calls on it.
+process_pool: pymw.Executor. pool: pymw.Pool, on such an executor. joblib_backend: runs joblib's calls on one.
+replacement: gives these to libraries that create their own pools.
 """
 
 from types import ModuleType

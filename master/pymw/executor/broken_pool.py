@@ -1,7 +1,4 @@
-"""PyMW's errors as programs for a ProcessPoolExecutor catch them, mostly as BrokenProcessPool.
-
-Imported when the first of them is raised, as concurrent.futures.process takes long to import.
-"""
+"""PyMW's errors as programs for a ProcessPoolExecutor catch them, mostly as BrokenProcessPool."""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ class _Pool(Executor):
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)
         self._made_with = workers, variables, options
-        self._initializer = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
+        self._initializer_watch = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
             self._interface.be_for_joblib(variables)
 
@@ -63,7 +63,7 @@ class _Pool(Executor):
     def serves(self, *wanted: Any) -> bool:
         """Return whether a new one with these arguments would be the same."""
         try:
-            return self._made_with == wanted and self.is_usable and self._initializer.is_unchanged()
+            return self._made_with == wanted and self.is_usable and self._initializer_watch.is_unchanged()
         except ValueError:  # arrays among the initializer's arguments
             return False
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
@@ -12,16 +13,22 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from pymw import terminal
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.errors import FunctionError, InterfaceError, TaskError
+from pymw.executor import broken_pool
+from pymw.executor.job_initializer import JobInitializer
 from pymw.executor.worker_handle import WorkerHandle
 from pymw.future import PENDING, Future
 from pymw.interfaces import cores, registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.maps.mapping import Map
 from pymw.master import Master
+from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.command import Command
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.system import program_end
 from pymw.tasks import checks, ending
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
+from pymw.tasks.options import Options
 
 if TYPE_CHECKING:
     from multiprocessing.context import BaseContext
@@ -45,7 +52,7 @@ class ExecutorFuture(Future[T]):
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
         """Give it its value or exception, after showing what it has printed."""
         if isinstance(error, TaskError | InterfaceError | FunctionError):
-            error = _broken(error)
+            error = broken_pool.matching(error)
         if self.owner.shows_output:
             terminal.show(sys.stdout, terminal.visible(end.stdout))
             terminal.show(sys.stderr, terminal.visible(end.stderr))
@@ -56,7 +63,7 @@ class ExecutorFuture(Future[T]):
         return True
 
 
-class Executor(Master):
+class Executor(Master, ProcessPoolExecutor):
     """A drop-in for concurrent.futures.ProcessPoolExecutor.
 
     It takes the same arguments, and does what the standard says: running tasks are never stopped, except by
@@ -64,7 +71,10 @@ class Executor(Master):
     generators and files at once, unless it has a `buffersize`.
     """
 
+    # Libraries such as adaptive accept only a ProcessPoolExecutor. Master replaces all of its methods.
+
     _collects = True
+    _replaces_forks = False  # ProcessPoolExecutor refuses to
 
     def __init__(
         self,
@@ -85,40 +95,71 @@ class Executor(Master):
             initializer: A function that each process calls before its first task.
             initargs: Its arguments. They may hold locks, queues and shared values of multiprocessing.
             max_tasks_per_child: The number of tasks after which a process is replaced.
-            interface: As Master's. The three arguments above are for the default one.
+            interface: As Master's. With volunteers, each job is a process, and `max_workers` is only the
+                number that libraries see.
             options: As Master's.
 
         Raises:
             InterfaceError: The interface cannot be used.
             TypeError, ValueError: An argument has a wrong value.
         """
+        self._check_arguments(max_workers, mp_context, initializer, max_tasks_per_child)
+        has_processes = interface in registry.WITH_WORKERS or (
+            interface is None and not options.get("project")
+        )
+        super().__init__(interface, max_workers=max_workers if has_processes else None, **options)
+        if self._task_class is Future:
+            self._task_class = ExecutorFuture
+        width = self._interface.width or self._interface.chunk_width
+        self._max_workers = width or max_workers or cores.usable()
+        self._replaces_processes = max_tasks_per_child is not None
+        self._job_initializer: JobInitializer | None = None
+        if isinstance(self._interface, MulticoreInterface):
+            self._interface.be_process_pool(mp_context, initializer, initargs, max_tasks_per_child)
+        else:
+            self._dispatcher.shows_output = not self._interface.in_process
+            self._prepare_jobs(initializer, initargs, max_tasks_per_child)
+        self._dispatcher.keeps_running = bool(self._interface.chunk_width)
+        if not self._dispatcher.can_detach:
+            program_end.wait_for(self._dispatcher, partial(_finish, self._maps, self._dispatcher))
+
+    def _check_arguments(
+        self, max_workers: int | None, context: BaseContext | None, initializer: object, max_tasks: int | None
+    ) -> None:
+        """Raise what a ProcessPoolExecutor raises for these arguments."""
         if max_workers is not None and checks.whole("max_workers", max_workers, None) <= 0:
             raise ValueError("max_workers must be greater than 0")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
-        if max_tasks_per_child is not None:
-            checks.whole("max_tasks_per_child", max_tasks_per_child)
-            if mp_context is not None and mp_context.get_start_method() == "fork":
-                raise ValueError("max_tasks_per_child is incompatible with the start method fork: use spawn")
-        if interface is not None and interface not in registry.WITH_WORKERS:
-            max_workers = None  # it has as many as it has
-        super().__init__(interface, max_workers=max_workers, **options)
-        if self._task_class is Future:
-            self._task_class = ExecutorFuture
-        self._max_workers = self._interface.width or self._interface.chunk_width or cores.usable()
-        self._replaces_processes = max_tasks_per_child is not None
-        if isinstance(self._interface, MulticoreInterface):
-            self._interface.be_process_pool(mp_context, initializer, initargs, max_tasks_per_child)
-        elif initializer is not None or max_tasks_per_child is not None:
+        if max_tasks is None:
+            return
+        checks.whole("max_tasks_per_child", max_tasks)
+        if context is not None and context.get_start_method() == "fork" and not self._replaces_forks:
+            raise ValueError("max_tasks_per_child is incompatible with the start method fork: use spawn")
+
+    def _prepare_jobs(
+        self, initializer: Callable[..., object] | None, initargs: tuple[Any, ...], max_tasks: int | None
+    ) -> None:
+        """Apply the arguments about processes to an interface on which each job has a new one."""
+        if initializer is None and max_tasks is None:
+            return
+        if self._interface.kind not in Interfaces.WITH_WORKER:
             self._close()
             raise ValueError(
-                "initializer and max_tasks_per_child are for processes of this computer: leave out interface="
+                'an initializer and a limit on the tasks of a process need the interface "multicore", '
+                '"generic" or "boinc": give them to the executor that owns the processes'
             )
-        else:
-            self._dispatcher.shows_output = not self._interface.in_process
-        self._dispatcher.keeps_running = bool(self._interface.chunk_width)
-        if not self._dispatcher.can_detach:
-            program_end.wait_for(self._dispatcher, partial(_finish, self._maps, self._dispatcher))
+        if initializer is not None:
+            self._job_initializer = JobInitializer(initializer, tuple(initargs))
+        if max_tasks == 1:
+            self._options = self._options.changed(fresh=True)
+
+    def _as_sent(self, fn: Callable[..., Any], options: Options) -> Callable[..., Any]:
+        if self._job_initializer is None or isinstance(fn, SeveralCalls):
+            return fn
+        if isinstance(fn, Command) or options.portable:
+            raise FunctionError("an initializer cannot be sent with a command, or with portable=True")
+        return self._job_initializer.before(fn)
 
     @property
     def is_usable(self) -> bool:
@@ -126,7 +167,7 @@ class Executor(Master):
         return self._failure is None and self._dispatcher.is_open
 
     @property
-    def _processes(self) -> dict[int, WorkerHandle]:
+    def _processes(self) -> dict[int, WorkerHandle]:  # type: ignore[override]
         """Private in a ProcessPoolExecutor as well, but programs have no other way to stop its workers."""
         interface = self._interface
         if not isinstance(interface, MulticoreInterface):
@@ -149,13 +190,13 @@ class Executor(Master):
         Programs for ProcessPoolExecutor look for it there. Raises RuntimeError, RunError.
         """
         if self._failure is not None:
-            raise _broken(self._failure)
+            raise broken_pool.matching(self._failure)
         try:
             future = super().submit(fn, *args, **kwargs)
         except FunctionError as error:
             refused = Future[T](_NOTHING, None, None, self._options, self._dispatcher)
             end = Ending(ending.REFUSED, message=str(error), finished=time.time())
-            refused.settle(None, _broken(error), end)
+            refused.settle(None, broken_pool.matching(error), end)
             return refused
         if kwargs or not are_atoms(args):
             # Arguments live until the task ends, as in a ProcessPoolExecutor: one may own a temporary folder.
@@ -195,6 +236,11 @@ class Executor(Master):
             self.cancel()
         super().detach()
 
+    def _close(self) -> None:
+        super()._close()
+        if self._job_initializer is not None:
+            self._job_initializer.close()
+
     def _sees_each_call(self) -> bool:
         return type(self).submit is not Executor.submit  # a subclass may count or limit them
 
@@ -217,12 +263,6 @@ class Executor(Master):
             super().__exit__(kind, error, frames)
         else:
             self.shutdown()
-
-
-def _broken(error: TaskError | InterfaceError | FunctionError) -> BaseException:
-    from pymw.executor import broken_pool  # noqa: PLC0415  it imports multiprocessing
-
-    return broken_pool.matching(error)
 
 
 def _finish(maps: set[Map], dispatcher: Dispatcher) -> None:

@@ -12,7 +12,7 @@ _PAUSE = 0.01  # seconds between checks whether it has ended
 
 
 class WorkerHandle:
-    """A value of `Executor._processes`."""
+    """A value of `Executor._processes`, or an item of `Pool._pool`."""
 
     def __init__(self, interface: MulticoreInterface, process: Process) -> None:
         self._interface = interface
@@ -39,3 +39,13 @@ class WorkerHandle:
         began = time.monotonic()
         while self.is_alive() and (timeout is None or time.monotonic() - began < timeout):
             time.sleep(_PAUSE)
+
+
+class RemoteWorker:
+    """An item of `Pool._pool` on another interface: programs count them."""
+
+    pid = exitcode = None
+
+    def is_alive(self) -> bool:
+        """Return True: nothing is known about it."""
+        return True

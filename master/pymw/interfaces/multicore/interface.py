@@ -129,6 +129,31 @@ class MulticoreInterface(Interface):
         with self._pool.lock:
             return [worker.process for worker in self._pool.workers if worker.process is not None]
 
+    def start_processes(self) -> None:
+        """Let all workers start their processes now, not with the first tasks. Raises FunctionError."""
+        self._begin()
+        with self._pool.lock:
+            for worker in self._pool.workers:
+                worker.is_wanted = worker.process is None and not self._pool.closed
+        if self._loop is not None:
+            self._loop.wake()
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether a worker waits for its process to be started."""
+        with self._pool.lock:
+            return any(worker.is_wanted for worker in self._pool.workers)
+
+    @property
+    def is_initializing(self) -> bool:
+        """Whether a process has not finished the initializer. After it, each one sends its facts."""
+        initializer = self._pool.settings.initializer
+        if initializer is None or "initializer" not in initializer.setup:
+            return False
+        with self._pool.lock:
+            is_silent = any(worker.process and not worker.facts for worker in self._pool.workers)
+            return is_silent or self.is_starting
+
     def fail(self, error: InterfaceError) -> None:
         """Kill the processes; all tasks end with this error, and no more are taken."""
         with self._pool.lock:

@@ -58,7 +58,7 @@ class Loop:
             refused = self._feed()
             must_wake = self._wakes_at < before
         if must_wake:
-            self._wake()
+            self.wake()
         self._tell(refused)
 
     def _feed(self) -> Reports:
@@ -76,13 +76,14 @@ class Loop:
         self._wakes_at = min(self._wakes_at, time.monotonic() + pause)
         return refused
 
-    def _wake(self) -> None:
+    def wake(self) -> None:
+        """Make the thread look at the workers."""
         with suppress(OSError):  # it is full, or closed
             self._wake_writer.send(b".")
 
     def stop(self, timeout: float) -> None:
         """End the thread after the pool is closed."""
-        self._wake()
+        self.wake()
         if self._thread is not threading.current_thread():
             self._thread.join(timeout)
 
@@ -203,6 +204,7 @@ class Loop:
                 if process is not None:
                     worker.take_process(process)
                     process = None
+                    self._wakes_at = time.monotonic()  # to listen to it, even if it gets no task
                 else:
                     ended = pool.take_failure(worker, how, "")
                 ended += self._feed()

@@ -86,7 +86,14 @@ class Runner:
         self._streams.take()  # this output does not belong to a task
         self._streams.note()
         self._surroundings.note()
+        self._introduce()
         return True
+
+    def _introduce(self) -> None:
+        """Tell the master the facts about this process, once."""
+        if not self._is_known:
+            self._is_known = True
+            self._send(FACTS, pickle.dumps(calls.facts()))
 
     def run(self, message: bytearray) -> None:
         """Run a batch. Raises OSError if the master is gone."""
@@ -94,9 +101,7 @@ class Runner:
         first, bundles, scratch, tasks = batch
         if scratch is not None:
             self._scratch = scratch
-        if not self._is_known:
-            self._is_known = True
-            self._send(FACTS, pickle.dumps(calls.facts()))
+        self._introduce()
         end = DONE
         try:
             self._run_all(first, bundles, tasks)

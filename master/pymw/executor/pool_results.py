@@ -1,0 +1,258 @@
+"""What the methods of pymw.Pool return, with the methods that multiprocessing's result objects have."""
+
+from __future__ import annotations
+
+import logging
+import multiprocessing
+import multiprocessing.pool
+import queue
+import threading
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import CancelledError, Future
+from functools import partial
+from typing import Any, Generic, TypeVar
+
+from pymw.executor import broken_pool
+from pymw.maps.map_piece import Outcomes
+from pymw.system import interrupts
+from pymw.tasks import checks
+
+T = TypeVar("T")
+Callback = Callable[[Any], object]
+
+log = logging.getLogger("pymw")
+
+
+class Handler:
+    """Counts the pending results of a pool, and calls their callbacks.
+
+    Callbacks have their own thread, as in multiprocessing. So they run one at a time, and may take long or
+    terminate the pool.
+    """
+
+    def __init__(self) -> None:
+        self._changed = interrupts.Condition(threading.RLock())
+        self._pending = 0
+        self._calls: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
+        self._thread: threading.Thread | None = None
+        self.is_stopped = False
+
+    def count(self, change: int) -> None:
+        """Count results that have begun (1) or become ready (-1)."""
+        with self._changed:
+            self._pending += change
+            if not self._pending:
+                self._changed.notify_all()
+
+    def wait(self) -> None:
+        """Wait until no result is pending, or this is stopped."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._pending or self.is_stopped)
+
+    def call_soon(self, call: Callable[[], object]) -> bool:
+        """Let the thread make a call; return False if this is stopped."""
+        with self._changed:
+            if self.is_stopped:
+                return False
+            self._calls.put(call)
+            if self._thread is None:
+                self._thread = threading.Thread(target=self._work, name="pymw callbacks", daemon=True)
+                self._thread.start()
+        return True
+
+    def _work(self) -> None:
+        while (call := self._calls.get()) is not None:
+            call()
+            del call  # it refers to a value
+
+    def stop(self) -> None:
+        """Call no more callbacks."""
+        with self._changed:
+            self.is_stopped = True
+            self._calls.put(None)
+            self._changed.notify_all()
+
+    def join(self) -> None:
+        """Wait for the callback that runs, after `stop`."""
+        if self._thread not in (None, threading.current_thread()):
+            self._thread.join()
+
+
+class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore[type-arg]
+    """The result of Pool.apply_async."""
+
+    def __init__(
+        self, pool: object, handler: Handler, callback: Callback | None, error_callback: Callback | None
+    ) -> None:
+        self._pool = pool  # a program may keep only the result
+        self._handler = handler
+        self._callback = callback
+        self._error_callback = error_callback
+        self._event = threading.Event()
+        self._success = False
+        self._value: Any = None  # or the exception
+        handler.count(1)
+
+    def ready(self) -> bool:
+        """Return whether the call has ended."""
+        return self._event.is_set()
+
+    def successful(self) -> bool:
+        """Return whether the call has ended without an exception. Raises ValueError if it has not ended."""
+        if not self.ready():
+            raise ValueError(f"{self!r} not ready")
+        return self._success
+
+    def wait(self, timeout: float | None = None) -> None:
+        """Wait until the call has ended, at most `timeout` seconds."""
+        self._event.wait(checks.waiting_time("timeout", timeout))
+
+    def get(self, timeout: float | None = None) -> T:
+        """Return the value, or raise the call's exception.
+
+        Raises multiprocessing.TimeoutError if the call has not ended after `timeout` seconds.
+        """
+        self.wait(timeout)
+        if not self.ready():
+            raise multiprocessing.TimeoutError
+        if not self._success:
+            raise self._value
+        value: T = self._value
+        return value
+
+    def take_future(self, future: Future[T]) -> None:
+        """Take the value or exception of a task that has ended."""
+        error = CancelledError() if future.cancelled() else future.exception()
+        self._settle(error is None, future.result() if error is None else error)
+
+    def _settle(self, success: bool, value: Any) -> None:
+        self._success, self._value = success, value
+        callback = self._callback if success else self._error_callback
+        if callback is None or not self._handler.call_soon(partial(self._call_back, callback)):
+            self._become_ready()
+
+    def _call_back(self, callback: Callback) -> None:
+        try:
+            if not self._handler.is_stopped:
+                callback(self._value)
+        except BaseException:  # in multiprocessing it ends the thread, and the pool hangs
+            log.exception("a callback of the pool failed")
+        self._become_ready()
+
+    def _become_ready(self) -> None:
+        self._event.set()
+        self._handler.count(-1)
+        self._pool = self._callback = self._error_callback = None
+
+
+class MapResult(AsyncResult[list[T]]):
+    """The result of Pool.map_async: it is ready when all calls have ended."""
+
+    def __init__(
+        self, pool: object, handler: Handler, callback: Callback | None, error_callback: Callback | None
+    ) -> None:
+        super().__init__(pool, handler, callback, error_callback)
+        self._lock = threading.Lock()
+        self._pieces: dict[int, Outcomes] = {}
+        self._expected: int | None = None
+
+    def take(self, number: int, outcomes: Outcomes) -> None:
+        """As in feeder.Receiver."""
+        with self._lock:
+            self._pieces[number] = outcomes
+            is_complete = len(self._pieces) == self._expected
+        if is_complete:
+            self._join_pieces()
+
+    def expect(self, pieces: int) -> None:
+        """As in feeder.Receiver."""
+        with self._lock:
+            self._expected = pieces
+            is_complete = len(self._pieces) == pieces
+        if is_complete:
+            self._join_pieces()
+
+    def _join_pieces(self) -> None:
+        pieces, self._pieces = self._pieces, {}
+        values: list[T] = []
+        for number in range(len(pieces)):
+            piece = pieces[number]
+            if piece.failures:
+                self._settle(False, broken_pool.matching(piece.failures[min(piece.failures)]))
+                return
+            values += piece.values
+        self._settle(True, values)
+
+
+class IMapIterator(Generic[T]):
+    """The values of Pool.imap. After a call's exception, it continues with the next call."""
+
+    def __init__(self, pool: object, handler: Handler) -> None:
+        self._pool = pool  # a program may keep only the iterator
+        self._handler = handler
+        self._changed = interrupts.Condition(threading.RLock())
+        self._ready: deque[tuple[Any, BaseException | None]] = (
+            deque()
+        )  # a value or an exception for each call
+        self._early: dict[int, Outcomes] = {}  # pieces that have ended before their turn
+        self._released = 0  # pieces that have gone into `_ready`
+        self._expected: int | None = None
+        handler.count(1)
+
+    def __iter__(self) -> IMapIterator[T]:
+        return self
+
+    def next(self, timeout: float | None = None) -> T:
+        """Return the next value. Raises multiprocessing.TimeoutError if it takes over `timeout` seconds."""
+        with self._changed:
+            if not self._ready:
+                seconds = checks.waiting_time("timeout", timeout)
+                if not self._changed.wait_for(lambda: self._ready or self._is_complete, seconds):
+                    raise multiprocessing.TimeoutError
+                if not self._ready:
+                    raise StopIteration
+            value: T
+            value, error = self._ready.popleft()
+        if error is not None:
+            raise broken_pool.matching(error)
+        return value
+
+    __next__ = next
+
+    @property
+    def _is_complete(self) -> bool:
+        return self._released == self._expected
+
+    def take(self, number: int, outcomes: Outcomes) -> None:
+        """As in feeder.Receiver."""
+        with self._changed:
+            self._early[self._turn_of(number)] = outcomes
+            while self._released in self._early:
+                values, failures = self._early.pop(self._released)
+                self._ready.extend((value, failures.get(position)) for position, value in enumerate(values))
+                self._released += 1
+            self._note_change()
+
+    def _turn_of(self, number: int) -> int:
+        """Return the position among all pieces at which this one is read."""
+        return number
+
+    def expect(self, pieces: int) -> None:
+        """As in feeder.Receiver."""
+        with self._changed:
+            self._expected = pieces
+            self._note_change()
+
+    def _note_change(self) -> None:
+        self._changed.notify_all()
+        if self._is_complete:
+            self._handler.count(-1)
+            self._pool = None
+
+
+class IMapUnorderedIterator(IMapIterator[T]):
+    """The values of Pool.imap_unordered."""
+
+    def _turn_of(self, number: int) -> int:
+        return self._released

@@ -1,0 +1,72 @@
+"""pymw.replace_pools: gives PyMW's pools to libraries that create their own.
+
+A library has usually run `from multiprocessing import Pool` long before, so replacing that name would come
+too late. Instead the classes get a `__new__` that returns our object inside the `with` block.
+"""
+
+from __future__ import annotations
+
+import multiprocessing.pool
+import os
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import partialmethod
+from typing import Any
+
+from pymw.executor.pool import Pool
+from pymw.executor.process_pool import Executor
+from pymw.programs.own_modules import import_hook
+
+# The arguments of the innermost block of this thread; None outside of all.
+_options: ContextVar[dict[str, Any] | None] = ContextVar("pymw.replace_pools", default=None)
+
+
+@contextmanager
+def replace_pools(**options: Any) -> Iterator[None]:
+    """Make each process pool that this thread creates inside the `with` block one of PyMW's.
+
+    multiprocessing.Pool, and the Pool of the package multiprocess, become a pymw.Pool. A ProcessPoolExecutor
+    becomes a pymw.Executor. Thread pools, subclasses and existing pools stay as they are.
+
+    Example::
+
+        with pymw.replace_pools(interface="boinc", project="lab"):
+            results = mesa.batch_run(Model, parameters, number_processes=None)
+
+    Args:
+        options: As Master's, such as interface="boinc", project="lab" or timeout=60.
+    """
+    _redirect(multiprocessing.pool.Pool, Pool)
+    _redirect(ProcessPoolExecutor, Executor)
+    import_hook.when_imported("multiprocess.pool", lambda module: _redirect(module.Pool, Pool))
+    token = _options.set(options)
+    try:
+        yield
+    finally:
+        _options.reset(token)
+
+
+def _redirect(theirs: Any, ours: Any) -> None:
+    """Let a class create instances of ours while a block is open.
+
+    This is never undone: after `del cls.__new__`, CPython refuses all arguments of the class.
+    """
+
+    def create(cls: type, /, *args: Any, **kwargs: Any) -> Any:
+        options = _options.get()
+        if options is None or cls is not theirs:
+            return object.__new__(cls)
+        with_options = {"__init__": partialmethod(ours.__init__, **options), "__module__": ours.__module__}
+        pool: Any = object.__new__(type(ours.__name__, (ours,), with_options))
+        if not isinstance(pool, theirs):  # otherwise Python calls it
+            pool.__init__(*args, **kwargs)
+        return pool
+
+    if "__new__" not in vars(theirs):
+        theirs.__new__ = staticmethod(create)
+
+
+if hasattr(os, "register_at_fork"):  # a task's own pools are for the computer that runs it
+    os.register_at_fork(after_in_child=lambda: _options.set(None))

@@ -1,0 +1,130 @@
+"""Submits the calls of a map as workers have room, whether or not the program reads the values.
+
+    def items():
+        while True:
+            permits.acquire()       # the loop below releases one for each value
+            yield next_item()
+
+    for value in pool.imap(work, items()):
+        permits.release()
+
+multiprocessing.Pool reads an iterable in another thread, and programs rely on that. With Master.map
+(mapping.py), whose reader also reads the iterable, this loop would wait for itself.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterable
+from concurrent.futures import CancelledError
+from functools import partial
+from itertools import islice
+from typing import Protocol
+
+from pymw.maps.chunking import Arguments
+from pymw.maps.map_piece import Outcomes, Piece, Tasks
+from pymw.programs.graph.call_arguments import are_atoms
+from pymw.system import interrupts
+
+_MAX_BYTES = 1 << 27  # of the arguments of unfinished tasks
+_TASKS_PER_WORKER = 1000  # unfinished ones: enough for a worker's batches of very short tasks
+_MAX_TASKS = 100_000  # if the number of workers is unknown
+
+
+class Receiver(Protocol):
+    """Gets the outcomes of a map. Any thread may call its methods."""
+
+    def take(self, number: int, outcomes: Outcomes) -> None:
+        """Take the outcomes of a piece. Pieces are numbered from 0, in the order of their calls."""
+
+    def expect(self, pieces: int) -> None:
+        """Note how many pieces the map has. Some may not have ended yet."""
+
+
+class Feeder:
+    """Submits the calls of one map, and passes on how they end."""
+
+    def __init__(self, tasks: Tasks, calls: Iterable[Arguments], chunksize: int, width: int) -> None:
+        """Prepare tasks of `chunksize` calls for `width` workers (0 if unknown)."""
+        self._tasks = tasks
+        self._calls = iter(calls)
+        self._chunksize = chunksize
+        self._least_tasks = 2 * max(1, width)  # so that no worker is idle, however large the arguments
+        self._most_tasks = _TASKS_PER_WORKER * width or _MAX_TASKS
+        self._submitted = 0  # pieces
+        self._is_over = False
+        self._changed = interrupts.Condition(threading.RLock())
+        self._unfinished_tasks = self._unfinished_bytes = 0
+
+    def run(self, receiver: Receiver) -> None:
+        """Submit all calls in this thread."""
+        try:
+            while not self._is_over:
+                with self._changed:
+                    self._changed.wait_for(self._has_room)
+                self._submit_next(receiver)
+        finally:
+            receiver.expect(self._submitted)
+
+    def start(self, receiver: Receiver, first_here: bool) -> None:
+        """Submit the calls in another thread.
+
+        With `first_here`, this thread submits those that have room now, before the program can change them.
+        """
+        try:
+            while first_here and not self._is_over and self._has_room():
+                self._submit_next(receiver)
+            if not self._is_over:
+                threading.Thread(target=self.run, args=(receiver,), name="pymw feeds", daemon=True).start()
+                return
+        except BaseException:  # Ctrl-C: Pool.join must not wait for the other calls
+            receiver.expect(self._submitted)
+            raise
+        receiver.expect(self._submitted)
+
+    def _has_room(self) -> bool:
+        if self._unfinished_tasks < self._least_tasks:
+            return True
+        return self._unfinished_tasks < self._most_tasks and self._unfinished_bytes < _MAX_BYTES
+
+    def _submit_next(self, receiver: Receiver) -> None:
+        """Submit a piece. An exception of the iterable, or a closed master, is the map's last outcome."""
+        number = self._submitted
+        try:
+            # Each is packed before the next one is read: a generator may change what it has yielded.
+            calls = [self._packed(call) for call in islice(self._calls, self._chunksize)]
+            self._is_over = len(calls) < self._chunksize
+            if not calls:
+                return
+            piece = Piece(self._tasks, calls, partial(self._pass_on, receiver, number))
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
+                raise
+            self._is_over = True
+            self._submitted += 1
+            receiver.take(number, Outcomes([None], {0: error}))
+            return
+        with interrupts.delayed:
+            with self._changed:
+                self._unfinished_tasks += 1
+                self._unfinished_bytes += _bytes_of(piece)
+            self._submitted += 1
+            piece.listen()
+
+    def _packed(self, call: Arguments) -> object:
+        return call if are_atoms(call) else self._tasks.pack(call)
+
+    def _pass_on(self, receiver: Receiver, number: int, piece: Piece) -> None:
+        with self._changed:
+            self._unfinished_tasks -= 1
+            self._unfinished_bytes -= _bytes_of(piece)
+            self._changed.notify_all()
+        try:
+            outcomes = piece.outcomes()
+        except CancelledError as error:
+            outcomes = Outcomes([None], {0: error})
+        receiver.take(number, outcomes)
+
+
+def _bytes_of(piece: Piece) -> int:
+    return piece.sent + sum(size for _, size in piece.stored)

@@ -271,7 +271,8 @@ class Master(concurrent.futures.Executor):
         errors: str,
         ordered: bool,
     ) -> Iterator[T]:
-        chunksize = None if chunksize is None else checks.whole("chunksize", chunksize)
+        if chunksize is not None:
+            chunksize = checks.whole("chunksize", chunksize)
         if errors not in ("raise", "return"):
             raise ValueError(f'errors is {errors!r}: it must be "raise" or "return"')
         # If the user chooses the size or the number of tasks, each is a job.
@@ -280,10 +281,7 @@ class Master(concurrent.futures.Executor):
         sees_calls = buffersize is None and self._sees_each_call()
         if sees_calls or self._needs_task_for_each_call(fn):
             chunksize = 1
-        elif chunksize is None:
-            chunksize = MEASURED if is_automatic and not at_once and self._may_chunk() else 1
-        width = self._interface.chunk_width or self._interface.width
-        chunking = Chunking(chunksize, width, buffersize, self._run is not None)
+        chunking = self._chunking(chunksize, buffersize, at_once)
         returns_errors = errors == "return"
         if sees_calls:
             tasks = Tasks(self.submit, fn, None, None, self._interface.read, returns_errors)
@@ -295,6 +293,14 @@ class Master(concurrent.futures.Executor):
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
+
+    def _chunking(self, chunksize: int | None, buffersize: int | None, at_once: bool) -> Chunking:
+        """Return how a map forms its tasks. With `at_once`, all are submitted before any has ended."""
+        if chunksize is None:
+            can_measure = buffersize is None and not at_once
+            chunksize = MEASURED if can_measure and self._may_chunk() else 1
+        width = self._interface.chunk_width or self._interface.width
+        return Chunking(chunksize, width, buffersize, eager=self._run is not None)
 
     def _task_maker(
         self, fn: Callable[..., Any], in_chunks: bool, stops: bool, returns_errors: bool

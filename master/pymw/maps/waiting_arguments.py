@@ -46,7 +46,7 @@ class WaitingArguments:
                 break
             self._due.setdefault(due, []).append((value, position, store, state))
             ahead += state[1]
-            if state[1] and (len(ahead) >= _AHEAD or sum(one.size for one in ahead) >= _BYTES_AHEAD):
+            if state[1] and (len(ahead) >= _AHEAD or sum(array.size for array in ahead) >= _BYTES_AHEAD):
                 store = None
 
     def check(self, number: int) -> None:

@@ -41,15 +41,15 @@ def read_ending(
         files: if the task has output files; they are unpacked.
     """
     try:
-        found = outcome.read(str(result), limit)
+        result_file = outcome.read(str(result), limit)
     except FormatError as error:
         return Ending(ending.LOST, message=f"Error reading task result: {error}")
-    data = found.value_bytes if found.status == outcome.VALUE else found.exception_bytes
-    is_late = found.status == outcome.UNRETURNABLE and found.type == outcome.TOO_LATE
-    end = Ending(ending.LATE if is_late else found.status, data, found.type, found.message)
+    data = result_file.value_bytes if result_file.status == outcome.VALUE else result_file.exception_bytes
+    is_late = result_file.status == outcome.UNRETURNABLE and result_file.type == outcome.TOO_LATE
+    end = Ending(ending.LATE if is_late else result_file.status, data, result_file.type, result_file.message)
     if files is not None and end.status in (ending.VALUE, ending.EXCEPTION):
         try:
-            _unpack(files, found.files)
+            _unpack(files, result_file.files)
         except FormatError as error:
             return Ending(ending.LOST, message=f"Error reading the task's output files: {error}")
         except OSError as error:

@@ -44,7 +44,8 @@ def _has_same_files(stored: bytes, now: bytes) -> bool:
     """Return whether a bundle has the same data files as a stored one, and all of its modules."""
     boxes = [container.read(data, bundle.KIND) for data in (stored, now)]
     files = [
-        {one.digest for name, one in box.members.items() if name.startswith(bundle.FILES)} for box in boxes
+        {member.digest for name, member in box.members.items() if name.startswith(bundle.FILES)}
+        for box in boxes
     ]
     modules = [name for name in boxes[0].members if name.startswith(bundle.MODULES) and "/pymw_" not in name]
     if len({_CALLS in box.members for box in boxes}) > 1:  # only one makes several calls
@@ -62,7 +63,7 @@ def _identity(code: CodeBundle, stored: bytes | None) -> bytes:
     for call in calls:
         if call.name == "getitem" and call.args[1:] == (-1,):
             before = call.args[0][:-1]
-            assigned = {one.args[1] for one in before if one.name == "setattr"}
+            assigned = {call.args[1] for call in before if call.name == "setattr"}
             function = PickledCall(operator.getitem, (*map(_now, before), function), -1)
         elif call.name == "With":
             places = [place for _, data in call.args[1] for place, _ in _Reader(io.BytesIO(data)).load()]
@@ -113,8 +114,8 @@ def _setting(place: tuple[str, ...]) -> Any:
     if type(value) is not dict or place[-1] == "additions":
         return value
     return {
-        key: object() if type(one) is str and _KEPT_HERE.search(str(key)) else one
-        for key, one in value.items()
+        key: object() if type(item) is str and _KEPT_HERE.search(str(key)) else item
+        for key, item in value.items()
     }
 
 

@@ -279,12 +279,12 @@ class Writer:
         return text
 
     def _object(self, value: Any, depth: int) -> Any:
-        made: dict[str, Any] = {"class": value.class_name}
-        made.update(self.json(value.state, depth + 1))
-        for name, what in (("args", value.given), ("items", value.parts)):
-            if what:
-                made[name] = self.json(what, depth + 1)
-        return made
+        description: dict[str, Any] = {"class": value.class_name}
+        description.update(self.json(value.state, depth + 1))
+        for name, parts in (("args", value.given), ("items", value.parts)):
+            if parts:
+                description[name] = self.json(parts, depth + 1)
+        return description
 
 
 def _order(part: Any) -> tuple[str, Any]:

@@ -49,11 +49,11 @@ def checked(name: str, value: Any) -> Agreement | None:
     """Return the agreement, or None to use the interface's default. Raises TypeError, ValueError."""
     if value is None or isinstance(value, Close) or (callable(value) and not isinstance(value, type)):
         return value
-    what = f'"{BITWISE}", "{ALIKE}", "{PORTABLE}", pymw.Close(...) or a function'
+    expected = f'"{BITWISE}", "{ALIKE}", "{PORTABLE}", pymw.Close(...) or a function'
     if not isinstance(value, str):
-        raise TypeError(f"{name} is {value!r}: it must be {what}")
+        raise TypeError(f"{name} is {value!r}: it must be {expected}")
     if value not in (BITWISE, ALIKE, PORTABLE):
-        raise ValueError(f"{name} is {value!r}: it must be {what}")
+        raise ValueError(f"{name} is {value!r}: it must be {expected}")
     return value
 
 

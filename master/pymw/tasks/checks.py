@@ -50,25 +50,25 @@ def time_limit(name: str, value: Any) -> float | None:
     """
     if value is None:
         return None
-    what = "a number of seconds above 0, or None"
-    if number(name, value, what) <= 0:
-        raise ValueError(f"{name} is {value!r}: it must be {what}")
+    expected = "a number of seconds above 0, or None"
+    if number(name, value, expected) <= 0:
+        raise ValueError(f"{name} is {value!r}: it must be {expected}")
     return None if value > _FOREVER else value
 
 
 def seconds(name: str, value: Any) -> float:
     """Return a duration: seconds above 0. Raises TypeError, ValueError."""
-    what = f"a number of seconds above 0, and at most {_LONGEST:g}"
-    if not 0 < number(name, value, what) <= _LONGEST:
-        raise ValueError(f"{name} is {value!r}: it must be {what}")
+    expected = f"a number of seconds above 0, and at most {_LONGEST:g}"
+    if not 0 < number(name, value, expected) <= _LONGEST:
+        raise ValueError(f"{name} is {value!r}: it must be {expected}")
     return float(value)
 
 
 def nbytes(name: str, value: Any) -> int:
     """Return a size in bytes; floats such as 2e9 are accepted. Raises TypeError, ValueError."""
-    what = f"a number of bytes from 1 to {_LARGEST:g}"
-    if not 1 <= number(name, value, what) <= _LARGEST:
-        raise ValueError(f"{name} is {value!r}: it must be {what}")
+    expected = f"a number of bytes from 1 to {_LARGEST:g}"
+    if not 1 <= number(name, value, expected) <= _LARGEST:
+        raise ValueError(f"{name} is {value!r}: it must be {expected}")
     return int(value)
 
 

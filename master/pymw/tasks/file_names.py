@@ -20,8 +20,8 @@ def relative_name(path: str) -> str | None:
     """Return the path from the current folder to a file below it, with slashes; None for other files."""
     home = Path.cwd()
     for absolute in (os.path.abspath, os.path.realpath):
-        if home in (found := Path(absolute(path))).parents:
-            return found.relative_to(home).as_posix()
+        if home in (resolved := Path(absolute(path))).parents:
+            return resolved.relative_to(home).as_posix()
     return None
 
 
@@ -32,9 +32,11 @@ def is_short(name: str, path: str) -> bool:
 
 def without_collisions(files: list[tuple[str, str]]) -> tuple[tuple[str, str], ...]:
     """Return pairs of name and path. Files that would share a base name are named by their whole paths."""
+    if len(files) < 2:
+        return tuple(files)
     last = dict(files)
     below: dict[str, list[str]] = {}  # the relative paths of all files, by their first part
-    for name, path in files if len(files) > 1 else ():
+    for name, path in files:
         if is_short(name, path) and (relative := relative_name(path)):
             first, _, rest = relative.partition("/")
             below.setdefault(first, []).append(rest)

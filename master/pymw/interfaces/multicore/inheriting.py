@@ -118,4 +118,4 @@ def _begin(
     for file in ours.files:
         file.close()
     os.environ.update(setup.pop("environment"))
-    process.main({**setup, **{name: one.number for name, one in given.items()}}, initargs)
+    process.main({**setup, **{name: descriptor.number for name, descriptor in given.items()}}, initargs)

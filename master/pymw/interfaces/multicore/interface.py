@@ -256,7 +256,9 @@ class MulticoreInterface(Interface):
         """Return what the process of a running task says."""
         with self._pool.lock:
             entry = self._pool.entries.get(task)
-            for worker in self._pool.workers if entry is not None else ():
+            if entry is None:
+                return default
+            for worker in self._pool.workers:
                 if worker.process is not None and worker.current() is entry:
                     answer = question(worker.process)
                     if worker.current() is entry:  # else it is the next task's

@@ -115,7 +115,7 @@ class Process:
             self._descendants = census.take(self.pid, self.pid, known, ())
 
         def _signal(self, number: int) -> None:
-            strays = [one.pid for one in census.refresh(self._descendants) if one.group != self.pid]
+            strays = [member.pid for member in census.refresh(self._descendants) if member.group != self.pid]
             for target in (-self.pid, *strays):
                 with suppress(ProcessLookupError, PermissionError):
                     os.kill(target, number)

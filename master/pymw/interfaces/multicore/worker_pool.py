@@ -250,6 +250,11 @@ class WorkerPool:
             return reports
         if kind == pool_batch.MISSING:
             worker.resend_code()
+        self._end_batch(worker)
+        return reports
+
+    def _end_batch(self, worker: Worker) -> None:
+        """Queue the tasks that a worker's first batch has not run, and check whether its process is worn."""
         for other in self.workers:  # there is enough memory again
             other.failures = 0
         done = worker.batches.pop(0)
@@ -261,7 +266,6 @@ class WorkerPool:
         if not worker.batches:
             worker.unlimit()
             worker.is_worn = worker.is_worn or any(entry.task.options.fresh for entry in done.entries)
-        return reports
 
     def take_last_output(self, process: Process) -> None:
         """Take what a process has printed while the pool was being closed."""

@@ -60,19 +60,8 @@ def run(
             left = [] if output_files.keep(wanted, code.inputs()) else left
     except codes.Missing:
         raise
-    except MemoryError:
-        report = (ending.MEMORY, None, "", "the task ran out of memory")
-    except Unloadable as error:
-        cause = error.__cause__
-        data = _pickled(cause) if cause is not None else None
-        report = (ending.UNLOADABLE, data, error.kind, text.message_of(error), _traceback(cause))
-    except SystemExit as error:  # the function's own are caught elsewhere
-        message = "the function or its arguments called sys.exit while they were loaded"
-        report = (ending.UNLOADABLE, _pickled(error), "", message, _traceback(error))
-    except FormatError as error:
-        report = (ending.UNRETURNABLE, None, outcome.BAD_FILES, text.message_of(error))
-    except Exception as error:  # the folder for its data files cannot be created
-        report = (ending.UNLOADABLE, None, "", f"the task's files cannot be unpacked: {text.reason(error)}")
+    except (Exception, SystemExit) as error:  # the function's own are caught elsewhere
+        report = _not_run(error)
     finally:
         if wanted is not None:
             output_files.remove(wanted)
@@ -82,6 +71,23 @@ def run(
         report = (*report, *("", "", "")[len(report) - 2 :])
         return (*report, stdout, stderr, left, live.records, started, finished)
     return (report[1], started, finished)
+
+
+def _not_run(error: BaseException) -> Report:
+    """Return the first fields of a report for an error before or after the call."""
+    if isinstance(error, MemoryError):
+        return (ending.MEMORY, None, "", "the task ran out of memory")
+    if isinstance(error, Unloadable):
+        cause = error.__cause__
+        data = _pickled(cause) if cause is not None else None
+        return (ending.UNLOADABLE, data, error.kind, text.message_of(error), _traceback(cause))
+    if isinstance(error, SystemExit):
+        message = "the function or its arguments called sys.exit while they were loaded"
+        return (ending.UNLOADABLE, _pickled(error), "", message, _traceback(error))
+    if isinstance(error, FormatError):
+        return (ending.UNRETURNABLE, None, outcome.BAD_FILES, text.message_of(error))
+    # The folder for its data files cannot be created.
+    return (ending.UNLOADABLE, None, "", f"the task's files cannot be unpacked: {text.reason(error)}")
 
 
 def ending_of(report: Report, facts: dict[str, str]) -> Ending:

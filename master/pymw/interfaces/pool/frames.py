@@ -27,8 +27,10 @@ class WorkerEnd:
         """Send one message made of these parts, and wait until the master accepts it. Raises OSError."""
         size = sum(map(len, parts))
         pieces = (_LENGTH.pack(size), *parts)
+        if size < _PIECE:  # one call of the system; large ones are not copied
+            pieces = (b"".join(pieces),)
         with self._lock:
-            for piece in [b"".join(pieces)] if size < _PIECE else pieces:  # do not copy large ones
+            for piece in pieces:
                 self._socket.sendall(piece)
 
     def receive(self) -> bytearray | None:

@@ -10,13 +10,17 @@ from typing import Any
 
 def levels() -> dict[str, int]:
     """Return the levels of the program's loggers by name, "" for the root; {} if none are configured."""
-    known = [one for one in list(logging.root.manager.loggerDict.values()) if isinstance(one, logging.Logger)]
+    known = [
+        logger
+        for logger in list(logging.root.manager.loggerDict.values())
+        if isinstance(logger, logging.Logger)
+    ]
     loggers = [logging.root, *known]
     if all(type(handler) is logging.NullHandler for logger in loggers for handler in logger.handlers):
         return {}
     # A library with its own class of logger, such as astropy, cannot be imported if a plain one has the name.
     usual = logging.Logger, logging.getLoggerClass()
-    plain = {one.name: one.level for one in known if one.level and type(one) in usual}
+    plain = {logger.name: logger.level for logger in known if logger.level and type(logger) in usual}
     return {**plain, "": logging.root.level}
 
 

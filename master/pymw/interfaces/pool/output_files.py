@@ -164,7 +164,8 @@ def _install(is_wanted: bool) -> None:
 
 
 def _note(file: Any) -> None:
-    path = file if type(file) is str else str(file) if isinstance(file, Path) else ""
-    name = os.path.normpath(path).replace(os.sep, "/") if path else "."
+    if type(file) is not str and not isinstance(file, Path):  # such as a descriptor
+        return
+    name = os.path.normpath(file).replace(os.sep, "/")
     if not Path(name).is_absolute() and "/." not in f"/{name}":
         _files[name] = str(Path(name).absolute())

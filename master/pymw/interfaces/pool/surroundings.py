@@ -109,5 +109,5 @@ class Surroundings:
 
 def _handlers() -> dict[int, Any]:
     """Return the handlers of all signals, as far as Python knows them."""
-    found = {int(number): signal.getsignal(number) for number in signal.valid_signals()}
-    return {number: handler for number, handler in found.items() if handler is not None}
+    handlers = {int(number): signal.getsignal(number) for number in signal.valid_signals()}
+    return {number: handler for number, handler in handlers.items() if handler is not None}

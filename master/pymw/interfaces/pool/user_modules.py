@@ -51,14 +51,14 @@ class UserModules:
             enter(None)  # it may replace other names from now on
         unpacked: Path | None = None
         for top in sorted({_top(path) for path in new}):
-            found = {path: member for path, member in members.items() if _top(path) == top}
-            root = _root(top, found)
+            members_of_top = {path: member for path, member in members.items() if _top(path) == top}
+            root = _root(top, members_of_top)
             if root is None:
                 if unpacked is None:
                     unpacked = Path(tempfile.mkdtemp(prefix="modules-", dir=scratch))
                     bundle.unpack(str(unpacked), MODULES)
                 root = unpacked
-            for path, member in found.items():
+            for path, member in members_of_top.items():
                 self._digests[path] = member.digest
                 self._add_file(path, root, bundle)
             self._tops.add(top)

@@ -58,8 +58,8 @@ def _explained(refused: UntrustedResult, classes: Classes, limits: Limits) -> Un
     missing = list(reader.missing) or [refused.asked]
     words = advice(missing)
     others = [name for name in missing if not f"{name} ".startswith(f"{refused.asked} ")]
-    what = f"{refused}, and for {listed(others)}" if others else refused
-    explained = UntrustedResult(f"{what}; {words}{TRUSTED_ADVICE}", refused.asked, refused.data)
+    reason = f"{refused}, and for {listed(others)}" if others else refused
+    explained = UntrustedResult(f"{reason}; {words}{TRUSTED_ADVICE}", refused.asked, refused.data)
     if isinstance(value, Exception):
         if hasattr(value, "add_note"):
             value.add_note(f"Not all of this exception was read: {words}")

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import lru_cache
 from itertools import chain, pairwise
+from types import CodeType
 from typing import Any
 
 from pymw_worker import states
@@ -60,17 +61,17 @@ def call(build: Function, name: str, args: tuple[Any, ...], budget: Budget) -> A
         _pay_for_containers(args, budget)
         _pay(name, args, budget)
         try:
-            made = build(*args)
+            instance = build(*args)
         except (TypeError, AttributeError):
             for each in args:
                 if isinstance(each, Name):  # the likely cause: it got a name in place of a refused class
                     raise refusal(each.name, checked=True) from None
             raise
-        if args and not name.startswith("pymw_worker.") and not isinstance(made, Placeholder):
-            maker, own = _arguments(made)
+        if args and not name.startswith("pymw_worker.") and not isinstance(instance, Placeholder):
+            maker, own = _arguments(instance)
             if name.endswith(f".{maker}"):  # else it is the form of another release
                 _compare(build, name, dict(enumerate(args)), [own], budget)
-    return made
+    return instance
 
 
 def new(build: Function, cls: type, args: tuple[Any, ...], options: Mapping[str, Any], budget: Budget) -> Any:
@@ -78,11 +79,11 @@ def new(build: Function, cls: type, args: tuple[Any, ...], options: Mapping[str,
     with checking(name_of(cls)):
         for base in libraries.bases_of(cls):
             _pay(f"{name_of(base)}.__new__", (cls, *args), budget)
-        made = build(cls, *args, **options)
-        maker, own = _arguments(made) if args or options else ("", {})
+        instance = build(cls, *args, **options)
+        maker, own = _arguments(instance) if args or options else ("", {})
         if maker:
             _compare(build, name_of(cls), {**dict(enumerate(args)), **options}, [own], budget)
-    return made
+    return instance
 
 
 def _arguments(made: Any) -> tuple[str, dict[Any, Any]]:
@@ -123,8 +124,12 @@ def complete(
 
 def _parts(state: Any, by_name: bool) -> dict[Any, Any]:
     """Return the parts of a state by name or position. With `by_name`, a tuple's dictionaries are merged."""
+    if state is None:
+        return {}
+    if type(state) is dict:
+        return dict(state)
     if type(state) not in (tuple, list):
-        return dict(state) if type(state) is dict else {} if state is None else {0: state}
+        return {0: state}
     if by_name:
         return {name: part for each in state if type(each) is dict for name, part in each.items()}
     return dict(enumerate(state))
@@ -165,28 +170,49 @@ def check_set(made: Any, method: str) -> None:
 
 def _set_by(cls: type, method: str) -> frozenset[str]:
     """Return the attributes that the code of a method sets in a local variable, such as self."""
-    found, waiting, met = set[str](), [static(cls, method)], set[Any]()
+    assigned: set[str] = set()
+    waiting, seen = [static(cls, method)], set[CodeType]()
     while waiting:
         function = waiting.pop()
         code = getattr(inspect.unwrap(getattr(function, "__func__", function)), "__code__", None)
-        if code is None or code in met:
+        if code is None or code in seen:
             continue
-        met.add(code)
-        for load, use in pairwise(dis.get_instructions(code)):
-            local = load.argval[-1] if type(load.argval) is tuple and load.argval else load.argval
-            is_own = "LOAD_FAST" in load.opname and (method == "__new__" or local == code.co_varnames[0])
-            if is_own and use.opname == "STORE_ATTR":
-                found.add(use.argval)
-            elif is_own and use.opname in ("LOAD_METHOD", "LOAD_ATTR") and local == code.co_varnames[0]:
-                waiting.append(static(cls, use.argval))  # a helper
+        seen.add(code)
+        stored, helpers = _attributes_of_self(code, any_local=method == "__new__")
+        assigned.update(stored)
+        waiting += [static(cls, helper) for helper in helpers]
         if method == "__new__" and "setattr" in code.co_names:  # the names are computed: any slot may be one
-            found.update(slots_of(cls))
-        if method in code.co_names:  # it calls that of a base
-            own = [vars(base)[method] for base in cls.__mro__ if method in vars(base)]
-            waiting += [after for before, after in pairwise(own) if before is function]
+            assigned.update(slots_of(cls))
+        if method in code.co_names:
+            waiting += _overridden_by(function, cls, method)
     # A subclass may hide a slot behind a constant, which then is the attribute's default.
     slots = {name for name in slots_of(cls) if type(static(cls, name)) not in states.ATOMS}
-    return frozenset(name for name in found if name in slots or definer(cls, name) is None)
+    return frozenset(name for name in assigned if name in slots or definer(cls, name) is None)
+
+
+def _attributes_of_self(code: CodeType, any_local: bool) -> tuple[list[str], list[str]]:
+    """Return the attributes that a method sets in its first argument, and those that it reads from it.
+
+    With `any_local`, those that it sets in other local variables count too: __new__ has no self.
+    """
+    stored, loaded = [], []
+    for load, use in pairwise(dis.get_instructions(code)):
+        if "LOAD_FAST" not in load.opname:
+            continue
+        # Since Python 3.13, one instruction may load two variables.
+        local = load.argval[-1] if type(load.argval) is tuple else load.argval
+        is_self = local == code.co_varnames[0]
+        if use.opname == "STORE_ATTR" and (is_self or any_local):
+            stored.append(use.argval)
+        elif use.opname in ("LOAD_METHOD", "LOAD_ATTR") and is_self:
+            loaded.append(use.argval)
+    return stored, loaded
+
+
+def _overridden_by(function: Any, cls: type, method: str) -> list[Any]:
+    """Return the method of a base class that this one may call through super()."""
+    definitions = [vars(base)[method] for base in cls.__mro__ if method in vars(base)]
+    return [inherited for own, inherited in pairwise(definitions) if own is function]
 
 
 set_by: Callable[[type, str], frozenset[str]] = lru_cache(maxsize=4096)(_set_by)

@@ -252,16 +252,16 @@ class BasicOpcodes:
 
     def dict_of_marked(self, position: int) -> int:
         self._budget.take(_MAPPING)
-        made: dict[Any, Any] = {}
-        self._hashing.fill_dict(made, self._items())
-        self._stack.append(made)
+        dictionary: dict[Any, Any] = {}
+        self._hashing.fill_dict(dictionary, self._items())
+        self._stack.append(dictionary)
         return position
 
     def frozenset_of_marked(self, position: int) -> int:
         self._budget.take(_SET)
-        made: set[Any] = set()
-        self._hashing.fill_set(made, self._items())
-        self._stack.append(frozenset(made))
+        items: set[Any] = set()
+        self._hashing.fill_set(items, self._items())
+        self._stack.append(frozenset(items))
         return position
 
     def append(self, position: int) -> int:

@@ -54,7 +54,9 @@ def set_attributes(made: Any, state: Any) -> None:
 def named(cls: type, state: Any) -> dict[str, Any]:
     """Return the attributes that a state has, by name. Raises UntrustedResult."""
     attributes: dict[str, Any] = {}
-    for part in state if type(state) is tuple and len(state) == 2 else (state,):
+    has_slots = type(state) is tuple and len(state) == 2
+    parts = state if has_slots else (state,)
+    for part in parts:
         if part is not None and (type(part) is not dict or not {str}.issuperset(map(type, part))):
             raise refusal(f"{name_of(cls)}.__setstate__")
         attributes.update(part or {})
@@ -173,10 +175,10 @@ class Classes:
         if issubclass(cls, BaseException):
             return exceptions.build(cls, args)
         if base is tuple:
-            made = _tuple(cls, args)
+            instance = _tuple(cls, args)
             if keywords:  # named tuples of scipy.stats have more than their fields
-                set_attributes(made, dict(keywords))
-            return made
+                set_attributes(instance, dict(keywords))
+            return instance
         if base is complex and len(args) == 2 and {float}.issuperset(map(type, args)):
             args = (complex(*args),)
         if base in _VALUES and len(args) == 1 and type(args[0]) is base:
@@ -192,9 +194,9 @@ class Classes:
         if self._bases[cls] is OrderedDict and not args:
             return self.new(cls, args)
         if self._bases[cls] is set and len(args) == 1 and type(args[0]) is list:
-            made: Any = set.__new__(cls)
-            hashing.fill_set(made, args[0])
-            return made
+            empty_set: Any = set.__new__(cls)
+            hashing.fill_set(empty_set, args[0])
+            return empty_set
         raise refusal(name_of(cls), "by a call of it, as its __reduce__ wants")
 
     def complete(self, made: Any, state: Any) -> None:

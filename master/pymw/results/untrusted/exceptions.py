@@ -26,9 +26,7 @@ from pymw.terminal import guarded, visible
 # By module and name. Those that end a loop or a program are missing: raised from future.result(), they would
 # cut the scientist's own loop short.
 STANDARD: dict[Key, type[Exception]] = {
-    ("builtins", name): found
-    for name, found in vars(builtins).items()
-    if isinstance(found, type) and is_error(found)
+    ("builtins", name): cls for name, cls in vars(builtins).items() if isinstance(cls, type) and is_error(cls)
 } | {("builtins", "StandardError"): Exception, ("pymw.errors", "CommandFailed"): CommandFailed}
 
 # These look into their arguments, where a class of the user's could have methods.
@@ -47,8 +45,8 @@ def build(cls: type, args: tuple[Any, ...]) -> BaseException:
     """Build an exception without calling its class's own constructor. Raises TypeError, ValueError."""
     if issubclass(cls, _PARSING) and not _PARSED.issuperset(map(type, args)):
         raise TypeError(f"{cls.__name__} of something other than plain data")
-    made: BaseException = raised.build(cls, _safe_arguments(cls, args), {})
-    return made
+    exception: BaseException = raised.build(cls, _safe_arguments(cls, args), {})
+    return exception
 
 
 def complete(error: BaseException, state: Any) -> None:

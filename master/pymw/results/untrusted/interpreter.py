@@ -66,8 +66,8 @@ class Interpreter(BasicOpcodes):
         Raises UntrustedResult, and whatever builders raise for damaged data.
         """
         value = self._interpret()
-        for made in self._incomplete.values():
-            raise refusal(type(made).__name__, "without attributes")
+        for instance in self._incomplete.values():
+            raise refusal(type(instance).__name__, "without attributes")
         self._memo = []
         check_depth(value, self._budget, self._contents)
         exceptions.check_length(self._errors, self._budget, self._shown_in)
@@ -125,9 +125,9 @@ class Interpreter(BasicOpcodes):
         if type(item) is Arguments:
             return tuple(map(self._to_value, item))
         if type(item) is Name:
-            found = standard_types.kind_of_data(item.key) or libraries.value(item.key)
-            if found is not None:
-                return found
+            value = standard_types.kind_of_data(item.key) or libraries.value(item.key)
+            if value is not None:
+                return value
         return super()._to_value(item)
 
     # Names, and calls of what they name.
@@ -231,9 +231,9 @@ class Interpreter(BasicOpcodes):
         if called.key == _RECONSTRUCTOR and isinstance(rest[0], Name) and rest[0].key == _OBJECT:
             return self._new(first, ())
         if called.key == _RECONSTRUCTOR and isinstance(rest[0], Name) and rest[0].key == _DICT:
-            made = self._new(first, ())
-            self._fill(made, [each for pair in dict.items(rest[1]) for each in pair])
-            return made
+            instance = self._new(first, ())
+            self._fill(instance, [each for pair in dict.items(rest[1]) for each in pair])
+            return instance
         if called.key == _GETATTR and isinstance(first, Name) and len(rest) == 1 and type(rest[0]) is str:
             member = self._classes.member(self._find(first.key), rest[0])
             return Name(first.key[0], f"{first.key[1]}.{rest[0]}") if member is None else member
@@ -248,15 +248,15 @@ class Interpreter(BasicOpcodes):
         self._pay(args)
         if cls.key == _UUID and not args:
             return standard_types.new_uuid()
-        found = self._find(cls.key)
-        if found is None:
+        named_class = self._find(cls.key)
+        if named_class is None:
             raise refusal(cls.name)
-        if (described := libraries.new(found)) is not None:
-            return accounting.new(described, found, args, keywords, self._budget)
-        made = self._classes.new(found, args, keywords)
-        if self._classes.fields(found):
-            self._incomplete[id(made)] = made
-        return made
+        if (described := libraries.new(named_class)) is not None:
+            return accounting.new(described, named_class, args, keywords, self._budget)
+        instance = self._classes.new(named_class, args, keywords)
+        if self._classes.fields(named_class):
+            self._incomplete[id(instance)] = instance
+        return instance
 
     def _furnish(self, made: Any, state: Any) -> None:
         """Give an instance attributes that a worker has written in place of its class's own pickle."""
@@ -271,10 +271,10 @@ class Interpreter(BasicOpcodes):
     @staticmethod
     def _module(name: Any) -> Any:
         """Return a module that a description allows in a value."""
-        found = libraries.value((name, "")) if type(name) is str else None
-        if found is None:
+        module = libraries.value((name, "")) if type(name) is str else None
+        if module is None:
             raise refusal(str(name), "as a module")
-        return found
+        return module
 
     def build(self, position: int) -> int:
         """Give an object its attributes, as its __setstate__ would."""
@@ -312,10 +312,10 @@ def _method_of(made: Any, name: Any) -> Any:
     """Return an instance's method, if a description allows it in a value. Raises UntrustedResult."""
     cls = type(made)
     base = definer(cls, name) if type(name) is str else None
-    found = None if base is None else libraries.value((base.__module__, f"{base.__qualname__}.{name}"))
-    if found is None:
+    value = None if base is None else libraries.value((base.__module__, f"{base.__qualname__}.{name}"))
+    if value is None:
         raise refusal(f"{name_of(cls)}.{str(name)[:40]}", "as a value")
-    return found.__get__(made)
+    return value.__get__(made)
 
 
 # The method for each opcode. All other opcodes are refused: persistent ids (P, Q), which ask the program; the

@@ -88,11 +88,11 @@ def own_contents(value: Any) -> Iterator[Any]:
 def _slots_of(cls: type) -> dict[str, MemberDescriptorType]:
     """Return the slots of a class written in Python, by name."""
     return {
-        name: found
+        name: attribute
         for base in reversed(cls.__mro__)
         if "__slots__" in base.__dict__
-        for name, found in base.__dict__.items()
-        if isinstance(found, MemberDescriptorType)
+        for name, attribute in base.__dict__.items()
+        if isinstance(attribute, MemberDescriptorType)
     }
 
 

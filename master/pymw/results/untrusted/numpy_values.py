@@ -374,10 +374,10 @@ def _dtype_of_texts(coerce: Any, *missing: Any) -> Any:
 @lru_cache(256)
 def _dtype_of_text(text: str) -> Any:
     """Make the dtype of a text such as "<f8" or "<M8[25s]". Each number in a list brings its own."""
-    found = _DESCRIBED.fullmatch(text)
-    if not found or (found[4] and found[2][0] not in "mM"):
+    match = _DESCRIBED.fullmatch(text)
+    if not match or (match[4] and match[2][0] not in "mM"):
         raise ValueError("invalid dtype")
-    if found[2][0] == "U" and int(found[2][1:]) > _LONGEST_TEXT:
+    if match[2][0] == "U" and int(match[2][1:]) > _LONGEST_TEXT:
         raise ValueError("invalid length of text")
     return numpy.dtype(text)
 

@@ -98,8 +98,8 @@ def to_value(item: Any) -> Any:
 
 def to_tuple(items: Iterable[Any]) -> tuple[Any, ...]:
     """Make a tuple of stack entries; it is an Arguments if there are names among them."""
-    found = tuple(to_value(item) if isinstance(item, Unfinished) else item for item in items)
-    return found if PLACEHOLDERS.isdisjoint(map(type, found)) else Arguments(found)
+    converted = tuple(to_value(item) if isinstance(item, Unfinished) else item for item in items)
+    return converted if PLACEHOLDERS.isdisjoint(map(type, converted)) else Arguments(converted)
 
 
 class Refusal(UntrustedResult):
@@ -115,8 +115,8 @@ class Refusal(UntrustedResult):
 
 def refusal(asked: str, how: str = "", checked: bool = False) -> Refusal:
     """Make the error for a name that cannot be read."""
-    what = f"{asked[:200]} {how}".rstrip()
-    error = Refusal(f"the result asks for {what}, which is not built from what strangers send", asked)
+    subject = f"{asked[:200]} {how}".rstrip()
+    error = Refusal(f"the result asks for {subject}, which is not built from what strangers send", asked)
     error.how, error.checked = how, checked
     return error
 

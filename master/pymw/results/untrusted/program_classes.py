@@ -89,7 +89,7 @@ def all_own() -> dict[Key, type]:
     name; and under a profiler __main__ is another module than the program. A task names a class that it has
     made with its fields, so that only one with the same fields takes its place.
     """
-    found: dict[Key, type] = {}
+    by_key: dict[Key, type] = {}
     waiting: list[type] = [object]
     met = {id(object)}
     while waiting:
@@ -101,8 +101,8 @@ def all_own() -> dict[Key, type]:
                 module: Any = members_of(cls).get("__module__")
                 if _is_own(module):
                     name = _qualname_of(cls)
-                    found[module, name] = found[module, name_with_fields(name, members_of(cls))] = cls
-    return found
+                    by_key[module, name] = by_key[module, name_with_fields(name, members_of(cls))] = cls
+    return by_key
 
 
 def loaded(module: str, name: str) -> type | None:
@@ -111,13 +111,13 @@ def loaded(module: str, name: str) -> type | None:
     if not issubclass(type(home), ModuleType):
         return None
     names = _names_of(home)
-    found: Any = None
+    target: Any = None
     for part in name.split("."):
-        found = names.get(part)
-        if not issubclass(type(found), type):
+        target = names.get(part)
+        if not issubclass(type(target), type):
             return None
-        names = members_of(found)
-    return found  # type: ignore[no-any-return]
+        names = members_of(target)
+    return target  # type: ignore[no-any-return]
 
 
 def owner_of(module: str) -> Owner | None:

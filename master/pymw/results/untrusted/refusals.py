@@ -79,8 +79,8 @@ class Tolerant(StandInReader):
 
     def _complete(self, made: Any, state: Any) -> None:
         if type(made) is StandIn:
-            found = self._class_named(made.class_name)
-            if found is not None and not can_be_completed(found[2]):
+            named = self._class_named(made.class_name)
+            if named is not None and not can_be_completed(named[2]):
                 self.missing[f"{made.class_name}.__setstate__"] = None
             made.complete(state)
             return
@@ -103,11 +103,11 @@ def advice(missing: Iterable[str]) -> str:
     for asked in missing:
         is_name = " " not in asked  # otherwise it also says how the class is used
         named = _class_named(asked) or (own().get(asked) if is_name else None)
-        if (found := _line(asked, named)) is None:
+        if (allow_line := _line(asked, named)) is None:
             hopeless.append(asked)
         else:
-            allowed[found[0]] = None
-            imports.update(dict.fromkeys(found[1:]))
+            allowed[allow_line[0]] = None
+            imports.update(dict.fromkeys(allow_line[1:]))
     if absent := next(filter(None, map(_unimported_module, hopeless)), None):
         return f"this program has not imported {absent}: import it there, or return plain data"
     if hopeless:

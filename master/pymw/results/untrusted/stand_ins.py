@@ -70,7 +70,9 @@ class StandIn:
 
     def complete(self, state: Any) -> None:
         """Add attributes as a pickle has them: a dictionary, or of a class with slots a pair of two."""
-        for each in state if type(state) is tuple and len(state) == 2 else [state]:
+        has_slots = type(state) is tuple and len(state) == 2
+        parts = state if has_slots else (state,)
+        for each in parts:
             if isinstance(each, dict):
                 self.state.update(each)
             elif each is not None:
@@ -135,8 +137,8 @@ class _Describer(StandInReader):
         if not isinstance(called, NamedThing):
             raise refusal(type(called).__name__, "as a function")
         if called.key == ("pymw_worker.instances", "furnish"):
-            made, state = args
-            return self._complete(made, state)
+            instance, state = args
+            return self._complete(instance, state)
         if called.key == ("pymw_worker.instances", "new"):
             return self._new_with_keywords(*args)
         build = self._own_builders.get(".".join(called.key)) or self._usual_builders.get(called.key)

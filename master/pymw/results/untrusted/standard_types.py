@@ -149,21 +149,21 @@ class _Counted:
         self._hashing = hashing
 
     def set(self, *given: Any) -> set[Any]:
-        made: set[Any] = set()
+        new_set: set[Any] = set()
         for items in given:
             _exactly(list, items)
-            self._hashing.fill_set(made, items)
-        return made
+            self._hashing.fill_set(new_set, items)
+        return new_set
 
     def frozenset(self, *given: Any) -> frozenset[Any]:
         return frozenset(self.set(*given))
 
     def counter(self, counts: Any) -> Counter[Any]:
         _exactly(dict, counts)
-        made: Counter[Any] = Counter()
+        counter: Counter[Any] = Counter()
         self._budget.take(_ENTRY * len(counts))
-        self._hashing.fill_dict(made, [each for pair in counts.items() for each in pair])
-        return made
+        self._hashing.fill_dict(counter, [each for pair in counts.items() for each in pair])
+        return counter
 
     def deque(self, items: Any = (), maxlen: int | None = None) -> deque[Any]:
         if type(items) not in (tuple, list) or (maxlen is not None and type(maxlen) is not int):
@@ -219,8 +219,12 @@ def kind_of_data(key: Key) -> type | None:
     module, name = key
     if module == "numpy":
         numpy = sys.modules.get("numpy")
-        found = numpy and vars(numpy).get(name)
-        return found if numpy and type(found) is type and issubclass(found, numpy.generic) else None
+        numpy_type = numpy and vars(numpy).get(name)
+        return (
+            numpy_type
+            if numpy and type(numpy_type) is type and issubclass(numpy_type, numpy.generic)
+            else None
+        )
     return _KINDS.get(key)
 
 
@@ -272,10 +276,10 @@ def complete_namespace(made: types.SimpleNamespace, state: Any) -> None:
 
 def new_uuid() -> uuid.UUID:
     """Make a UUID that is all zeros until it is completed."""
-    made = uuid.UUID.__new__(uuid.UUID)
-    object.__setattr__(made, "int", 0)
-    object.__setattr__(made, "is_safe", uuid.SafeUUID.unknown)
-    return made
+    identifier = uuid.UUID.__new__(uuid.UUID)
+    object.__setattr__(identifier, "int", 0)
+    object.__setattr__(identifier, "is_safe", uuid.SafeUUID.unknown)
+    return identifier
 
 
 def complete_uuid(made: uuid.UUID, state: Any) -> None:

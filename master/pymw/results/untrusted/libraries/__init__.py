@@ -149,8 +149,8 @@ def state(cls: type) -> Function | None:
 
 def cost(name: str, *args: Any) -> int:
     """Return the bytes that a call of this function takes, or the state of an instance of this class."""
-    found = _of(name.partition(".")[0], "COSTS").get(name, 0)
-    return max(operator.index(found(*args) if callable(found) else found), 0)
+    cost_rule = _of(name.partition(".")[0], "COSTS").get(name, 0)
+    return max(operator.index(cost_rule(*args) if callable(cost_rule) else cost_rule), 0)
 
 
 def is_unique(base: type) -> bool:
@@ -161,8 +161,8 @@ def is_unique(base: type) -> bool:
 @lru_cache(maxsize=4096)
 def _by_class(cls: type, table: str) -> Function | None:
     for base in bases_of(cls):
-        if found := _of(_top_of(base), table).get(name_of(base)):
-            return found  # type: ignore[no-any-return]
+        if function := _of(_top_of(base), table).get(name_of(base)):
+            return function  # type: ignore[no-any-return]
     return None
 
 

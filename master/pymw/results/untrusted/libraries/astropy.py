@@ -21,8 +21,8 @@ def _unit(cls: Any, names: Any, _registered: Any) -> Any:
         or not issubclass(cls, IrreducibleUnit)
     ):
         raise TypeError("invalid unit")
-    found = get_current_unit_registry().registry.get(names[0])
-    return found if isinstance(found, IrreducibleUnit) else cls(names)
+    unit = get_current_unit_registry().registry.get(names[0])
+    return unit if isinstance(unit, IrreducibleUnit) else cls(names)
 
 
 def _moment(cls: Any, *_: Any) -> Any:
@@ -77,14 +77,13 @@ _PRIVATE = [  # whose packages differ between versions
 ]
 # A cosmology keeps the formulas that fit its parameters as attributes, and checks of their units.
 _FORMULAS = [
-    found
+    formula
     for home in (cosmology.LambdaCDM, *_PRIVATE)
-    for name, found in vars(home).items()
+    for name, formula in vars(home).items()
     if re.fullmatch(r"validate_\w+|\w+_inv_efunc\w*|_\w+_(age|lookback_time|comoving_distance_z1z2)", name)
 ]
 VALUES = {
-    f"{found.__module__}.{found.__qualname__}": found
-    for found in (*_CLASSES, *_FORMULAS, BST, SCEngine, SortedArray)
+    f"{cls.__module__}.{cls.__qualname__}": cls for cls in (*_CLASSES, *_FORMULAS, BST, SCEngine, SortedArray)
 }
 DATA = {
     "astropy.constants.constant.ConstantMeta",

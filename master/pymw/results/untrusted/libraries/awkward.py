@@ -40,10 +40,10 @@ def _array(form: Any, length: Any, buffers: Any, order: Any, behavior: Any, attr
         raise TypeError("not the buffers of an array")
     # Copies: the sender may keep a buffer, and use it in another value that gets changed later.
     own = {name: each.copy() for name, each in buffers.items()}
-    made = awkward.from_buffers(form, length, own, _BUFFER, byteorder=order, attrs=attributes)
-    if fault := awkward.validity_error(made):
+    array = awkward.from_buffers(form, length, own, _BUFFER, byteorder=order, attrs=attributes)
+    if fault := awkward.validity_error(array):
         raise ValueError(fault)
-    return made
+    return array
 
 
 def _record(*parts: Any) -> Any:

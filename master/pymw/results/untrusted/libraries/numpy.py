@@ -105,7 +105,11 @@ def _fill_seeds(made: Any, state: Any) -> None:
 DATA = {"numpy.polynomial._polybase.ABCPolyBase"}
 VALUES = {
     **{f"numpy.{name}": getattr(numpy, name) for name in ("max", "mean", "median", "min", "sum")},
-    **{f"numpy.{name}": found for name, found in vars(numpy).items() if isinstance(found, numpy.ufunc)},
+    **{
+        f"numpy.{name}": function
+        for name, function in vars(numpy).items()
+        if isinstance(function, numpy.ufunc)
+    },
 }
 CALLS = {
     "numpy.random._pickle.__bit_generator_ctor": _bit_generator,

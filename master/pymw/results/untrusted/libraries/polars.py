@@ -68,25 +68,33 @@ def _check_values(kind: Any, values: Any) -> None:
         for each in values:
             _check_values(parts[0], each or ())
     elif name == "Array":
-        if any(each is None for each in values) and _cells(kind) > _FEW:
-            raise ValueError("a large array that is missing")
-        for each in values:
-            if each is None:
-                continue
-            if type(each) is not list or len(each) != parts[1]:
-                raise ValueError("an array of another size")
-            _check_values(parts[0], each)
+        _check_arrays(kind, values)
     elif name == "Struct":
-        fields = dict(parts[0])
-        whole = [each for each in values if each is not None]
-        if len(whole) != len(values) and _cells(kind) > _FEW:
-            raise ValueError("a large structure that is missing")
-        if not all(type(each) is dict and each.keys() == fields.keys() for each in whole):
-            raise ValueError("a structure with other fields")
-        for field, inner in fields.items():
-            _check_values(inner, [each[field] for each in whole])
+        _check_structures(kind, values)
     elif not all(type(each) in _PLAIN or type(each).__module__ == "datetime" for each in values):
         raise TypeError("a column that does not consist of plain data")
+
+
+def _check_arrays(kind: Any, values: Any) -> None:
+    _, inner, size, *_ = kind
+    present = [array for array in values if array is not None]
+    if len(present) != len(values) and _cells(kind) > _FEW:
+        raise ValueError("a large array that is missing")
+    for array in present:
+        if type(array) is not list or len(array) != size:
+            raise ValueError("an array of another size")
+        _check_values(inner, array)
+
+
+def _check_structures(kind: Any, values: Any) -> None:
+    fields = dict(kind[1])
+    present = [structure for structure in values if structure is not None]
+    if len(present) != len(values) and _cells(kind) > _FEW:
+        raise ValueError("a large structure that is missing")
+    if not all(type(structure) is dict and structure.keys() == fields.keys() for structure in present):
+        raise ValueError("a structure with other fields")
+    for field, inner in fields.items():
+        _check_values(inner, [structure[field] for structure in present])
 
 
 def frame(columns: Any) -> Any:

@@ -24,8 +24,10 @@ def _check(value: Any, level: int = 0) -> None:
     """Raise TypeError for something other than plain data and parts of arrays."""
     if level > _MOST_LEVELS:
         raise ValueError("arrays in each other too deeply")
-    if type(value) in (list, tuple, dict):
-        for each in [*value, *value.values()] if type(value) is dict else value:
+    if type(value) is dict:
+        value = [*value, *value.values()]
+    if type(value) in (list, tuple):
+        for each in value:
             _check(each, level + 1)
     elif type(value) not in (*ATOMS, *_TIMES) and not isinstance(value, _PARTS):
         raise TypeError(f"{type(value).__name__} in an array")
@@ -45,9 +47,9 @@ def _array(data: Any) -> Any:
     for size in data[1:4]:  # length, how many are missing, where it begins
         if type(size) is not int or not -1 <= size < 1 << 40:
             raise ValueError("invalid size of an array")
-    made = pyarrow.lib._restore_array(data)
-    made.validate(full=True)
-    return made
+    array = pyarrow.lib._restore_array(data)
+    array.validate(full=True)
+    return array
 
 
 def _chunks(chunks: Any, kind: Any = None) -> Any:
@@ -58,9 +60,9 @@ def _chunks(chunks: Any, kind: Any = None) -> Any:
 
 def _table(kind: Any, arrays: Any, schema: Any) -> Any:
     _check(arrays)
-    made = kind.from_arrays(arrays, schema=schema)
-    made.validate(full=True)
-    return made
+    table = kind.from_arrays(arrays, schema=schema)
+    table.validate(full=True)
+    return table
 
 
 CALLS = {

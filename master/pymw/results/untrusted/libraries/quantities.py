@@ -15,10 +15,10 @@ _ARRAYS = {(cls.__module__, cls.__name__): cls for cls in (Quantity, UncertainQu
 
 def _unit(name: Any, *_definition: Any) -> Any:
     # The registry would evaluate anything more than a name.
-    found = unit_registry[name] if type(name) is str and name.isidentifier() else None
-    if not isinstance(found, UnitQuantity):
+    unit = unit_registry[name] if type(name) is str and name.isidentifier() else None
+    if not isinstance(unit, UnitQuantity):
         raise TypeError("not a unit")
-    return found
+    return unit
 
 
 def _empty(name: Any, *_: Any) -> Unfinished:

@@ -41,10 +41,10 @@ def _distribution(made: Any, state: Any) -> None:
     scipy runs the text of its template and of its shapes, which therefore stay this computer's.
     """
     name = state["name"]
-    found: Any = vars(stats).get(name) if type(name) is str else None
-    if type(found) is not type(made):
+    distribution: Any = vars(stats).get(name) if type(name) is str else None
+    if type(distribution) is not type(made):
         raise ValueError("a distribution that scipy.stats does not have")
-    own = vars(found)
+    own = vars(distribution)
     parameters = dict(own["_ctor_param"])
     for key, value in state["_ctor_param"].items():
         if key in parameters and (
@@ -132,10 +132,10 @@ VALUES = {
     **dict.fromkeys(_WRAPPERS, _WRAPPER),
     **{f"{name}._aliases.asarray": _WRAPPER.asarray for name in _WRAPPERS},
     **{
-        f"{module}.{name}": found
+        f"{module}.{name}": function
         for module in _SPECIAL
-        for name, found in vars(special).items()
-        if isinstance(found, numpy.ufunc)
+        for name, function in vars(special).items()
+        if isinstance(function, numpy.ufunc)
     },
     f"{_FITTED}.UnivariateSpline": interpolate.UnivariateSpline,
     f"{_FITTED}.LSQUnivariateSpline": interpolate.LSQUnivariateSpline,

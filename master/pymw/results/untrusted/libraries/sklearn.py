@@ -102,10 +102,10 @@ _METRICS = ("Euclidean", "Manhattan", "Chebyshev", "Haversine")
 _WITHOUT_NUMBERS = [f"{name}Distance{bits}" for name in _METRICS for bits in (64, 32)]
 _CHOSEN = (feature_selection, metrics, metrics.pairwise)  # whose functions estimators take as parameters
 VALUES = {
-    f"{found.__module__}.{found.__qualname__}": found
+    f"{member.__module__}.{member.__qualname__}": member
     for module in _CHOSEN
-    for found in vars(module).values()
-    if isinstance(found, FunctionType) and found.__module__.startswith("sklearn.")
+    for member in vars(module).values()
+    if isinstance(member, FunctionType) and member.__module__.startswith("sklearn.")
 }
 DATA = {"sklearn.base.BaseEstimator", "sklearn.utils._bunch.Bunch"}
 CALLS = {

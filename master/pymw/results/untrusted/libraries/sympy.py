@@ -51,6 +51,11 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
         return cls(_places(parts[0]))
     if issubclass(cls, sympy.ImmutableDenseMatrix | sympy.ImmutableSparseMatrix):
         return _matrix(cls, *parts)
+    return _compound(cls, parts, options)
+
+
+def _compound(cls: Any, parts: tuple[Any, ...], options: dict[str, Any]) -> Any:
+    """Return an expression that consists of other expressions, without evaluating it."""
     parts = tuple(sympy.Tuple(*part) if _is_limits(part) else part for part in parts)
     if (
         options
@@ -65,13 +70,13 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
     counted = [part for part in parts if not (is_operation and part.is_Order)]
     if (is_operation or _asks_parts(cls)) and any(map(_is_undecided, counted)):
         raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of a part that may or may not commute")
-    made = sympy.Basic.__new__(cls, *parts)
+    expression = sympy.Basic.__new__(cls, *parts)
     if is_operation:
-        made.is_commutative = all(part.is_commutative for part in counted)
-        return made
-    _complete(made, parts)
-    check_set(made, "__new__")
-    return made
+        expression.is_commutative = all(part.is_commutative for part in counted)
+        return expression
+    _complete(expression, parts)
+    check_set(expression, "__new__")
+    return expression
 
 
 def _is_deduced(cls: Any) -> bool:
@@ -114,17 +119,21 @@ def _complete(made: Any, parts: tuple[Any, ...]) -> None:
             raise TypeError("invalid dictionary")
         made.elements, made._dict = frozenset(parts), dict(parts)
     elif isinstance(made, sympy.ImmutableDenseNDimArray):
-        cells, shape = parts
-        if not all(type(each) is sympy.Tuple for each in parts) or not all(each.is_Integer for each in shape):
-            raise TypeError("invalid array")
-        if len(shape) > _MOST_DIMENSIONS or len(cells) != math.prod(map(int, shape)):
-            raise ValueError("an array of another shape")
-        made._shape, made._array, made._loop_size = shape, list(cells), math.prod(shape)
-        setattr(made, "_ndim" if "_ndim" in set_by(cls, "__new__") else "_rank", len(shape))
+        _complete_array(made, parts)
     elif type(static(cls, "is_commutative")) is MemberDescriptorType:
         made.is_commutative = fuzzy_and(part.is_commutative for part in parts if isinstance(part, sympy.Expr))
     if isinstance(made, Application) and not isinstance(made, sympy.Piecewise):
         made.nargs = cls.nargs
+
+
+def _complete_array(array: Any, parts: tuple[Any, ...]) -> None:
+    cells, shape = parts
+    if not all(type(each) is sympy.Tuple for each in parts) or not all(each.is_Integer for each in shape):
+        raise TypeError("invalid array")
+    if len(shape) > _MOST_DIMENSIONS or len(cells) != math.prod(map(int, shape)):
+        raise ValueError("an array of another shape")
+    array._shape, array._array, array._loop_size = shape, list(cells), math.prod(shape)
+    setattr(array, "_ndim" if "_ndim" in set_by(type(array), "__new__") else "_rank", len(shape))
 
 
 def _is_limits(part: Any) -> bool:

@@ -3,6 +3,7 @@ const std = @import("std");
 const small_files = @import("os/small_files.zig");
 const messages = @import("messages.zig");
 const stated_failure = @import("stated_failure.zig");
+const files = @import("os/system.zig").files;
 const process = @import("os/system.zig").process;
 const isUnderClient = @import("context.zig").isUnderClient;
 
@@ -18,6 +19,21 @@ const reserved_name = "pymw_reserved";
 /// Seconds in which a full disk may get room for that file if there was none to reserve.
 const patience = 10 * 60;
 
+/// The identity of the slot's stderr.txt. This process has that file open, so no new one can get the same.
+var own_stderr: ?[2]u64 = null;
+
+/// Remembers which job has the slot.
+pub fn noteSlot(arena: std.mem.Allocator) void {
+    if (files.look(arena, "stderr.txt")) |found| own_stderr = found.identity;
+}
+
+/// A client may forget a job that still runs, and give its slot to another one: see `Slot.is_lost` of the worker.
+fn hasLostSlot(arena: std.mem.Allocator) bool {
+    const own = own_stderr orelse return false;
+    const found = files.look(arena, "stderr.txt") orelse return false;
+    return !std.meta.eql(own, found.identity);
+}
+
 /// Must be called before anything else may fill the disk.
 pub fn reserve(arena: std.mem.Allocator) void {
     if (isUnderClient(arena)) small_files.reserve(arena, reserved_name);
@@ -30,7 +46,7 @@ pub fn fail(arena: std.mem.Allocator, err: anyerror) noreturn {
     if (lacks_memory) messages.reason = "failed to get memory: the machine has none to spare; it is tried again later";
     messages.say("{s}", .{messages.reason});
     const may_pass = err == error.Temporary or lacks_memory;
-    if (isUnderClient(arena)) {
+    if (isUnderClient(arena) and !hasLostSlot(arena)) {
         if (may_pass) exitForNow(arena);
         const kind = messages.kind orelse if (err == error.Absent) "python" else "other";
         messages.stateKind(kind);
@@ -50,6 +66,7 @@ fn exitForNow(arena: std.mem.Allocator) noreturn {
     const text = messages.text("{d}\n{s}\n", .{ postponement, messages.reason });
     // Without the file the client would start the job again at once, a hundred times, and give it up.
     for (0..patience) |_| {
+        if (hasLostSlot(arena)) break;
         if (small_files.replaceReserved(arena, reserved_name, "boinc_temporary_exit", text)) break else |_| process.sleep(1000);
     }
     process.exit(0);

@@ -8,7 +8,10 @@ const retire = @import("unpack/retire.zig");
 const Context = @import("context.zig").Context;
 const messages = @import("messages.zig");
 const start_worker = @import("start_worker.zig");
+const is_windows = @import("os/system.zig").is_windows;
+const isUnderClient = @import("context.zig").isUnderClient;
 const process = @import("os/system.zig").process;
+const tenancy = @import("slot/tenancy.zig");
 
 /// Ours, not the std's: that of Windows would need calls that XP lacks, and cuts exit statuses to 8 bits.
 pub const main = process.Entry(launch).main;
@@ -26,9 +29,12 @@ pub export const boinc_api_version: [*:0]const u8 = "API_VERSION_7.20.0";
 
 fn launch(arena: std.mem.Allocator, arguments: []const []const u8) noreturn {
     std.mem.doNotOptimizeAway(&boinc_api_version);
+    if (is_windows) tenancy.serveAsHelper(arena, arguments);
+    failure.noteSlot(arena);
     const context = Context.read(arena, arguments) catch |err| failure.fail(arena, err);
     if (context.arguments.explain) process.exit(explain.run(context) catch |err| failure.fail(arena, err));
     if (context.arguments.verify) |folder| process.exit(verify(context, folder) catch failure.refuse());
+    if (is_windows and isUnderClient(arena)) tenancy.begin(arena, context.own) catch |err| failure.fail(arena, err);
     start(context) catch |err| failure.fail(arena, err);
 }
 

@@ -2,12 +2,13 @@
 
 Standard library only, Python 3.6 or newer, one file: it also runs by itself inside Wine. The behaviour
 follows BOINC's sources (client/app_start.cpp, client/app_control.cpp, lib/app_ipc.cpp) and was checked
-against client 7.20.5.
+against client 7.20.5 on Linux and 8.2.15 on Windows. There the client knows only Windows' ANSI functions.
 """
 
 import ctypes
 import mmap
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -27,6 +28,9 @@ CHANNELS = (
 WINDOWS = sys.platform == "win32"
 SECRET = "d41d8cd98f00b204e9800998ecf8427e"  # the authenticator, which must never be printed
 
+THROTTLED = 0.2  # the part of each second for which `throttle` suspends an application
+
+_MAX_PATH = 260
 _HOST_INFO = "<host_info>\n    <p_fpops>1e9</p_fpops>\n    <client_pid>1</client_pid>\n</host_info>\n"
 
 
@@ -58,6 +62,7 @@ class FakeClient:
             "shm_key": -1,
             "comm_obj_name": self._name,
         }
+        self._is_throttled = False
         self.fields.update(fields)
         self.write_init_data()
         self.memory: Any = _shared_memory(slot, self._name) if memory else bytearray(8 * CHANNEL_SIZE)
@@ -67,14 +72,14 @@ class FakeClient:
         lines = ["<%s>%s</%s>\n" % (name, value, name) for name, value in self.fields.items()]
         text = "<app_init_data>\n%s%s</app_init_data>\n" % ("".join(lines), _HOST_INFO)
         with open(os.path.join(self.slot, "init_data.xml"), "wb") as stream:
-            stream.write(text.encode("utf-8", "surrogateescape"))
+            stream.write(_encoded(text))
 
     def link(self, logical: str, target: str) -> None:
         """Put a soft link into the slot: `logical` stands for the file `target`."""
         relative = os.path.relpath(target, self.slot).replace("\\", "/")
         text = "<soft_link>%s</soft_link>\n" % relative
         with open(os.path.join(self.slot, logical), "wb") as stream:
-            stream.write(text.encode("utf-8", "surrogateescape"))
+            stream.write(_encoded(text))
 
     def start(self, command: List[str], environment: Mapping[str, str] = {}) -> "subprocess.Popen[bytes]":
         """Start an application in the slot as the client does, also again in the same slot."""
@@ -82,9 +87,12 @@ class FakeClient:
         if os.path.exists(temporary_exit):
             os.remove(temporary_exit)
         self.memory[: 8 * CHANNEL_SIZE] = bytes(8 * CHANNEL_SIZE)
+        self._is_throttled = False
         variables = dict(os.environ, **environment)
         if WINDOWS:
             no_window_own_group = 0x08000200
+            # The server's UTF-8 goes to CreateProcessA as it is.
+            command = command[:1] + [word.encode("utf-8").decode("mbcs") for word in command[1:]]
             return subprocess.Popen(
                 command, cwd=self.slot, env=variables, close_fds=True, creationflags=no_window_own_group
             )
@@ -99,20 +107,29 @@ class FakeClient:
         """Write a message such as "<suspend/>"; return how many seconds the application took to read it."""
         begin = CHANNELS.index(channel) * CHANNEL_SIZE
         started = time.monotonic()
-        wait_for(lambda: self.memory[begin : begin + 1] == b"\0", seconds, "the last message to be read")
-        data = message.encode("ascii")[: CHANNEL_SIZE - 2] + b"\0"
-        self.memory[begin + 1 : begin + 1 + len(data)] = data
-        self.memory[begin : begin + 1] = b"\1"
+        wait_for(lambda: self._offer(message, channel), seconds, "the last message to be read")
         wait_for(lambda: self.memory[begin : begin + 1] == b"\0", seconds, "%s to be read" % message)
         return time.monotonic() - started
 
     def heartbeat(self) -> None:
         """Send a heartbeat, as the client does every second, unless the last one is still unread."""
-        begin = CHANNELS.index("heartbeat") * CHANNEL_SIZE
-        if self.memory[begin : begin + 1] == b"\0":
-            data = b"<heartbeat/><wss>1.000000e+06</wss><max_wss>1.000000e+09</max_wss>\0"
-            self.memory[begin + 1 : begin + 1 + len(data)] = data
-            self.memory[begin : begin + 1] = b"\1"
+        self._offer("<heartbeat/><wss>1.000000e+06</wss><max_wss>1.000000e+09</max_wss>", "heartbeat")
+
+    def throttle(self) -> None:
+        """Suspend or resume the application if it is time, as for "use 80% of CPU time". Call it often."""
+        must_pause = time.monotonic() % 1 < THROTTLED
+        if must_pause != self._is_throttled and self._offer("<suspend/>" if must_pause else "<resume/>"):
+            self._is_throttled = must_pause
+
+    def _offer(self, message: str, channel: str = "process_control_request") -> bool:
+        """Write a message if the last one has been read; return whether it was."""
+        begin = CHANNELS.index(channel) * CHANNEL_SIZE
+        if self.memory[begin : begin + 1] != b"\0":
+            return False
+        data = message.encode("ascii")[: CHANNEL_SIZE - 2] + b"\0"
+        self.memory[begin + 1 : begin + 1 + len(data)] = data
+        self.memory[begin : begin + 1] = b"\1"
+        return True
 
     def receive(self, channel: str = "app_status") -> str:
         """Return the text that the application has written into a channel, "" if there is none."""
@@ -151,6 +168,21 @@ class FakeClient:
         with open(path, encoding="utf-8", errors="replace") as stream:
             return stream.read()
 
+    def clean(self) -> bool:
+        """Empty the slot as the client does after a job, and before the next; return whether it is empty.
+
+        The client uses no slot that it cannot empty.
+        """
+        if WINDOWS:
+            return _clean_with_ansi_functions(self.slot.encode("mbcs"))
+        for name in os.listdir(self.slot):
+            path = os.path.join(self.slot, name)
+            if os.path.isdir(path) and not os.path.islink(path):
+                shutil.rmtree(path, ignore_errors=True)
+            else:
+                os.remove(path)
+        return not os.listdir(self.slot)
+
     def close(self) -> None:
         """Close the shared memory."""
         if isinstance(self.memory, mmap.mmap):
@@ -164,6 +196,31 @@ def wait_for(condition: Callable[[], bool], seconds: float, what: str) -> None:
         if time.monotonic() > deadline:
             raise AssertionError("waited %g seconds in vain for %s" % (seconds, what))
         time.sleep(0.005)
+
+
+def _encoded(text: str) -> bytes:
+    return text.encode("mbcs", "replace") if WINDOWS else text.encode("utf-8", "surrogateescape")
+
+
+def _clean_with_ansi_functions(folder: bytes) -> bool:
+    """Do what client_clean_out_dir of client/sandbox.cpp does."""
+    kernel: Any = ctypes.windll.kernel32  # type: ignore[attr-defined,unused-ignore]
+    is_folder, is_read_only, normal = 0x10, 0x1, 0x80
+    is_empty = True
+    for name in os.listdir(folder.decode("mbcs")):
+        path = folder + b"\\" + name.encode("mbcs", "replace")
+        attributes = kernel.GetFileAttributesA(path)
+        if attributes == -1 or len(path) >= _MAX_PATH:
+            is_gone = False
+        elif attributes & is_folder:
+            # Windows removes no read-only folder; Wine does.
+            is_gone = _clean_with_ansi_functions(path) and not attributes & is_read_only
+            is_gone = is_gone and kernel.RemoveDirectoryA(path)
+        else:
+            kernel.SetFileAttributesA(path, normal)
+            is_gone = kernel.DeleteFileA(path)
+        is_empty = is_empty and bool(is_gone)
+    return is_empty
 
 
 def _shared_memory(slot: str, name: str) -> Any:

@@ -3,6 +3,16 @@
 # ruff: noqa: PTH101, PTH102, PTH103, PTH109, PTH112, PTH120, PTH123, PTH202, SIM115
 # mypy: ignore-errors
 
+# Files that the client on Windows cannot delete.
+ODD_NAMES = [
+    "λ_0.5.txt",
+    "Данные/λ/plain.txt",
+    "/".join(["a folder with a long name"] * 25 + ["deep.txt"]),
+    "x" * 250,
+    "dot.",
+    "nul",
+]
+
 
 def echo(*args, **keywords):
     """Return the arguments."""

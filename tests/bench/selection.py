@@ -29,6 +29,7 @@ MARKERS = (
     "slow: not in make quick; for files that take 3 s of CPU time or more",
     "needs(flag, ...): only for test classes in which these attributes are true",
     "sampled: of this class's inherited tests, make test runs only those marked `sample`",
+    "real_parts: needs a Windows client or a Python 2.5, which environment variables name",
     "sample: see `sampled`",
     "only_if(condition, reason=...): deselected otherwise; for what no installation can change",
 )
@@ -68,7 +69,7 @@ def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest
 
 def is_slow(item: pytest.Item) -> bool:
     """Return whether `make quick` leaves a test out."""
-    marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server"))
+    marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server", "real_parts"))
     return marked or not SLOW_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
 
 

@@ -66,12 +66,22 @@ def test_a_parent_that_ignores_sigchld_does_not_matter(application: Application,
 
 
 def test_names_are_tried_newest_first(application: Application, fake: MakeFake) -> None:
-    for name in ("python2", "python", "python3.9", "python3.10", "python3", "python3.2-config", "pythonw"):
+    for name in (
+        "python2.5",
+        "python2.7",
+        "python2",
+        "python",
+        "python3.9",
+        "python3.10",
+        "python3",
+        "python3.2-config",
+        "pythonw",
+    ):
         fake(name, "exit 3")
     application.path = [fake("python3", "exit 3").parent]
     lines = application.run("--python", NOT_THIS).stderr.splitlines()
     tried = [line.split("skipped ")[1].split(":")[0] for line in lines if "fakes" in line]
-    names = ["python3", "python3.10", "python3.9", "python", "python2"]
+    names = ["python3", "python3.10", "python3.9", "python", "python2", "python2.7", "python2.5"]
     assert tried == [str(Path(application.path[0], name)) for name in names]
 
 

@@ -95,7 +95,7 @@ while not glob.glob(work) and time.monotonic() < deadline:
 killed.kill()
 result["killed"] = killed.wait()
 result["left"] = len(glob.glob(work))
-running = [subprocess.Popen(command, stderr=subprocess.PIPE) for _ in range({number})]
+running = [subprocess.Popen(command, cwd=another_slot(), stderr=subprocess.PIPE) for _ in range({number})]
 said = [process.communicate()[1] for process in running]
 result["statuses"] = [process.returncode for process in running]
 result["unpacked"] = sum(b"unpacked" in text for text in said)
@@ -124,10 +124,10 @@ def test_a_runtime_is_removed_when_long_unused_but_never_in_use(
         runtime,
         f"""
 folder = {windows.wine.path(first)!r}
-os.remove("started.txt")
-launcher = subprocess.Popen(command, env=dict(os.environ, TEST_WAIT="600"))
+slot = another_slot()
+launcher = subprocess.Popen(command, cwd=slot, env=dict(os.environ, TEST_WAIT="600"))
 deadline = time.monotonic() + 60
-while not os.path.exists("started.txt") and time.monotonic() < deadline:
+while not os.path.exists(os.path.join(slot, "started.txt")) and time.monotonic() < deadline:
     time.sleep(0.02)
 result["touched"] = abs(time.time() - os.stat(folder).st_mtime) < 60
 newer = [command[0].replace("1.00", "2.00")]
@@ -280,10 +280,10 @@ def test_a_damaged_runtime_that_is_in_use_is_unpacked_elsewhere(
         runtime,
         f"""
 folder = {windows.wine.path(windows.runtime())!r}
-os.remove("started.txt")
-launcher = subprocess.Popen(command, env=dict(os.environ, TEST_WAIT="600"))
+slot = another_slot()
+launcher = subprocess.Popen(command, cwd=slot, env=dict(os.environ, TEST_WAIT="600"))
 deadline = time.monotonic() + 60
-while not os.path.exists("started.txt") and time.monotonic() < deadline:
+while not os.path.exists(os.path.join(slot, "started.txt")) and time.monotonic() < deadline:
     time.sleep(0.02)
 os.remove(folder + "\\\\unused")
 result["status"] = subprocess.call(command)

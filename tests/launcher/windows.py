@@ -15,6 +15,14 @@ from tests.bench.wine import Wine
 from tests.launcher.application import Application
 
 PLATFORM = "windows_intelx86"
+# Launchers in one slot wait for each other.
+_ANOTHER_SLOT = """
+def another_slot():
+    import shutil, tempfile
+    slot = tempfile.mkdtemp(dir=os.path.abspath(".."))
+    shutil.copyfile("init_data.xml", os.path.join(slot, "init_data.xml"))
+    return slot
+"""
 
 
 @dataclass(kw_only=True)
@@ -46,14 +54,14 @@ class WindowsApplication(Application):
     def drive(self, python: Path, code: str, *arguments: str, timeout: float = 120) -> dict[str, Any]:
         """Run code in a Windows Python, in the slot, and return what it puts into `result`.
 
-        The code finds the launcher's command in `command`.
+        The code finds the launcher's command in `command`; `another_slot()` makes a folder for a second one.
         """
         script = self.root / "drive.py"
         begin = "import ctypes, os, subprocess, sys, time\ncommand, result = sys.argv[1:], {}\n"
         # Wine 8 aborts at CopyFile2, which shutil calls since Python 3.12 if it is there.
         begin += "import _winapi\nvars(_winapi).pop('CopyFile2', None)\n"
         end = "\nopen('driven.txt', 'w', encoding='utf-8').write(ascii(result))\n"
-        script.write_text(begin + code + end, encoding="utf-8")
+        script.write_text(begin + _ANOTHER_SLOT + code + end, encoding="utf-8")
         argv = [self.wine.path(python / "python.exe"), self.wine.path(script), self.program(), *arguments]
         done = self.wine.run(argv, self.slot, self.variables(), timeout=timeout)
         assert done.returncode == 0, done.stderr

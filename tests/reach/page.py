@@ -15,12 +15,16 @@ The systems on which PyMW's programs for volunteers were run, and when. `make re
 this page. What is not here was not tried: no Mac, no Windows but Wine, and ARM processors only in QEMU.
 Rows of 64-bit platforms from 2026-12-19 had Debian's or a wheel's Python embedded, not conda-forge's.
 
-The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. For 2.5, which can no longer be installed,
-only its syntax and the modules that it imports are checked. 3.0 to 3.5 were not tried.
+The worker's own tests run under Python 2.5 to 2.7 and 3.6 to 3.13. 3.0 to 3.5 were not tried.
 """
 CLIENTS = """\
 Unmodified clients of Debian's, each on the release of Debian that it comes from, attached to `pymw project`
 and ran a task. The Python is that system's own, *found* there, or the one that `pymw-package` embeds.
+"""
+REAL = """\
+No package index has BOINC's client for Windows or Python 2.5.6, so both were compiled from their sources, for
+Windows with mingw-w64 ([the tests](testing.md#real-parts)). All tasks were signed, and the client's
+data folder was named `BOINC größe`. On Windows the only Python was `C:\\Python25`, or none.
 """
 PAYLOADS = """\
 On a system without a Python, launcher and worker ran a task with the embedded one. The client was a fake.
@@ -36,6 +40,11 @@ imported on a system that has only a kernel.
 # Each table: its heading, what it is about, and its columns.
 TABLES = {
     "clients": ("BOINC's clients", CLIENTS, ("system", "client", "python", "result", "date")),
+    "real": (
+        "The Windows client, and Python 2.5",
+        REAL,
+        ("system", "client", "python", "tried", "result", "date"),
+    ),
     "payloads": ("Without a Python", PAYLOADS, ("system", "platform", "python", "result", "date")),
     "packages": ("With packages", PACKAGES, ("platform", "versions", "run on", "result", "date")),
     "fields": ("More packages", FIELDS, ("field", "packages", "imported", "result", "date")),

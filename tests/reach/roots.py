@@ -23,6 +23,7 @@ LINUX = {
     "arm-unknown-linux-gnueabihf": "armhf",
 }
 WINDOWS = {"windows_x86_64": "amd64", "windows_intelx86": "i386"}
+WINE_FOLDER = "usr/lib/x86_64-linux-gnu/wine"
 
 # Debian's name of an architecture, and how its programs begin: the class, 32 or 64 bit, and the machine.
 FOREIGN = {"arm64": ("qemu-aarch64-static", 2, 0xB7), "armhf": ("qemu-arm-static", 1, 0x28)}
@@ -97,25 +98,33 @@ def wine(suite: str, architecture: str) -> Chroot:
     system = debian(suite, architecture, "wine", "wine64", "dash", "coreutils", "libc-bin")
     with locked(system.path):
         if not (system.path / ".pymw_windows").exists():
-            _install_wine(system)
+            _install_wine(system, suite)
     return system
 
 
-def _install_wine(system: Chroot) -> None:
+def _install_wine(system: Chroot, suite: str) -> None:
     """Do what the packages' scripts and scripts/chroot would."""
     shutil.rmtree(system.path / TEMPLATE, ignore_errors=True)
     for name in ("wine", "wineserver"):
         (system.path / "usr/bin" / name).unlink(missing_ok=True)
         (system.path / "usr/bin" / name).symlink_to(f"{name}-stable")
-    # As libwine's postinst: Wine takes only libraries with this mark as its own.
-    zlib = (system.path / "usr/x86_64-w64-mingw32/lib/zlib1.dll").read_bytes()
-    marked = zlib[:64] + b"Wine builtin DLL".ljust(32, b"\0") + zlib[96:]
-    (system.path / "usr/lib/x86_64-linux-gnu/wine/x86_64-windows/zlib1.dll").write_bytes(marked)
+    _install_zlib(system, "x86_64", "x86_64")
+    if suite != "bookworm":  # from Wine 9 on, 32-bit programs need only these DLLs in addition
+        dlls = debian(suite, "i386", "libwine").path / "usr/lib/i386-linux-gnu/wine/i386-windows"
+        shutil.copytree(dlls, system.path / WINE_FOLDER / dlls.name, dirs_exist_ok=True)
+        _install_zlib(system, "i686", "i386")
     (system.path / TEMPLATE).mkdir(parents=True)
     variables = Wine(system, system.path / TEMPLATE).environment()
     done = system.run(["sh", "-c", "wine wineboot --init && wineserver --wait"], None, variables, 500)
     assert done.returncode == 0, done.stderr
     (system.path / ".pymw_windows").touch()
+
+
+def _install_zlib(system: Chroot, mingw_name: str, wine_name: str) -> None:
+    """Do what libwine's postinst would: Wine takes only libraries with this mark as its own."""
+    zlib = (system.path / f"usr/{mingw_name}-w64-mingw32/lib/zlib1.dll").read_bytes()
+    marked = zlib[:64] + b"Wine builtin DLL".ljust(32, b"\0") + zlib[96:]
+    (system.path / WINE_FOLDER / f"{wine_name}-windows" / "zlib1.dll").write_bytes(marked)
 
 
 @cache

@@ -2,12 +2,15 @@
 
 FILE holds a list, each with `scenario` (the name of a function below), `slot`, `fields` (of init_data.xml),
 `memory` (whether there is some to share), `links` (logical name: path) and `command`. They run one
-after the other; what they saw is printed as a list in JSON.
+after the other; what they saw is printed as a list in JSON. After each, the client must be able to empty the
+slot; what was directly in it is copied to the folder `kept` before.
 """
 
+import contextlib
 import ctypes
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -21,10 +24,11 @@ SECONDS = 90
 
 
 def finish(client: Any, process: subprocess.Popen[bytes]) -> int:
-    """Send heartbeats and read reports until the application has ended; return its exit status."""
+    """Send heartbeats, throttle and read reports until the application has ended; return its exit status."""
 
     def over() -> bool:
         client.heartbeat()
+        client.throttle()
         client.receive()
         return process.poll() is not None
 
@@ -101,6 +105,20 @@ def kill_the_launcher(client: Any, command: list[str]) -> dict[str, Any]:
     return {"running": running, "left": list(others())}
 
 
+def kill_all(client: Any, command: list[str]) -> dict[str, Any]:
+    """Kill the main program and then its descendants, as a client does if <abort/> is not obeyed."""
+    process = client.start(command)
+    wait_for_progress(client)
+    parents = {pid: parent for pid, (_, parent) in processes().items()}
+    victims = [process.pid]
+    for victim in victims:
+        victims += [pid for pid, parent in parents.items() if parent == victim]
+    for victim in victims:
+        with contextlib.suppress(OSError):  # it has ended with the main program
+            os.kill(victim, 194)
+    return {"exit": process.wait()}
+
+
 def kill_the_worker(client: Any, command: list[str]) -> dict[str, Any]:
     """Kill the worker when its task has reported progress; its launcher ends with it."""
     return kill(client, command, lambda parent: parent not in others())
@@ -157,6 +175,13 @@ def run_with_half_an_init_data(client: Any, command: list[str]) -> dict[str, Any
 
 def others() -> dict[int, int]:
     """The processes that run a Python other than this one, and their parents."""
+    pythons = {pid: parent for pid, (name, parent) in processes().items() if name == b"python.exe"}
+    del pythons[os.getpid()]
+    return pythons
+
+
+def processes() -> dict[int, tuple[bytes, int]]:
+    """The name and the parent of each process."""
     kernel: Any = ctypes.windll.kernel32  # type: ignore[attr-defined,unused-ignore]
     snapshot = kernel.CreateToolhelp32Snapshot(2, 0)
     entry = ProcessEntry()
@@ -164,8 +189,7 @@ def others() -> dict[int, int]:
     found = {}
     more = kernel.Process32First(snapshot, ctypes.byref(entry))
     while more:
-        if entry.name.lower() == b"python.exe" and entry.pid != kernel.GetCurrentProcessId():
-            found[int(entry.pid)] = int(entry.parent)
+        found[int(entry.pid)] = entry.name.lower(), int(entry.parent)
         more = kernel.Process32Next(snapshot, ctypes.byref(entry))
     kernel.CloseHandle(snapshot)
     return found
@@ -194,6 +218,7 @@ SCENARIOS: tuple[Callable[[Any, list[str]], dict[str, Any]], ...] = (
     quit_and_start_again,
     abort,
     kill_the_launcher,
+    kill_all,
     kill_the_worker,
     kill_the_task,
     throttle,
@@ -201,6 +226,18 @@ SCENARIOS: tuple[Callable[[Any, list[str]], dict[str, Any]], ...] = (
     run_finished,
     run_with_half_an_init_data,
 )
+
+
+def keep(slot: Path, kept: Path) -> None:
+    """Copy the files that are directly in a slot, and its folders without their contents."""
+    shutil.rmtree(kept, ignore_errors=True)
+    kept.mkdir(parents=True)
+    for path in slot.iterdir():
+        with contextlib.suppress(OSError):  # the launcher's guard may still be at work
+            if path.is_dir():
+                (kept / path.name).mkdir()
+            else:
+                (kept / path.name).write_bytes(path.read_bytes())
 
 
 def main() -> None:
@@ -212,6 +249,8 @@ def main() -> None:
         for logical, path in what["links"].items():
             client.link(logical, path)
         seen.append(scenarios[what["scenario"]](client, what["command"]))
+        keep(Path(client.slot), Path("kept", Path(client.slot).name))
+        fake_client.wait_for(client.clean, SECONDS, f"a slot that can be emptied after {what['scenario']}")
     print(json.dumps(seen))
 
 

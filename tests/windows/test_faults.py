@@ -8,7 +8,9 @@ import pytest
 from pymw_worker import outcome
 from pymw_worker.boinc.exit_codes import true_status
 
+from tests.bench import old_tasks
 from tests.bench.chroot import Chroot
+from tests.bench.old_tasks import ODD_NAMES
 from tests.bench.packages import Packages, log_facts, value_in
 from tests.bench.wine import Wine
 from tests.client import jobs
@@ -18,8 +20,10 @@ from tests.windows.volunteer import Play, Windows
 PLAYS = {
     "suspend": Play("suspend_and_resume", jobs.count, (60, 0.1)),
     "checkpoint": Play("quit_and_start_again", jobs.count_with_checkpoints, (20, 0.2)),
-    "abort": Play("abort", jobs.count, (1000, 0.1)),
+    "abort": Play("abort", old_tasks.litter, (ODD_NAMES, 1000)),
     "kill launcher": Play("kill_the_launcher", jobs.count, (1000, 0.1)),
+    "kill all": Play("kill_all", old_tasks.litter, (ODD_NAMES, 1000)),
+    "odd names": Play("quit_and_start_again", old_tasks.litter, (ODD_NAMES, 30)),
     "exit 7": Play("run", jobs.vanish, (7,)),
     "crash": Play("run", hard_tasks.crash),
     "exit 0": Play("run", jobs.vanish, (0,)),
@@ -37,7 +41,7 @@ PLAYS = {
     "kill worker": Play("kill_the_worker", jobs.count, (1000, 0.05)),
     "kill task": Play("kill_the_task", jobs.count, (1000, 0.05)),
     "throttle": Play("throttle", jobs.count, (60, 0.05)),
-    "quit": Play("quit_while_suspended", jobs.count, (1000, 0.05)),
+    "quit": Play("quit_while_suspended", old_tasks.litter, (ODD_NAMES, 1000)),
 }
 
 
@@ -171,6 +175,18 @@ def test_a_task_that_quit_continues_from_its_checkpoint(windows: FakeVolunteer) 
     done, starts = value_in(windows.folder("checkpoint") / "pymw_result")
     assert done == sum(range(20))
     assert len(starts) == 2 and 0 == starts[0] < starts[1]
+
+
+def test_files_that_the_client_cannot_delete_are_there_again_after_a_quit(windows: FakeVolunteer) -> None:
+    assert windows.seen("odd names") == {"quit": 0, "finish file": "", "exit": 0}, windows.stderr("odd names")
+    first_step, found = value_in(windows.folder("odd names") / "pymw_result")
+    assert first_step > 0
+    assert found == ODD_NAMES
+
+
+def test_the_client_can_empty_the_slot_after_it_has_killed_all_processes(windows: FakeVolunteer) -> None:
+    """The fake client empties the slot after each scenario, and fails if it cannot."""
+    assert windows.seen("kill all") == {"exit": 194}
 
 
 @pytest.mark.fault("aborted")

@@ -23,6 +23,6 @@ def test_a_signed_task_continues_from_its_checkpoint(
     done, (first, second) = value_in(windows.project / "pymw_result")
     assert (done, first) == (sum(range(8)), 0)
     assert second > 0, "it has started from the beginning"
-    left = {path.suffix for path in windows.slot.iterdir()}
+    left = {path.suffix for path in windows.kept().iterdir()}
     assert {".tsk", ".sav"} <= left
-    assert b"secret" not in (windows.slot / "pymw_state").read_bytes()
+    assert b"secret" not in (windows.kept() / "pymw_state").read_bytes()

@@ -19,6 +19,8 @@ from tests.bench.packages import job_of
 from tests.bench.wine import Wine
 from tests.windows import scenarios
 
+DATA_FOLDER = "BOINC größe"
+
 
 @dataclass(frozen=True)
 class Play:
@@ -63,12 +65,16 @@ class Windows:
     @property
     def project(self) -> Path:
         """The client's folder of our project."""
-        return self.wine.c / "BOINC" / "projects" / "test"
+        return self.wine.c / DATA_FOLDER / "projects" / "test"
 
     @property
     def slot(self) -> Path:
         """The slot folder."""
-        return self.wine.c / "BOINC" / "slots" / "0"
+        return self.wine.c / DATA_FOLDER / "slots" / "0"
+
+    def kept(self, slot: int = 0) -> Path:
+        """The folder with what was directly in a slot before the client emptied it."""
+        return self.bench / "kept" / str(slot)
 
     @property
     def launcher(self) -> str:
@@ -133,9 +139,11 @@ class Windows:
         # Wine puts the WINEPATH before the PATH of its registry.
         environment = {"WINEPATH": path} if path else {}
         python = self.wine.path(self.bench / "python" / "python.exe")
-        return self.wine.run([python, *argv], self.bench, environment, timeout=200)
+        return self.wine.run([python, *argv], self.bench, environment, timeout=500)
 
     def stderr(self, slot: int = 0) -> str:
         """Return what launcher and worker wrote into the slot's stderr.txt."""
         path = self.slot.with_name(str(slot)) / "stderr.txt"
+        if not path.exists():
+            path = self.kept(slot) / path.name
         return path.read_text(encoding="utf-8", errors="replace") if path.exists() else ""

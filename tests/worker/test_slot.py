@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import shutil
+import signal
+from pathlib import Path
+
 import pytest
 
-from tests.worker.job import COUNT, RETURN, Jobs, count
+from tests.bench.fake_client import wait_for
+from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count
 
 pytestmark = pytest.mark.slow
 
@@ -47,3 +52,48 @@ def test_a_worker_gets_the_slot_as_soon_as_the_one_before_has_left(jobs: Jobs) -
     assert first.wait(60) == 0
     assert second.wait(60) == 0
     assert not (job.slot / "boinc_temporary_exit").exists()
+
+
+# Waits until the test lets it go on, as a worker does on a very busy computer.
+LATE = (
+    "import os,sys,time\nopen('../../started','w').close()\n"
+    "while not os.path.exists('../../go'): time.sleep(0.01)\n" + BOOT
+)
+
+
+def give_slot_to_another_job(job: Job, other: Job) -> dict[str, bytes]:
+    """Do what a client does that has forgotten a worker; return the slot's new files."""
+    assert job.client
+    assert job.client.clean()
+    shutil.copytree(other.slot, job.slot, dirs_exist_ok=True)
+    shutil.copytree(other.project, job.project, dirs_exist_ok=True)
+    for name in ("stderr.txt", "boinc_lockfile"):
+        (job.slot / name).touch()
+    return files_in(job.slot)
+
+
+def files_in(folder: Path) -> dict[str, bytes]:
+    return {path.name: path.read_bytes() for path in folder.iterdir()}
+
+
+def test_a_worker_that_starts_late_leaves_the_slots_next_job_alone(jobs: Jobs) -> None:
+    job = jobs(RETURN)
+    worker = job.start(boot=LATE)
+    wait_for((job.slot / "../../started").exists, 60, "the worker to start")
+    files = give_slot_to_another_job(job, jobs(RETURN, "another"))
+    (job.slot / "../../go").touch()
+    assert worker.wait(60) == 194
+    assert files_in(job.slot) == files
+    assert not job.path("pymw_result").exists()
+
+
+def test_a_running_worker_ends_its_task_and_leaves_the_slots_next_job_alone(jobs: Jobs) -> None:
+    job = jobs(COUNT)
+    worker = job.start()
+    count(job)
+    worker.send_signal(signal.SIGSTOP)
+    files = give_slot_to_another_job(job, jobs(RETURN, "another"))
+    worker.send_signal(signal.SIGCONT)
+    assert worker.wait(30) == 194
+    assert files_in(job.slot) == files
+    assert not job.path("pymw_result").exists()

@@ -6,7 +6,7 @@ import sys
 
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
-from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot
+from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
 from pymw_worker.clock import Clock
 from pymw_worker.errors import Unloadable
 from pymw_worker.stderr import open_stderr, say, say_unloadable
@@ -50,6 +50,8 @@ def main(python=None, loaded=None):
     interruption = Interruption()
     try:
         code = run(Slot(os.getcwd()), task_options, interruption, python=python, loaded=loaded)
+    except SlotLost:
+        code = exit_codes.ABORTED_BY_CLIENT
     except Interrupted:
         code = _exit_after(interruption.signal)
     except KeyboardInterrupt:  # before the signal handlers were installed
@@ -73,7 +75,10 @@ def parse(arguments):
 
 
 def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None, loaded=None):
-    """Run the task in a Slot, and return the exit code. The other arguments are those of `main`."""
+    """Run the task in a Slot, and return the exit code. The other arguments are those of `main`.
+
+    Raises Interrupted, SlotLost.
+    """
     code = slot.finish_code()
     if code is not None:
         say("this job has already finished")
@@ -100,7 +105,7 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
                 return supervisor.run()
             finally:
                 starter.close()
-        except Interrupted:
+        except (Interrupted, SlotLost):
             raise
         except supervise.Postponed:
             postponed = sys.exc_info()[1]

@@ -42,8 +42,9 @@ fn collectNames(arena: Allocator, found: *List, folders: []const []const u8, sou
     while (minor > 0) : (minor -= 1) {
         try collectName(arena, found, folders, source, try std.fmt.allocPrint(arena, "python3.{d}", .{minor}));
     }
-    try collectName(arena, found, folders, source, "python");
-    try collectName(arena, found, folders, source, "python2");
+    for ([_][]const u8{ "python", "python2", "python2.7", "python2.6", "python2.5" }) |name| {
+        try collectName(arena, found, folders, source, name);
+    }
 }
 
 fn collectName(

@@ -23,7 +23,7 @@ pub fn replace(arena: Allocator, program: []const u8, arguments: []const []const
     _ = w.WaitForSingleObject(child.process, w.infinite);
     var status: u32 = 1;
     _ = w.GetExitCodeProcess(child.process, &status);
-    w.ExitProcess(status);
+    process.exit(status);
 }
 
 fn ignoreInterrupt(event: u32) callconv(.winapi) w.Bool {
@@ -45,7 +45,7 @@ fn nothing(access: u32) files.Error!w.Handle {
     return if (handle == w.invalid) files.failure() else handle;
 }
 
-const Child = struct { process: w.Handle, thread: w.Handle };
+const Child = struct { process: w.Handle, thread: w.Handle, id: u32 };
 
 const Streams = struct { input: w.Handle, output: w.Handle, err: w.Handle };
 
@@ -73,14 +73,31 @@ fn jobOf(member: w.Handle) ?w.Handle {
 /// A process that waits to be resumed.
 fn start(arena: Allocator, program: []const u8, arguments: []const []const u8, streams: Streams) files.Error!Child {
     enterJob();
+    return create(arena, program, arguments, streams, w.create_suspended);
+}
+
+/// Starts a program that may outlive this process, unless this one has started another before. It has no console, and
+/// gets the two handles as its standard input and output.
+pub fn startApart(arena: Allocator, program: []const u8, argument: []const u8, input: w.Handle, output: w.Handle) files.Error!Child {
+    for ([_]w.Handle{ input, output }) |handle| _ = w.SetHandleInformation(handle, 1, 1);
+    defer for ([_]w.Handle{ input, output }) |handle| {
+        _ = w.SetHandleInformation(handle, 1, 0);
+    };
+    const streams: Streams = .{ .input = input, .output = output, .err = output };
+    const child = try create(arena, program, &.{argument}, streams, w.detached_process);
+    files.close(child.thread);
+    return child;
+}
+
+fn create(arena: Allocator, program: []const u8, arguments: []const []const u8, streams: Streams, flags: u32) files.Error!Child {
     const path = std.unicode.wtf8ToWtf16LeAllocZ(arena, process.pathArgument(program)) catch return error.Failed;
     const line = try command_line.join(arena, program, arguments);
     var startup: w.StartupInfo = .{ .input = streams.input, .output = streams.output, .err = streams.err };
     var information: w.ProcessInformation = undefined;
-    if (w.CreateProcessW(path, line, null, null, 1, w.create_suspended, null, null, &startup, &information) == 0) {
+    if (w.CreateProcessW(path, line, null, null, 1, flags, null, null, &startup, &information) == 0) {
         return files.failure();
     }
-    return .{ .process = information.process, .thread = information.thread };
+    return .{ .process = information.process, .thread = information.thread, .id = information.process_id };
 }
 
 pub fn isCrash(_: u32) bool {

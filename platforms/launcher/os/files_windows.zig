@@ -138,6 +138,11 @@ pub fn openToWrite(arena: Allocator, path: []const u8) Error!Handle {
     return open(arena, path, w.read_access | w.write_access, w.share_all, w.open_always);
 }
 
+/// A file that no other process can open or delete meanwhile, made if there is none.
+pub fn openAlone(arena: Allocator, path: []const u8) Error!Handle {
+    return open(arena, path, w.read_access | w.write_access, 0, w.open_always);
+}
+
 fn open(arena: Allocator, path: []const u8, access: u32, share: u32, disposition: u32) Error!Handle {
     const name = try wide(arena, path);
     const handle = w.CreateFileW(name, access, share, null, disposition, w.attribute_normal, null);
@@ -257,17 +262,35 @@ fn withPatience(action: fn (names: [2][:0]const u16) w.Bool, names: [2][:0]const
 
 /// The names in a folder, in no order.
 pub fn list(arena: Allocator, path: []const u8) Error![]const []const u8 {
+    var names: std.ArrayList([]const u8) = .empty;
+    for (try entries(arena, path)) |entry| try names.append(arena, entry.name);
+    return names.items;
+}
+
+/// A link to a folder is not a folder.
+pub const Entry = struct { name: []const u8, is_folder: bool, is_read_only: bool };
+
+/// What is in a folder, in no order.
+pub fn entries(arena: Allocator, path: []const u8) Error![]const Entry {
     const pattern = try wide(arena, try std.mem.concat(arena, u8, &.{ path, "\\*" }));
     var data: w.FindData = undefined;
     const search = w.FindFirstFileW(pattern, &data);
     if (search == w.invalid) return failure();
     defer _ = w.FindClose(search);
-    var names: std.ArrayList([]const u8) = .empty;
+    var found: std.ArrayList(Entry) = .empty;
     while (true) {
         const name = try std.unicode.wtf16LeToWtf8Alloc(arena, std.mem.sliceTo(&data.name, 0));
-        if (!std.mem.eql(u8, name, ".") and !std.mem.eql(u8, name, "..")) try names.append(arena, name);
-        if (w.FindNextFileW(search, &data) == 0) return names.items;
+        if (!std.mem.eql(u8, name, ".") and !std.mem.eql(u8, name, "..")) try found.append(arena, .{
+            .name = name,
+            .is_folder = data.attributes & (w.attribute_folder | w.attribute_reparse_point) == w.attribute_folder,
+            .is_read_only = data.attributes & w.attribute_read_only != 0,
+        });
+        if (w.FindNextFileW(search, &data) == 0) return found.items;
     }
+}
+
+pub fn makeWritable(arena: Allocator, path: []const u8) Error!void {
+    if (w.SetFileAttributesW(try wide(arena, path), w.attribute_normal) == 0) return failure();
 }
 
 /// Takes the lock if it is free. It is the operating system's, so it dies with its holder.

@@ -48,7 +48,11 @@ pub fn standard(which: u32) ?w.Handle {
 /// `os.name` of a Python made for this system.
 pub const os_name = "nt";
 
+/// What `exit` does first.
+pub var before_exit: ?*const fn () void = null;
+
 pub fn exit(status: u32) noreturn {
+    if (before_exit) |action| action();
     w.ExitProcess(status);
 }
 

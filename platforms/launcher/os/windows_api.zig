@@ -19,11 +19,13 @@ pub const write_access: u32 = 0x4000_0000;
 pub const delete_access: u32 = 0x0001_0000;
 pub const write_attributes_access: u32 = 0x0000_0100;
 pub const append_access: u32 = 0x0000_0004 | 0x0010_0000; // FILE_APPEND_DATA | SYNCHRONIZE
+pub const terminate_and_wait_access: u32 = 0x0000_0001 | 0x0010_0000; // PROCESS_TERMINATE | SYNCHRONIZE
 pub const share_all: u32 = 7;
 pub const share_delete: u32 = 4;
 pub const create_new: u32 = 1;
 pub const open_existing: u32 = 3;
 pub const open_always: u32 = 4;
+pub const attribute_read_only: u32 = 0x1;
 pub const attribute_folder: u32 = 0x10;
 pub const attribute_normal: u32 = 0x80;
 pub const attribute_reparse_point: u32 = 0x400;
@@ -125,6 +127,7 @@ pub const SystemTimes = extern struct {
 pub const system_times: u32 = 3;
 
 pub const create_suspended: u32 = 0x4;
+pub const detached_process: u32 = 0x8;
 pub const create_unicode_environment: u32 = 0x400;
 pub const create_no_window: u32 = 0x0800_0000;
 pub const infinite: u32 = 0xffff_ffff;
@@ -267,6 +270,7 @@ pub extern "kernel32" fn LockFileEx(
     overlapped: *Overlapped,
 ) callconv(win) Bool;
 pub extern "kernel32" fn MoveFileExW(from: [*:0]const u16, to: [*:0]const u16, flags: u32) callconv(win) Bool;
+pub extern "kernel32" fn OpenProcess(access: u32, inherit: Bool, id: u32) callconv(win) ?Handle;
 pub extern "kernel32" fn PeekNamedPipe(
     pipe: Handle,
     buffer: ?*anyopaque,
@@ -293,6 +297,7 @@ pub extern "kernel32" fn SetConsoleCtrlHandler(
 ) callconv(win) Bool;
 pub extern "kernel32" fn SetEndOfFile(file: Handle) callconv(win) Bool;
 pub extern "kernel32" fn SetErrorMode(mode: u32) callconv(win) u32;
+pub extern "kernel32" fn SetFileAttributesW(path: [*:0]const u16, attributes: u32) callconv(win) Bool;
 pub extern "kernel32" fn SetFileTime(
     handle: Handle,
     created: ?*const Time,

@@ -75,7 +75,7 @@ def test_a_quorum_over_linux_and_windows_agrees_at_once_and_native_pythons_never
     packages: Packages,
     tmp_path: Path,
 ) -> None:
-    """Windows' client is a fake (tests/windows/volunteering.py): there is none for Wine."""
+    """Windows' client is a fake (tests/windows/volunteering.py): no package index has the real one."""
 
     def computer(plan_class: str) -> Windows:
         wine = Wine.create(chroot, chroot_folder / f"windows {plan_class}")

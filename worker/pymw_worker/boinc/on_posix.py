@@ -54,7 +54,8 @@ class Lock(object):
         """Delete the file, then unlock it, so that no other process locks a file that is being deleted."""
         if self._descriptor is not None:
             try:
-                os.unlink(self._path)
+                if _same_file(self._descriptor, self._path):  # or it is that of the slot's next job
+                    os.unlink(self._path)
             except OSError:
                 pass
             os.close(self._descriptor)
@@ -74,7 +75,7 @@ def _lock(descriptor):
 
 
 def _same_file(descriptor, path):
-    """Return False if the last holder deleted the file after it was opened and before it was locked."""
+    """Return False if the file was deleted after it was opened, by the last holder or by the client."""
     try:
         opened, named = os.fstat(descriptor), os.stat(path)
     except OSError:

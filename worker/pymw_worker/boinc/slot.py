@@ -2,6 +2,7 @@
 
 import os
 import re
+import stat
 import sys
 import time
 
@@ -21,14 +22,20 @@ else:
 LOCK_FILE = "boinc_lockfile"
 FINISH_FILE = "boinc_finish_called"
 TEMPORARY_EXIT_FILE = "boinc_temporary_exit"
+STDERR_FILE = "stderr.txt"
 
 LOCK_TIMEOUT = 35.0  # seconds; the stock runtime's
 LOCK_POSTPONED = 600  # seconds; the stock runtime's
 
+_STDERR = 2
 _MAX_LINK = 512  # bytes of the first line that the stock runtime looks at
 # The client has put the worker itself into the project's folder, with the app version.
 _ARCHIVE = os.path.dirname(os.path.dirname(os.path.realpath(pymw_worker.__file__)))
 _SOFT_LINK = re.compile("<soft_link>(.*?)</soft_link>")
+
+
+class SlotLost(Exception):
+    """The client has given the slot to another job. The worker must end, and touch nothing there."""
 
 
 class Slot(object):
@@ -43,8 +50,35 @@ class Slot(object):
         self._lock = host.Lock(self.path(LOCK_FILE))
 
     def path(self, name):
-        """Return the absolute path of a file in the slot."""
+        """Return the absolute path of a file in the slot. Raises SlotLost, as do all methods that use it."""
+        self.check()
         return os.path.join(self.folder, name)
+
+    def check(self):
+        """Raise SlotLost if the slot has become another job's."""
+        if self.is_lost():
+            raise SlotLost()
+
+    def is_lost(self):
+        """Return whether the slot has become another job's.
+
+        A client that aborts a job which it has already asked to end forgets the process without waiting for
+        it (client/app_control.cpp, abort_task). It empties the slot, and starts the next job there. That may
+        happen before this process has read anything. But on Unix the client has opened the slot's stderr.txt
+        for it, and the next job has a new one. On Windows the launcher keeps the client from using the slot.
+        """
+        if os.name == "nt":
+            return False
+        try:
+            own = os.fstat(_STDERR)
+            is_deleted = stat.S_ISREG(own.st_mode) and own.st_nlink == 0
+            if not is_deleted:
+                return False
+            present = os.stat(os.path.join(self.folder, STDERR_FILE))
+        except OSError:  # an empty slot is nobody's; the task itself may have emptied it
+            return False
+        has_job = os.path.exists(os.path.join(self.folder, init_data.NAME))
+        return has_job and present.st_ino != own.st_ino
 
     def resolve(self, name):
         """Return the absolute path of the file that a logical name stands for.
@@ -83,10 +117,12 @@ class Slot(object):
         file cannot be created.
         """
         deadline = Deadline(timeout)
+        self.check()
         while not self._lock.acquire():
             if deadline.has_passed():
                 return False
             time.sleep(0.2)
+            self.check()
         return True
 
     def unlock(self):

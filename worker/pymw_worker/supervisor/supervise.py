@@ -18,6 +18,7 @@ What must never happen:
 * A process of the task outlives the supervisor, or runs while the client has suspended it.
 * The finish file exists before the outputs are on the disk: the client would upload half a result.
 * The worker exits with an error where it could postpone, or state the error: the client would back off.
+* The worker or its task acts in a slot that has become another job's: it would spoil that job.
 """
 
 import os
@@ -170,7 +171,7 @@ class Supervisor(object):
                     end = ENDED
         finally:
             if self._tree is not None:
-                self._tree.kill(self._runner.grace)
+                self._tree.kill(0 if self._slot.is_lost() else self._runner.grace)
             self._tidy()
         if end == FREE_CARD:
             self._say("ending: %s" % end)
@@ -202,6 +203,7 @@ class Supervisor(object):
 
     def _tidy(self):
         """Undo changes for the task outside of its folder, and let the client empty the slot."""
+        self._slot.check()
         if self._slot.has_client:
             workspace.make_removable(self._slot.folder)
         if os.name != "nt":
@@ -258,6 +260,7 @@ class Supervisor(object):
     def _watch(self):
         """Obey requests and report progress until the task has ended or must end; return the reason."""
         while True:
+            self._slot.check()
             for request in self._client.requests():
                 if request == clients.SUSPEND:
                     self._suspend()
@@ -284,6 +287,7 @@ class Supervisor(object):
     def _await_resume(self):
         """Wait, without a task's process, until the client resumes or ends the job; return its request."""
         while self._interruption.signal is None:
+            self._slot.check()
             for request in self._client.requests():
                 if request not in (clients.SUSPEND, clients.RESUME):
                     return request
@@ -421,6 +425,7 @@ class Supervisor(object):
 
     def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""
+        self._slot.check()
         facts.packages = self._layers.chosen and self._layers.chosen.packages or []
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)

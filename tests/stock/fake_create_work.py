@@ -145,8 +145,7 @@ def xml_doc(config: Config, template: str, files: list[tuple[str, ...]], command
     text += f"<workunit>\n<command_line>\n{command_line}\n</command_line>\n"
     for name, reference in zip(names, references, strict=True):
         text += f"<file_ref>\n    <file_name>{name}</file_name>\n{reference}</file_ref>\n"
-    copied = re.findall("<buda_app_name>.*\n", template)  # like all elements that it doesn't know
-    return text + "".join(copied) + "</workunit>"
+    return text + "</workunit>"
 
 
 def insert(cursor: pymysql.cursors.Cursor, rows: list[str]) -> None:

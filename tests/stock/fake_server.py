@@ -9,15 +9,13 @@ from __future__ import annotations
 
 import hashlib
 import itertools
-import json
 import re
 import shutil
 import threading
 import time
-import xml.etree.ElementTree as ET
 from collections import deque
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from pymw.boinc.protocol.markup import Fields, elements
 from pymw.boinc.stock.database import Database
@@ -48,36 +46,6 @@ def outputs(document: str) -> list[tuple[str, str]]:
     return [(fields["file_name"], fields["open_name"]) for fields in references]
 
 
-class Host(NamedTuple):
-    """What a client tells the scheduler about its computer."""
-
-    platform: str
-    os_version: str
-    features: str = "fpu vme sse2"
-
-    def variants(self, home: ServerHome, name: str) -> list[dict[str, str]]:
-        """Return the variants in a folder of buda_apps that fit, by the rules of BOINC's sched/buda.cpp."""
-        folder = home.folder / "buda_apps" / name
-        assert json.loads((folder / "desc.json").read_bytes())["name"] == name
-        fitting = [
-            each.findtext("name")
-            for each in ET.parse(home.folder / "plan_class_spec.xml").getroot()
-            if re.search(each.findtext("os_regex", ""), self.os_version)
-            and {feature.text for feature in each.iter("cpu_feature")} <= set(self.features.split())
-        ]
-        cpu_type = "intel" if "x86_64" in self.platform else "arm" if "arm" in self.platform else None
-        variants = [json.loads(path.read_bytes()) for path in folder.glob("*/variant.json")]
-        return [
-            variant
-            for variant in variants
-            if variant["plan_class"] in fitting
-            and (variant["cpu_type"] if variant["cpu_type"] in ("intel", "arm") else None) == cpu_type
-        ]
-
-
-DEBIAN = Host("x86_64-pc-linux-gnu", "Debian GNU/Linux 12 (bookworm) [6.1.0-18-amd64|libc 2.36]")
-
-
 class Computer(Slot):
     """A volunteer's computer, which runs one task at a time."""
 
@@ -92,10 +60,6 @@ class Computer(Slot):
     def begin(self, result: tuple[Any, ...], xml_doc: str) -> None:
         """Fetch the input files of a workunit, and run its task."""
         self.result = result
-        if name := Fields(Fields(xml_doc)["workunit"]).name("buda_app_name"):
-            (variant,) = DEBIAN.variants(self._home, name)
-            references = f"{variant['file_refs']}</workunit>"
-            xml_doc = variant["file_infos"] + xml_doc.replace("</workunit>", references)
         urls = {}
         for tag, content in elements(xml_doc):
             if tag == "file_info":

@@ -116,7 +116,6 @@ class Facts:
         targets: the app versions that its computers get.
         gpus: the values that the option gpu may have; "" is no card.
         gpu_memory: bytes that each task's card has at least; None if programs choose.
-        variants: whether a stock server sends the layers of programs that submit by its folder.
     """
 
     app: str
@@ -131,7 +130,6 @@ class Facts:
     targets: tuple[Target, ...] = ()
     gpus: tuple[str, ...] = ("",)
     gpu_memory: int | None = None
-    variants: bool = False
 
     @property
     def gpu(self) -> str:
@@ -142,7 +140,7 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        usual |= {"targets": (), "gpus": ("",), "gpu_memory": None, "variants": False}
+        usual |= {"targets": (), "gpus": ("",), "gpu_memory": None}
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
@@ -207,7 +205,6 @@ def parse(data: bytes) -> Facts:
         targets.parse(content.get("targets", [])),
         tuple(gpus),
         gpu_memory,
-        content.get("variants") is True,
     )
 
 

@@ -21,11 +21,10 @@ _DIGITS = 24  # of the SHA-256; the database's column for the path has 63 charac
 _SPECIAL = re.compile(rb"[^A-Za-z0-9 _.,:;=+*/@%~^()\[\]{}!?#$|>-]")
 
 
-def input_template(workunit: Workunit, variants: str = "") -> str:
+def input_template(workunit: Workunit) -> str:
     """Return the input template, which also contains the workunit's requirements.
 
-    It does not depend on the workunit's name, its command line or the names of its files. `variants` names
-    the folder from which a stock server adds more inputs (stock/variants.py).
+    It does not depend on the workunit's name, its command line or the names of its files.
     """
     # All jobs of a function share a bundle: the server does not delete it, and clients keep it.
     infos = (block("file_info", f"{STICKY}<no_delete/>\n" if file.sticky else "") for file in workunit.inputs)
@@ -36,7 +35,6 @@ def input_template(workunit: Workunit, variants: str = "") -> str:
         block(
             "workunit",
             *references,
-            element("buda_app_name", variants) if variants else "",
             element("rsc_fpops_est", f"{workunit.rsc_fpops_est:f}"),
             element("rsc_fpops_bound", f"{workunit.rsc_fpops_bound:f}"),
             element("rsc_memory_bound", f"{workunit.memory_bound:f}"),
@@ -73,13 +71,13 @@ def output_template(workunit: Workunit) -> str:
     return block("output_template", infos, block("result", "<report_immediately/>\n", references))
 
 
-def write_templates(project: Path, workunit: Workunit, variants: str = "") -> tuple[str, str]:
+def write_templates(project: Path, workunit: Workunit) -> tuple[str, str]:
     """Write the input and output templates of such workunits, unless they exist.
 
     Returns their paths within the project's folder. Raises ProjectError.
     """
     return (
-        _write(project, input_template(workunit, variants), "in"),
+        _write(project, input_template(workunit), "in"),
         _write(project, output_template(workunit), "out"),
     )
 

@@ -15,21 +15,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import project_facts, templates, waiting_reasons
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw.boinc.protocol.jobs import Input
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.boinc.stock import daemons, jobs_table, tools, variants
+from pymw.boinc.stock import daemons, jobs_table, tools
 from pymw.boinc.stock.daemons import TRIVIAL
 from pymw.boinc.stock.home import APPS, ASSIMILATOR, ServerHome, split_command
 from pymw.boinc.stock.jobs_table import JobsTable
-from pymw.boinc.stock.staging import Staging
+from pymw.boinc.stock.staging import StagedFile, Staging
 from pymw.boinc.stock.task_folder import BatchFolder, MessageFiles, TaskFolder
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import files
@@ -61,11 +59,8 @@ class ServerBackend(DescribedBackend):
             raise ProjectError(f"the project {home.folder} has no application {APP}: run pymw_setup there")
         self._app = app
         self._staging = Staging(home, self._folder)
-        self._bundles: dict[str, variants.StagedFile] = {}
-        # By demand, number of data files, and variants.
-        self._templates: dict[tuple[Demand, int, str], tuple[str, str]] = {}
-        # Names of their folders, by batch, application, platforms and layers.
-        self._variants: dict[tuple[str, str, tuple[str, ...], tuple[Input, ...]], str] = {}
+        self._bundles: dict[str, StagedFile] = {}
+        self._templates: dict[tuple[Demand, int], tuple[str, str]] = {}  # by demand and number of data files
         self._lock = threading.Lock()
         self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
         self._message_files: dict[str, MessageFiles] = {}  # by batch
@@ -73,9 +68,6 @@ class ServerBackend(DescribedBackend):
         self._warnings = WarnOnce()
         self._jobs: dict[str, set[str]] = {}  # this program's jobs in the project, by batch
         self._away_since: float | None = None
-
-    def targets(self) -> Sequence[Target]:
-        return [replace(target, takes_layers=self._facts.variants) for target in self._facts.targets]
 
     def stage(self, data: bytes | Path, batch: str) -> str:
         self._wait_for_folder()
@@ -95,7 +87,7 @@ class ServerBackend(DescribedBackend):
     def _create(self, jobs: Sequence[Job], batch: str, app: str) -> None:
         end = time.monotonic() + jobs_table.OUTAGE_SECONDS
         while new := self._missing(jobs):
-            lines = [self._line(job, batch, app) for job in new]
+            lines = [self._line(job, batch) for job in new]
             self._staging.arguments(new, batch)
             output = tools.create_work(self._home.folder, lines, app)
             missing = self._missing(new)
@@ -221,30 +213,20 @@ class ServerBackend(DescribedBackend):
     def close(self) -> None:
         self._table.close()
 
-    def _line(self, job: Job, batch: str, app: str) -> bytes:
+    def _line(self, job: Job, batch: str) -> bytes:
         """Write the line for create_work."""
         arguments = self._staging.arguments_name(job.name)
         workunit = replace(job, layers=()).workunit(arguments, batch)
         workunit.check()
-        folder = self._stage_variants(job, batch, app) if job.platforms and self._facts.variants else ""
-        kind = job.demand, len(job.data), folder
+        kind = job.demand, len(job.data)
         if kind not in self._templates:
             self._check_quorum(job.demand)
-            self._templates[kind] = templates.write_templates(self._home.folder, workunit, folder)
+            self._templates[kind] = templates.write_templates(self._home.folder, workunit)
         staged = [self._bundles[name] for name in (job.bundle, *job.data)]
         bundle, *data = [tools.remote_file(file.url, file.nbytes, file.md5) for file in staged]
         return tools.create_work_line(
             job.name, self._templates[kind], job.command_line, (bundle, arguments, *data)
         )
-
-    def _stage_variants(self, job: Job, batch: str, app: str) -> str:
-        """Tell the scheduler which layers each platform gets; return the name of the folder that does."""
-        key = batch, app, job.platforms, job.layers
-        if key not in self._variants:
-            name, texts = variants.folder_for(job, self._bundles, self._table.plan_classes(app))
-            self._staging.variants(name, texts, batch)
-            self._variants[key] = name
-        return self._variants[key]
 
     def _check_quorum(self, demand: Demand) -> None:
         commands = [split_command(command) for command in self._home.daemons]

@@ -86,14 +86,6 @@ class JobsTable:
             (app,),
         )
 
-    def plan_classes(self, app: str) -> list[tuple[str, str]]:
-        """Return the platform and plan class of each version of an application."""
-        return self._rows(
-            "SELECT DISTINCT p.name, v.plan_class FROM app_version v JOIN platform p ON p.id = v.platformid"
-            " JOIN app a ON a.id = v.appid WHERE a.name = %s AND v.deprecated = 0",
-            (app,),
-        )
-
     def existing(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs are in the database."""
         return self._matching(names, "1")

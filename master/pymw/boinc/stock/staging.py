@@ -2,27 +2,22 @@
 
 A code bundle is named after its content, and stays until no batch needs it; TASK_DIR has a marker for each
 batch that does. An arguments file is named after its job, and BOINC's file_deleter removes it when the job
-has ended. A layer is staged as a bundle is, and a folder of variants says which platforms get it.
+has ended. A layer is staged as a bundle is.
 """
 
 from __future__ import annotations
 
 import contextlib
-import os
-import shutil
-import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_packager import hashing
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol.backend import Job
-from pymw.boinc.protocol.jobs import STICKY_SECONDS
-from pymw.boinc.stock import variants
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.task_folder import BUNDLES, TaskFolder
-from pymw.boinc.stock.variants import StagedFile
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.system.files import error_context
@@ -30,6 +25,16 @@ from pymw.system.files import error_context
 STAGING = "staging"  # in a batch's folder: names of jobs whose arguments are being staged, one per line
 _DIGITS = 32  # of the SHA-256
 _FEW = 8  # files; up to this number, syncing them individually is cheaper than syncing the file system
+
+
+@dataclass(frozen=True)
+class StagedFile:
+    """A file in the download folder: name, URL, size in bytes, and MD5."""
+
+    name: str
+    url: str
+    nbytes: int
+    md5: str
 
 
 class Staging:
@@ -54,17 +59,6 @@ class Staging:
                 files.write(path, hashing.pieces(data), files.PUBLIC)
                 files.sync_folder(path.parent)
         return StagedFile(name, self._home.url_of(name), nbytes, md5)
-
-    def variants(self, name: str, texts: Mapping[str, str], batch: str) -> None:
-        """Write a folder of variants for a batch. The scheduler ignores it until it has the last file."""
-        folder = self._home.folder / variants.FOLDER / name
-        with self._folder.locked(), error_context(folder, "written"):
-            (self._folder.create(batch).folder / BUNDLES / name).touch()
-            self._make_folder(folder, sync=True)
-            for file, text in texts.items():
-                if not (folder / file).exists():
-                    self._make_folder((folder / file).parent, sync=True)
-                    files.write_durably(folder / file, text.encode("ascii"), files.PUBLIC)
 
     def arguments(self, jobs: Sequence[Job], batch: str) -> None:
         """Stage the arguments of jobs. They survive a power failure, like the jobs' rows in the database.
@@ -105,20 +99,10 @@ class Staging:
         """Remove a batch's folder, and the bundles that no other batch needs."""
         with self._folder.locked(), error_context(self._folder.path / batch, "removed"):
             self._folder.remove(batch, self._drop)
-            # Variants outlast their jobs. The feeder keeps a cancelled job until the scheduler tries to send
-            # it, which it can't without them; 100 such jobs would stop the whole project.
-            for folder in (self._home.folder / variants.FOLDER).glob(f"{variants.PREFIX}*"):
-                is_old = folder.stat().st_mtime < time.time() - STICKY_SECONDS
-                if is_old and not any(self._folder.path.glob(f"[!.]*/{BUNDLES}/{folder.name}")):
-                    shutil.rmtree(folder, ignore_errors=True)
 
     def _drop(self, name: str) -> None:
-        """Remove a bundle that no batch needs any more, or note the last use of variants."""
-        with contextlib.suppress(FileNotFoundError):
-            if name.startswith(variants.PREFIX):
-                os.utime(self._home.folder / variants.FOLDER / name)
-            else:
-                self._home.in_download(name).unlink()
+        """Remove a bundle that no batch needs any more."""
+        self._home.in_download(name).unlink(missing_ok=True)
 
     @staticmethod
     def arguments_name(job: str) -> str:

@@ -128,6 +128,19 @@ class XmlText:
             node.content, node.content_end, self._encoded(escape(text, quote=False).encode()), change
         )
 
+    def remove(self, node: Node) -> None:
+        """Remove an element, and its line if it is alone there. Raises ProjectError if that is not safe."""
+        path = _path(self.root, node)
+
+        def change(tree: Tree) -> None:
+            removed, parent = _node(tree, path), _node(tree, path[:-1])
+            parent[3] = [child for child in parent[3] if child is not removed]
+
+        begin, end, margin = node.begin, node.end, self._margin(node.begin)
+        if margin is not None and self.data.startswith(self._newline, end):
+            begin, end = begin - len(margin), end + len(self._newline)
+        self._change(begin, end, b"", change)
+
     def text(self, node: Node) -> str:
         """Return the text of an element without children. Raises ProjectError."""
         header = b'<?xml version="1.0" encoding="%b"?>' % self._encoding.encode()

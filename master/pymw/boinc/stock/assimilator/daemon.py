@@ -11,6 +11,7 @@ from pymw.boinc.stock.assimilator.expired_files import ExpiredFiles
 from pymw.boinc.stock.assimilator.finished_workunits import ROUND, FinishedWorkunits
 from pymw.boinc.stock.assimilator.handover import Handover
 from pymw.boinc.stock.assimilator.running_tasks import RunningTasks
+from pymw.boinc.stock.assimilator.upkeep import Upkeep
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
@@ -47,6 +48,7 @@ class Daemon:
         is_first = app == APP and remainder == 0
         self._expired_files = ExpiredFiles(home, app, log, stop) if is_first else None
         self._running_tasks = RunningTasks(home, folder, log) if is_first else None
+        self._upkeep = Upkeep(home, log) if is_first else None
 
     def one_pass(self) -> bool:
         """Process the finished workunits once; return whether all were completed. Raises ProjectError."""
@@ -74,6 +76,8 @@ class Daemon:
     def _try_sweep(self, completed: bool) -> bool:
         """Sweep, read messages of running tasks and remove expired files; return whether all succeeded."""
         try:
+            if self._upkeep is not None:
+                self._upkeep.work()
             self._sweep(completed)
             if self._running_tasks is not None:
                 self._running_tasks.work()
@@ -141,6 +145,8 @@ class Daemon:
             self._expired_files.close()
         if self._running_tasks is not None:
             self._running_tasks.close()
+        if self._upkeep is not None:
+            self._upkeep.close()
 
 
 def _task_dir(home: ServerHome) -> Path | None:

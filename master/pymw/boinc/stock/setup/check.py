@@ -21,7 +21,7 @@ from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, version_te
 from pymw_platforms import BROWSER
 
 from pymw.boinc.protocol import job_names, project_facts
-from pymw.boinc.stock import daemons
+from pymw.boinc.stock import daemons, scheduler, variants
 from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
@@ -52,7 +52,6 @@ _TIMEOUT = 15  # seconds for one answer
 _LARGEST = 4 << 20  # bytes
 _PHP_ERROR = re.compile(r"(?:Fatal error|Parse error|Warning|Notice|Deprecated)(?:</b>)?: [^\n]{1,200}")
 _SCHEDULER = re.compile(r"<scheduler>\s*([^<\s]+)\s*</scheduler>")
-_MESSAGE = re.compile(r"<message[^>]*>([^<]*)</message>")
 _LOOK = "see the web server's error log, and the project's *.httpd.conf"
 
 
@@ -68,6 +67,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         _assimilator(home, task_dir),
         project_files.check_sharing(home),
         _keys(home),
+        _variants(home),
     ):
         yield from _errors_as_faults(findings)
     try:
@@ -183,6 +183,14 @@ def _keys(home: ServerHome) -> Iterator[Finding]:
         yield ok("the project's keys exist")
 
 
+def _variants(home: ServerHome) -> Iterator[Finding]:
+    if variants.folders(home) or variants.are_offered(home):
+        yield fault(
+            f"PyMW 1.1.0's variants in {variants.FOLDER} can crash the scheduler, and are still in use",
+            "pymw_setup --upgrade --restart",
+        )
+
+
 def _application(state: Installation) -> Iterator[Finding]:
     if not state.app:
         yield fault(f"the database has no application {APP}", "pymw_setup -p TASK_DIR")
@@ -246,8 +254,7 @@ def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:
     else:
         agreements = "".join(f", agreement {word}" for word in state.facts.agreements)
         runtime = f", all tasks in the {state.runtime} runtime" if state.runtime else ""
-        layers = ", layers" if state.facts.variants else ""
-        yield ok(f"{home.facts.name}: quorum {state.facts.min_quorum}{agreements}{runtime}{layers}")
+        yield ok(f"{home.facts.name}: quorum {state.facts.min_quorum}{agreements}{runtime}")
     program = home.folder / "bin" / AGREE
     if any(AGREE in command for command in home.daemons) and not os.access(program, os.X_OK):
         yield fault(f"there is no {program}, so that no results agree", "pymw_setup -p TASK_DIR --agreement")
@@ -276,16 +283,15 @@ def _page(url: str) -> Iterator[Finding]:
     text = _get(url)
     if php_error := _PHP_ERROR.search(text):
         yield fault(f"{url} shows an error of PHP: {php_error[0].strip()}", _LOOK)
-    scheduler = _SCHEDULER.search(text)
-    if not scheduler:
+    address = _SCHEDULER.search(text)
+    if not address:
         yield fault(f"{url} names no scheduler, so that no client can attach", "see html/user/index.php")
         return
-    reply = _get(scheduler[1])
-    if "<project_is_down" in reply:
-        message = _MESSAGE.search(reply)
-        yield fault(f"the scheduler gives no tasks: {message[1] if message else 'it is down'}", "bin/start")
-    elif "<scheduler_reply" not in reply:
-        yield fault(f"{scheduler[1]} does not answer as a scheduler", _LOOK)
+    health = scheduler.probe_url(address[1])
+    if health.error:
+        yield fault(health.error, "bin/start" if health.replies else _LOOK)
+    elif not health.replies:
+        yield fault(f"{address[1]} cannot be reached", _LOOK)
     else:
         yield ok(f"{url} and its scheduler answer")
 

@@ -23,7 +23,7 @@ from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup import preflight
 from pymw.boinc.stock.setup.installation import read_installation
 from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, Plan, make_plan
-from pymw.boinc.stock.setup.steps import Setup, Step, read_xml
+from pymw.boinc.stock.setup.steps import Setup, Step
 from pymw.errors import ProjectError, PyMWError
 
 _PROGRAM = "pymw_setup"
@@ -187,8 +187,7 @@ def _run(options: argparse.Namespace) -> int:
     preflight.check_folder(home)
     with contextlib.closing(Database(home.database)) as database, _locked(home):
         state = read_installation(home, database)
-        no_layers = preflight.obstacle_to_layers(home, database, read_xml(home.folder / "config.xml"))
-        plan = make_plan(options, home, state, no_layers)
+        plan = make_plan(options, home, state)
         setup = Setup(home, database, state, plan, progress.for_stderr())
         preflight.check_plan(home, state, plan)
         preflight.check_plan_classes(home, database, plan)

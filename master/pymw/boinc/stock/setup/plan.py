@@ -24,8 +24,6 @@ from pymw.errors import ProjectError
 from pymw.tasks import task_keys
 
 DEFAULT_PLATFORMS = ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "windows_intelx86")
-# Tasks with layers go only to a computer's primary platform, and for most volunteers that is this one.
-WINDOWS = "windows_x86_64"
 MAX_QUORUM = 100
 FIRST_VERSION = 100  # 1.00
 PYTHON = "python"  # the value for tasks without a runtime
@@ -72,7 +70,6 @@ class Plan:
         recipes: its app versions, one for each platform.
         optional: names of the platforms that are skipped if they cannot be built here.
         trust, revoked: as in each recipe.
-        no_layers: why tasks of the new version can't have layers; "" if they can.
     """
 
     mode: Mode
@@ -89,12 +86,6 @@ class Plan:
     optional: frozenset[str] = frozenset()
     trust: tuple[str, ...] = ()
     revoked: tuple[str, ...] = ()
-    no_layers: str = ""
-
-    @property
-    def layers(self) -> bool:
-        """Return whether this setup prepares the project for layers."""
-        return self.mode != "folder" and not self.runtime and not self.no_layers
 
     @property
     def platforms(self) -> list[Platform]:
@@ -142,7 +133,7 @@ class Plan:
         return tuple(key for key in self.trust if id_of(key) not in self.revoked)
 
 
-def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation, no_layers: str) -> Plan:
+def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation) -> Plan:
     """Plan a setup with these options for this project. Raises ProjectError, PackagerError, PlatformError."""
     if options.quorum is not None and not 1 <= options.quorum <= MAX_QUORUM:
         raise ProjectError(f"--quorum {options.quorum}: it must be from 1 to {MAX_QUORUM}")
@@ -159,8 +150,6 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         )
     cores = _cores(options, state, runtime)
     platforms, optional = _platforms(options, state, runtime)
-    if not runtime and not no_layers and load(WINDOWS) not in platforms:
-        platforms, optional = (*platforms, load(WINDOWS)), optional | {WINDOWS}
     trust, revoked = _trust(options, state)
     gpu, gpu_memory = _gpu(options, state, runtime)
     plan = Plan(
@@ -176,7 +165,6 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         optional=optional,
         trust=trust,
         revoked=revoked,
-        no_layers=no_layers,
     )
     folders = set(map(plan.folder_name, platforms))
     version = _version(options.app_version, state, folders)

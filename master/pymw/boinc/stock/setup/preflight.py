@@ -13,14 +13,13 @@ from pymw_packager.names import APP, version_num
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import batch_of
-from pymw.boinc.stock import tools, variants
+from pymw.boinc.stock import tools
 from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import APPS, ServerHome
-from pymw.boinc.stock.setup import project_files, scheduling
+from pymw.boinc.stock.home import ServerHome
+from pymw.boinc.stock.setup import plan_classes
 from pymw.boinc.stock.setup.installation import Installation
 from pymw.boinc.stock.setup.plan import Plan
 from pymw.boinc.stock.task_folder import TaskFolder
-from pymw.boinc.stock.xml_edit import XmlText
 from pymw.errors import ProjectError
 
 MODULE = "pymw.stock.assimilator"  # old_paths.py: scripts of projects name it, whatever moves
@@ -30,9 +29,6 @@ _SIGNATURE = re.compile(r"[0-9a-f\s]{64,}\.\s*")
 _WAITING = """
 SELECT name FROM workunit WHERE appid = (SELECT id FROM app WHERE name = %s)
 AND assimilate_state = 0 AND error_mask = 0 LIMIT 1"""
-_OTHERS = """
-SELECT name FROM app_version JOIN app ON app.id = appid
-WHERE app_version.deprecated = 0 AND app.deprecated = 0 AND name NOT IN %s LIMIT 1"""
 _PLAN_CLASSES = """
 SELECT DISTINCT plan_class FROM app_version JOIN app ON app.id = appid
 WHERE app_version.deprecated = 0 AND app.deprecated = 0"""
@@ -124,7 +120,7 @@ def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
 
 def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None:
     """Check that a new plan_class_spec.xml does not invalidate other plan classes. Raises ProjectError."""
-    path = home.folder / project_files.NAME
+    path = home.folder / plan_classes.NAME
     needed = next(filter(None, plan.plan_classes), "")
     if not needed or path.exists():
         return
@@ -135,22 +131,6 @@ def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None
             f"there is no {path}, and {needed} needs that file: first write it with "
             f"{', '.join(others)}, as BOINC's sched/plan_class_spec.xml.sample shows"
         )
-
-
-def obstacle_to_layers(home: ServerHome, database: Database, config: XmlText) -> str:
-    """Return why the project can't send layers with tasks; "" if it can. Raises ProjectError."""
-    if not variants.are_read_by(home.folder / "cgi-bin" / "cgi"):
-        return "the scheduler cgi-bin/cgi is from before September 2025, or uses FastCGI"
-    primary = scheduling.setting(config, scheduling.PRIMARY)
-    if primary == "0":
-        return f"config.xml turns {scheduling.PRIMARY} off"
-    is_prepared = primary is not None and (home.folder / project_files.NAME).exists()
-    if not is_prepared and (others := database.rows(_OTHERS, (APPS,))):
-        return (
-            f"they need {project_files.NAME}, and <{scheduling.PRIMARY}/> in config.xml; both also affect "
-            f"the application {others[0][0]}, so add them yourself, and run pymw_setup --upgrade"
-        )
-    return ""
 
 
 def check_tasks(home: ServerHome, database: Database, state: Installation, plan: Plan) -> None:

@@ -6,7 +6,7 @@ import contextlib
 import itertools
 import os
 import stat
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 
 from pymw_packager.names import APP
@@ -14,16 +14,13 @@ from pymw_platforms import Platform
 
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.job_names import CARD_APP
-from pymw.boinc.stock import variants
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.xml_edit import New, XmlText
 from pymw.system import files
-from pymw.system.files import PUBLIC, error_context, write_durably
 
 BACKUP = ".pymw-backup"
 
-NAME = "plan_class_spec.xml"
 FRIENDLY_NAMES = {APP: "PyMW", CARD_APP: "PyMW on graphics cards"}
 
 
@@ -66,25 +63,6 @@ def put_program(path: Path, text: str) -> bool:
             return False
         files.write_durably(path, data, 0o755)
     return True
-
-
-def add_plan_classes(project: Path, classes: Mapping[str, Mapping[str, str]]) -> list[str]:
-    """Add plan classes to the file in a project's folder; return the new ones. Raises ProjectError."""
-    path = project / NAME
-    with error_context(path, "read"):
-        data = path.read_bytes() if path.exists() else b"<plan_classes>\n</plan_classes>\n"
-    text = XmlText(data, str(path))
-    names = {text.text(entry).strip() for each in text.root.all("plan_class") for entry in each.all("name")}
-    new = [name for name in classes if name not in names]
-    for name in new:
-        content = [New(tag, value) for tag, value in {"name": name, **classes[name]}.items()]
-        text.append(text.root, New("plan_class", children=tuple(content)))
-    if not path.exists():
-        with error_context(path, "written"):
-            write_durably(path, text.data, PUBLIC)
-    elif new:
-        rewrite(path, text.data)
-    return new
 
 
 def names(project: XmlText, tag: str) -> set[str]:
@@ -155,7 +133,7 @@ def check_sharing(home: ServerHome) -> Iterator[Finding]:
     folders = list(_folders(home))
     closed = [folder for folder in folders if folder.is_dir() and not _is_shared(folder, home)]
     if closed:
-        tops = home.download_dir, home.folder / templates.FOLDER, *home.folder.glob(variants.FOLDER)
+        tops = home.download_dir, home.folder / templates.FOLDER
         places = " ".join(map(str, tops))
         yield fault(
             f"{len(closed)} folders, such as {closed[0]}, are closed to other users in the project's group: "
@@ -174,7 +152,6 @@ def _folders(home: ServerHome) -> Iterator[Path]:
         yield home.download_dir / f"{number:x}"
     yield home.folder / templates.FOLDER
     yield home.folder / templates.FOLDER / "tmp"  # for jobs submitted by URL
-    yield from home.folder.glob(variants.FOLDER)
 
 
 def _is_shared(folder: Path, home: ServerHome) -> bool:

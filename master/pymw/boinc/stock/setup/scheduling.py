@@ -23,7 +23,6 @@ from pymw.errors import ProjectError
 # With either, the results of a task go to different computers; with neither, one could confirm its own error.
 _PER_HOST, _PER_USER = "one_result_per_host_per_wu", "one_result_per_user_per_wu"
 _RESEND = "resend_lost_results"
-PRIMARY = "prefer_primary_platform"
 _QUOTA = "daily_result_quota"
 _DAY = 86400
 
@@ -35,13 +34,12 @@ SELECT name, homogeneous_redundancy, homogeneous_app_version FROM app WHERE depr
 _CHANGE = "UPDATE app SET homogeneous_redundancy = %s, homogeneous_app_version = %s WHERE name IN %s"
 
 
-def add_settings(config: XmlText, quorum: int | None, layers: bool = False) -> list[str]:
+def add_settings(config: XmlText, quorum: int | None) -> list[str]:
     """Add the settings that PyMW needs to config.xml. Raises ProjectError.
 
     Args:
         config: changed in memory.
         quorum: equal results that a task needs; None leaves the related settings unchanged.
-        layers: whether tasks may have layers.
 
     Returns a description of the changes.
     """
@@ -50,11 +48,6 @@ def add_settings(config: XmlText, quorum: int | None, layers: bool = False) -> l
     if setting(config, _RESEND) is None:
         _turn_on(config, _RESEND)
         changes.append(f"{_RESEND} is on")
-    # Variants are for a computer's primary platform. The scheduler chooses the app version once for all jobs
-    # of a request, so after a job without layers, one with 64-bit layers could get the 32-bit version.
-    if layers and not _is_on(config, PRIMARY):
-        _turn_on(config, PRIMARY)
-        changes.append(f"{PRIMARY} is on")
     if (quorum or 1) > 1 and not _is_on(config, _PER_HOST) and not _is_on(config, _PER_USER):
         _turn_on(config, _PER_HOST)
         changes.append(f"{_PER_HOST} is on")

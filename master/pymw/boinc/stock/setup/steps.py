@@ -26,9 +26,9 @@ from pymw.boinc.protocol.project_facts import Facts, Pythons
 from pymw.boinc.stock import daemons, tools, variants
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw.boinc.stock.setup import project_files, publishing, scheduling
+from pymw.boinc.stock.setup import plan_classes, project_files, publishing, scheduling
 from pymw.boinc.stock.setup.installation import Installation, read_installation
-from pymw.boinc.stock.setup.plan import WINDOWS, Plan
+from pymw.boinc.stock.setup.plan import Plan
 from pymw.boinc.stock.setup.preflight import MODULE, check_waiting_programs
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.boinc.stock.xml_edit import XmlText
@@ -78,7 +78,7 @@ class Setup:
         self._config_changes = daemons.add_daemons(
             self._config, plan.task_dir, plan.quorum, plan.agreement, bool(plan.gpu)
         )
-        self._config_changes += scheduling.add_settings(self._config, plan.quorum, plan.layers)
+        self._config_changes += scheduling.add_settings(self._config, plan.quorum)
         self._old_kinds = scheduling.read_kinds(self._config, database)
         # Results of the runtime are the same on all platforms.
         self._kinds = self._old_kinds.changed(False if plan.runtime else plan.alike)
@@ -94,6 +94,9 @@ class Setup:
     def steps(self) -> Iterator[Step]:
         """Yield the steps in order."""
         plan = self._plan
+        # First, because no task of any application is sent while they crash the scheduler.
+        if self._has_variants():
+            yield Step(f"the variants of PyMW 1.1.0 in {variants.FOLDER}", self._remove_variants)
         yield Step(f"the task folder {plan.task_dir}", self._make_task_dir)
         yield Step(
             "the folders for input files, for the project's group", lambda: project_files.share(self._home)
@@ -112,9 +115,7 @@ class Setup:
             if any(plan.plan_classes):
                 what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
                 what = "with a graphics card" if plan.gpu else what
-                yield Step(f"{project_files.NAME}, for tasks {what}", self._put_plan_class)
-            if plan.layers:
-                yield Step(f"{variants.FOLDER} and {project_files.NAME}, for layers", self._allow_layers)
+                yield Step(f"{plan_classes.NAME}, for tasks {what}", self._put_plan_class)
             yield Step("bin/update_versions, which gives it to volunteers", self._publish)
             if plan.gpu:
                 yield Step(f"the same files as {CARD_APP}, for graphics cards", self._publish_for_cards)
@@ -263,18 +264,20 @@ class Setup:
 
     def _put_plan_class(self) -> str:
         classes = {name: entries for name, entries in self._plan.plan_classes.items() if name}
-        new = project_files.add_plan_classes(self._home.folder, classes)
+        new = plan_classes.add(self._home.folder, classes)
         return ", ".join(f"{name} {'added' if name in new else 'exists'}" for name in classes)
 
-    def _allow_layers(self) -> str:
-        (self._home.folder / variants.FOLDER).mkdir(exist_ok=True)
-        shared = project_files.share(self._home)
-        classes = {
-            variants.plan_class(platform.name, name): entries | variants.conditions(platform.name)
-            for platform in self._built
-            for name, entries in self._plan.plan_classes.items()
-        }
-        return f"{shared}; {len(project_files.add_plan_classes(self._home.folder, classes))} new plan classes"
+    def _has_variants(self) -> bool:
+        home = self._home
+        return bool(
+            variants.are_offered(home) or variants.folders(home) or plan_classes.of_variants(home.folder)
+        )
+
+    def _remove_variants(self) -> str:
+        if left := variants.remove(self._home, self._database):
+            return f"no longer offered; {ASSIMILATOR} removes the last {left} when their jobs have ended"
+        plan_classes.remove(self._home.folder, plan_classes.of_variants(self._home.folder))
+        return "removed"
 
     def _put_browser_page(self) -> str:
         if BROWSER not in [platform.name for platform in self._built]:
@@ -318,10 +321,6 @@ class Setup:
         quorum = plan.quorum or (old.min_quorum if old else 1)
         runtimes = (plan.runtime,)
         gpu_memory = plan.gpu_memory if plan.mode != "folder" or old is None else old.gpu_memory
-        no_layers = plan.no_layers
-        if plan.layers and load(WINDOWS) not in self._built:
-            no_layers = f"they need an app version for {WINDOWS}"
-        has_variants = plan.layers and not no_layers if plan.mode != "folder" or old is None else old.variants
         facts = Facts(
             APP,
             keys,
@@ -334,13 +333,12 @@ class Setup:
             targets=built,
             gpus=tuple(dict.fromkeys(["", plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
             gpu_memory=gpu_memory if plan.gpu else None,
-            variants=has_variants,
         )
         facts.write(path)
         if project_facts.read(path) != facts:
             raise ProjectError(f"{path} does not have the content that was written")
         tasks = f"{len(keys)} task key{'s' * (len(keys) != 1)}" if keys else "unsigned tasks"
-        return f"written; {tasks}, quorum {facts.min_quorum}" + f"; no layers: {no_layers}" * bool(no_layers)
+        return f"written; {tasks}, quorum {facts.min_quorum}"
 
     def _contents(self) -> tuple[tuple[Pythons, ...], tuple[Target, ...]]:
         """Return what the app versions contain; nothing if volunteers also get versions of an earlier setup.

@@ -13,6 +13,7 @@ _NUMBERS = {
     """,
     "app_version": "create_time appid version_num platformid deprecated",
     "host": "create_time userid rpc_seqno rpc_time p_ncpus",
+    "host_app_version": "host_id app_version_id",
     "user": "create_time teamid",
     "workunit": """
         create_time appid batch need_validate canonical_resultid transition_time delay_bound error_mask
@@ -30,6 +31,7 @@ _NUMBERS = {
     "msg_from_host": "create_time hostid handled",
 }
 _DOUBLES = {
+    "host": "m_nbytes d_free",
     "workunit": "rsc_fpops_est rsc_fpops_bound rsc_memory_bound rsc_disk_bound canonical_credit opaque",
     "result": "cpu_time claimed_credit granted_credit opaque elapsed_time flops_estimate",
     "batch": "logical_start_time logical_end_time fraction_done completion_time expire_time",
@@ -39,7 +41,11 @@ _OTHERS = {
     "platform": "name user_friendly_name",
     "app": "name user_friendly_name",
     "app_version": "plan_class:VARCHAR(128) xml_doc:MEDIUMBLOB",
-    "host": "serialnum:VARCHAR(254) domain_name:VARCHAR(254) host_cpid:VARCHAR(254) os_name:VARCHAR(254)",
+    "host": """
+        serialnum:VARCHAR(254) domain_name:VARCHAR(254) host_cpid:VARCHAR(254) os_name:VARCHAR(254)
+        os_version:VARCHAR(254) p_vendor:VARCHAR(254) p_model:VARCHAR(254)
+    """,
+    "host_app_version": "",
     "user": "name email_addr:VARCHAR(191) authenticator:VARCHAR(191)",
     "workunit": "name result_template_file keywords:VARCHAR(254) xml_doc:BLOB",
     "result": "name xml_doc_in:BLOB xml_doc_out:BLOB stderr_out:BLOB",
@@ -52,6 +58,7 @@ _INDEXES = {
     "app": "UNIQUE (name)",
     "app_version": "UNIQUE apvp (appid, platformid, version_num, plan_class)",
     "host": "INDEX host_userid_cpid (userid, host_cpid)",
+    "host_app_version": "UNIQUE hap (host_id, app_version_id)",
     "user": "UNIQUE (email_addr), UNIQUE (authenticator), UNIQUE (name)",
     "workunit": """
         UNIQUE (name), INDEX wu_val (appid, need_validate), INDEX wu_timeout (transition_time), INDEX

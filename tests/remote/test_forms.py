@@ -17,9 +17,11 @@ from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.remote import replies
-from pymw.boinc.remote.http import Reply, multipart
+from pymw.boinc.remote.http import Reply
 from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
+
+from tests.remote.uploads import multipart
 
 NAMES = st.from_regex(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,30}", fullmatch=True)
 PRINTABLE = st.characters(exclude_categories=["C", "Zl", "Zp", "Zs"], include_characters=" ")

@@ -15,12 +15,13 @@ import pytest
 from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import AccountKey
-from pymw.boinc.remote.http import HttpClient, multipart
+from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
 from pymw_packager.layers.targets import Target
 
 from tests.master.interfaces.tasks import eventually
 from tests.remote.conftest import Site
+from tests.remote.uploads import multipart
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 COMMANDS = (

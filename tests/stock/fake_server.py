@@ -3,6 +3,9 @@
 One thread replaces transitioner, scheduler, validator and file_deleter on the database; a given number of
 computers run the jobs that are sent to them. They read these from the database and the download folder as
 a client takes it from the scheduler's reply.
+
+As on a real server, the feeder keeps copies of 100 jobs, each until a computer fits it or the file reread_db
+appears; a computer fits by its memory and the platforms of the job's application; and variants crash it all.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ import threading
 import time
 from collections import deque
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw.boinc.protocol.markup import Fields, elements
 from pymw.boinc.stock.database import Database
@@ -26,6 +29,8 @@ from tests.stock.fake_create_work import split
 from tests.stock.stock_project import FILE_INFO
 
 _TURN = 0.05  # seconds
+_SLOTS = 100
+MEMORY = 64e9  # of each computer
 UNSENT, IN_PROGRESS, OVER = 2, 4, 5
 SUCCESS, CLIENT_ERROR, DIDNT_NEED = 1, 3, 5
 CANCELLED, TOO_MANY_ERRORS = 16, 2
@@ -44,6 +49,15 @@ def outputs(document: str) -> list[tuple[str, str]]:
     result = elements(Fields(document)["result"])
     references = [Fields(content) for tag, content in result if tag == "file_ref"]
     return [(fields["file_name"], fields["open_name"]) for fields in references]
+
+
+class Slotted(NamedTuple):
+    """The feeder's copy of a result (id, workunit, name, xml_doc_in), and of its workunit."""
+
+    result: tuple[Any, ...]
+    xml_doc: bytes
+    app: int
+    memory: float
 
 
 class Computer(Slot):
@@ -77,8 +91,11 @@ class Computer(Slot):
 class FakeServer:
     """Transitioner, scheduler, validator, file_deleter and volunteers, until `close`."""
 
-    def __init__(self, home: ServerHome, folder: Path, computers: int) -> None:
+    def __init__(self, home: ServerHome, folder: Path, computers: int, platform: str = "%") -> None:
+        """`platform` is that of the computers, as a pattern of SQL."""
         self.home = home
+        self._platform = platform
+        self._feeder: dict[int, Slotted] = {}
         self._folder = folder
         self._numbers = itertools.count(1)
         self._computers = [Computer(number, folder, home) for number in range(1, computers + 1)]
@@ -105,6 +122,7 @@ class FakeServer:
             while not self._closing.wait(_TURN):
                 self._transition()
                 self._delete_files()
+                self._feed()
                 for computer in self._computers:
                     self._serve(computer)
         except BaseException as error:
@@ -162,6 +180,19 @@ class FakeServer:
                     self.home.in_upload(name).unlink(missing_ok=True)
             self._change("workunit", workunit, file_delete_state=DONE)
 
+    def _feed(self) -> None:
+        trigger = self.home.folder / "reread_db"
+        if trigger.exists():
+            trigger.unlink()
+            self._feeder.clear()
+        rows = self._database.rows(
+            "SELECT r.id, r.workunitid, r.name, r.xml_doc_in, w.xml_doc, w.appid, w.rsc_memory_bound"
+            " FROM result r JOIN workunit w ON w.id = r.workunitid JOIN app a ON a.id = w.appid"
+            " WHERE r.server_state = %s AND a.deprecated = 0 AND r.id NOT IN %s ORDER BY r.id LIMIT %s",
+            (UNSENT, [0, *self._feeder], _SLOTS - len(self._feeder)),
+        )
+        self._feeder.update({row[0]: Slotted(row[:4], *row[4:]) for row in rows})
+
     def _serve(self, computer: Computer) -> None:
         """Take what a computer has done, and give it something to do."""
         if computer.answers:
@@ -176,14 +207,24 @@ class FakeServer:
             )
         if computer.result is not None or computer.number > self.active or self.paused:
             return
-        rows = self._database.rows(
-            "SELECT r.id, r.workunitid, r.name, r.xml_doc_in, w.xml_doc FROM result r"
-            " JOIN workunit w ON w.id = r.workunitid WHERE r.server_state = %s ORDER BY r.id LIMIT 1",
-            (UNSENT,),
+        if self._feeder and not any(self.home.folder.glob("buda_apps/*")):
+            self._send(computer)
+
+    def _send(self, computer: Computer) -> None:
+        apps = self._database.rows(
+            "SELECT v.appid FROM app_version v JOIN platform p ON p.id = v.platformid"
+            " WHERE v.deprecated = 0 AND p.name LIKE %s",
+            (self._platform,),
         )
-        for row in rows:
-            self._change("result", row[0], server_state=IN_PROGRESS, hostid=computer.number)
-            computer.begin(row[:4], row[4].decode())
+        for result, slotted in list(self._feeder.items()):
+            if (slotted.app,) in apps and slotted.memory <= MEMORY:
+                del self._feeder[result]
+                if self._database.change(
+                    "UPDATE result SET server_state = %s, hostid = %s WHERE id = %s AND server_state = %s",
+                    (IN_PROGRESS, computer.number, result, UNSENT),
+                ):
+                    computer.begin(slotted.result, slotted.xml_doc.decode())
+                    return
 
     def _report(self, computer: Computer, answer: list[str]) -> None:
         assert computer.result is not None and answer[0] in ("done", "cancelled"), answer

@@ -13,11 +13,13 @@ from xml.sax.saxutils import escape
 
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import DatabaseAccess, ServerHome
+from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, WINDOWS
 
 from tests.stock import recorded_tools
 
 # Volunteers' own Python: nothing is fetched or compressed.
 QUICK = ("--interpreter", "none")
+PLATFORMS = (*DEFAULT_PLATFORMS, WINDOWS)  # that pymw_setup builds for, unless it is told more
 DATA = Path(__file__).parent / "data"
 
 
@@ -95,9 +97,10 @@ class FreshProject:
         return re.findall("^  FAULT  (.*)", output, re.MULTILINE)
 
     def versions(self) -> dict[tuple[int, str], int]:
-        """The ids of the versions in the database, by number and platform."""
+        """The ids of the versions of the application pymw, by number and platform."""
         rows = self.database.rows(
             "SELECT v.version_num, p.name, v.id FROM app_version v JOIN platform p ON p.id = v.platformid"
+            " JOIN app a ON a.id = v.appid WHERE a.name = 'pymw'"
         )
         return {(number, platform): row for number, platform, row in rows}
 

@@ -41,6 +41,7 @@ def served(factory: pytest.TempPathFactory) -> Iterator[tuple[RealServer, pytest
         patch.setenv("XDG_CONFIG_HOME", str(folder / "config"))
         made = RealServer(project, folder)
         try:
+            made.install("--quorum", 2, *made.options)
             made.start_clients(CLIENTS)
             yield made, patch
         finally:

@@ -6,7 +6,7 @@ import os
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
 from pymw.tasks import task_keys
 
+from tests.bench.chroot import Chroot
 from tests.embedded.server import wait_for
 
 VARIABLE = "PYMW_BOINC_PROJECT"
@@ -25,50 +26,65 @@ _SAID = 2000  # characters of each log that are told
 
 
 class RealServer:
-    """The project, set up by pymw_setup for tasks that are signed, with a quorum of 2, and its clients.
+    """The project, its setup, and its clients.
 
     Attributes:
         home: the project. task_dir: where results come to. database: to look into. clients: real ones.
     """
 
     def __init__(self, project: Path, folder: Path) -> None:
-        """Set it up, start its daemons and the clients, as many as may fail one after the other."""
+        """Open it; `folder` is for the results and the clients."""
         self.home = ServerHome.open(project)
         self.task_dir = folder / "tasks"
         self.database = Database(self.home.database)
         self.folder = folder
         self.clients: list[Volunteer] = []
         self._running = ExitStack()
+        self._running.callback(self.stop)
         self._closing = threading.Event()
         platform = pymw_platforms.this_host()
         assert platform is not None
         self.options = ("--interpreter", "none", "--platform", platform.name)
+        self.first = ""
+
+    def install(self, *options: object, release: Mapping[str, str] | None = None) -> None:
+        """Set it up with a new task key, and start its daemons. `release` is another PyMW's environment."""
         key = task_keys.create(task_keys.path_of())
         self.first = self.setup(
-            *("-p", self.task_dir, "--key", key.path, "--quorum", 2, *self.options, *self._if_there())
+            "-p", self.task_dir, "--key", key.path, *options, *self._if_there(), release=release
         )
-        self.home = ServerHome.open(project)  # now with this task folder
-        self._running.callback(self.stop)
+        self.home = ServerHome.open(self.home.folder)  # now with this task folder
+
+    @property
+    def account(self) -> str:
+        """The key of the project's first account."""
+        return str(self.database.rows("SELECT authenticator FROM user ORDER BY id LIMIT 1")[0][0])
 
     def start_clients(self, number: int, gpus: bool = False) -> None:
         """Start clients of the project's first account, and let them ask for work again and again."""
-        (account,) = self.database.rows("SELECT authenticator FROM user ORDER BY id LIMIT 1")
-        is_first = not self.clients
         for _ in range(number):
             folder = self.folder / f"client{len(self.clients)}"
-            client = Volunteer(folder, self.home.master_url, account[0], gpus=gpus)
-            client.start()
-            self._running.callback(client.stop, 10)
-            self.clients.append(client)
-        if is_first:
+            self._start(Volunteer(folder, self.home.master_url, self.account, gpus=gpus))
+
+    def start_32_bit_client(self, chroot: Chroot) -> None:
+        """Start a client for i686-pc-linux-gnu."""
+        folder = self._running.enter_context(chroot.folder()) / "client"
+        prefix = [*chroot.prefix(folder), "setarch", "i686"]
+        self._start(Volunteer(folder, self.home.master_url, self.account, prefix=prefix))
+
+    def _start(self, client: Volunteer) -> None:
+        client.start()
+        self._running.callback(client.stop, 10)
+        self.clients.append(client)
+        if len(self.clients) == 1:
             thread = threading.Thread(target=self._ask)
             thread.start()
             self._running.callback(thread.join)
             self._running.callback(self._closing.set)
 
-    def setup(self, *options: object) -> str:
+    def setup(self, *options: object, release: Mapping[str, str] | None = None) -> str:
         """Run pymw_setup, and start the daemons again; returns what it says."""
-        done = self._call_setup("--restart", *options)
+        done = self._call_setup("--restart", *options, release=release)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
@@ -96,7 +112,9 @@ class RealServer:
         said = [f"--- {log}\n{log.read_text(errors='replace')[-_SAID:]}" for log in logs]
         return "\n".join([*said, *(client.log()[-_SAID:] for client in self.clients)])
 
-    def _call_setup(self, *options: object) -> subprocess.CompletedProcess[str]:
+    def _call_setup(
+        self, *options: object, release: Mapping[str, str] | None = None
+    ) -> subprocess.CompletedProcess[str]:
         command = [
             sys.executable,
             "-m",
@@ -105,7 +123,12 @@ class RealServer:
             str(self.home.folder),
         ]
         return subprocess.run(
-            [*command, *map(str, options)], capture_output=True, text=True, timeout=1800, check=False
+            [*command, *map(str, options)],
+            capture_output=True,
+            text=True,
+            timeout=1800,
+            check=False,
+            env=release,
         )
 
     def _if_there(self) -> tuple[str, ...]:

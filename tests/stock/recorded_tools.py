@@ -109,7 +109,8 @@ def _add_version(database: Database, app: int, number: int, folder: Path) -> Non
         infos.append(f"<file_info>\n<name>{name}</name>\n{_signature(folder, name)}</file_info>\n")
         refs.append(f"<file_ref>\n    <file_name>{name}</file_name>\n</file_ref>\n")
         _stage(folder / name)
-    document = "".join([*infos, "<app_version>\n", *refs, "</app_version>\n"])
+    head = f"<app_version>\n    <app_name>{folder.parts[-3]}</app_name>\n"
+    document = "".join([*infos, head, *refs, "</app_version>\n"])
     database.change(
         "INSERT INTO app_version (create_time, appid, version_num, platformid, plan_class, xml_doc) "
         "VALUES (UNIX_TIMESTAMP(), %s, %s, %s, %s, %s)",

@@ -7,7 +7,7 @@ import stat
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock.setup import project_files
+from pymw.boinc.stock import backups
 from pymw.errors import ProjectError
 
 
@@ -20,7 +20,7 @@ def test_mode_owner_and_links_stay(tmp_path: Path) -> None:
         os.chown(real, 12345, 54321)
     link = tmp_path / "config.xml"
     link.symlink_to(real)
-    backup = project_files.rewrite(link, b"new")
+    backup = backups.rewrite(link, b"new")
     assert link.is_symlink() and real.read_bytes() == b"new" and backup.read_bytes() == b"old"
     for path in (real, backup):
         facts = path.stat()
@@ -34,7 +34,7 @@ def test_no_backup_is_overwritten(tmp_path: Path) -> None:
     path.write_bytes(b"1")
     names = []
     for content in (b"2", b"3", b"1", b"4"):
-        names.append(project_files.rewrite(path, content).name)
+        names.append(backups.rewrite(path, content).name)
     first = "config.xml.pymw-backup"
     assert names == [first, f"{first}-2", f"{first}-3", first]
     assert [(tmp_path / name).read_bytes() for name in names] == [b"1", b"2", b"3", b"1"]
@@ -49,18 +49,18 @@ def test_an_unwritable_file_stays_unchanged(tmp_path: Path, monkeypatch: pytest.
 
     monkeypatch.setattr(os, "fsync", full)
     with pytest.raises(ProjectError, match="No space left on device"):
-        project_files.rewrite(path, b"new")
+        backups.rewrite(path, b"new")
     monkeypatch.undo()
     assert [each.read_bytes() for each in tmp_path.iterdir()] == [b"old"]
 
 
 def test_a_program_is_written_once_and_everybody_may_run_it(tmp_path: Path) -> None:
     path = tmp_path / "tool"
-    assert project_files.put_program(path, "#!/bin/sh\n")
+    assert backups.put_program(path, "#!/bin/sh\n")
     assert stat.S_IMODE(path.stat().st_mode) == 0o755
     before = path.stat().st_mtime_ns
-    assert not project_files.put_program(path, "#!/bin/sh\n")
+    assert not backups.put_program(path, "#!/bin/sh\n")
     assert path.stat().st_mtime_ns == before
     path.chmod(0o644)
-    assert project_files.put_program(path, "#!/bin/sh\n")
+    assert backups.put_program(path, "#!/bin/sh\n")
     assert os.access(path, os.X_OK)

@@ -16,7 +16,6 @@ from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.stock import daemons
 from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc_jobs import Refusals
@@ -27,11 +26,12 @@ from pymw_packager.launcher_config import LauncherConfig
 from pymw_packager.layers.targets import Target
 from pymw_worker import outcome, values
 
-from tests.stock.fresh_project import QUICK, FreshProject
+from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 from tests.stock.stock_project import install_create_work
 
 PYTHONS = (Pythons("", "2.5-"),)  # QUICK builds app versions without one
-TARGETS = tuple(map(Target, sorted(DEFAULT_PLATFORMS)))
+LAYER_APPS = tuple(sorted(f"pymw_on_{name}" for name in PLATFORMS))
+TARGETS = tuple(map(Target, sorted(PLATFORMS)))
 
 
 def config_of(project: FreshProject, version: str, platform: str) -> LauncherConfig:
@@ -53,13 +53,13 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
     assert fresh_project.home.task_dir == tmp_path / "tasks"
     assert "sample_trivial_validator -d 3 --app pymw --sleep_interval 1" in fresh_project.home.daemons
     rows = fresh_project.versions()
-    assert rows.keys() == {(100, platform) for platform in DEFAULT_PLATFORMS}
+    assert rows.keys() == {(100, platform) for platform in PLATFORMS}
     public = task_keys.read_public(key).public.hex()
-    for platform in DEFAULT_PLATFORMS:
+    for platform in PLATFORMS:
         assert config_of(fresh_project, "1.00", platform).trust == (public,)
         assert f"{platform} added with ID {rows[100, platform]}" in output
     assert project_facts.read(fresh_project.home.facts) == project_facts.Facts(
-        "pymw", (public,), 1, (), PYTHONS, output_files=True, targets=TARGETS
+        "pymw", (public,), 1, (), PYTHONS, output_files=True, targets=TARGETS, layer_apps=LAYER_APPS
     )
     assert stat.S_IMODE(fresh_project.home.facts.stat().st_mode) == 0o644
     assert output.splitlines()[-1].startswith("done; start the daemons with bin/start")
@@ -128,7 +128,9 @@ def test_results_may_agree_as_programs_ask(fresh_project: FreshProject, key: Pat
         "script_validator -d 3 --app pymw --sleep_interval 1 --compare_script pymw_agree"
         in fresh_project.home.daemons
     )
-    rows = fresh_project.database.rows("SELECT homogeneous_redundancy, homogeneous_app_version FROM app")
+    rows = fresh_project.database.rows(
+        "SELECT DISTINCT homogeneous_redundancy, homogeneous_app_version FROM app WHERE NOT deprecated"
+    )
     assert rows == [(1, 1)]
     facts = project_facts.read(fresh_project.home.facts)
     assert (facts.min_quorum, facts.agreements) == (2, ("close", "alike"))
@@ -173,12 +175,19 @@ def test_an_upgrade_makes_the_next_version_with_the_same_keys_and_platforms(
     )
     output = fresh_project.setup("--upgrade", *QUICK)
     assert "version 1.01" in output
-    platforms = {*DEFAULT_PLATFORMS, "i686-apple-darwin"}
+    platforms = {*PLATFORMS, "i686-apple-darwin"}
     assert fresh_project.versions().keys() == {(n, p) for n in (100, 101) for p in platforms}
     assert fresh_project.home.task_dir == tmp_path / "tasks"
     public = task_keys.read_public(key).public.hex()
     assert project_facts.read(fresh_project.home.facts) == project_facts.Facts(
-        "pymw", (public,), 3, (), PYTHONS, output_files=True, targets=tuple(map(Target, sorted(platforms)))
+        "pymw",
+        (public,),
+        3,
+        (),
+        PYTHONS,
+        output_files=True,
+        targets=tuple(map(Target, sorted(platforms))),
+        layer_apps=tuple(sorted(f"pymw_on_{name}" for name in platforms)),
     )
     new = task_keys.create(tmp_path / "bob.pem").path
     fresh_project.setup("--upgrade", "--app-version", "2.0", "--key", new, "--key", key, *QUICK)
@@ -231,12 +240,14 @@ def test_two_setups_exclude_each_other_and_one_restarts_the_daemons(
     output = fresh_project.setup("-p", tmp_path / "tasks", "--key", key, status=2)
     assert "another pymw_setup works on" in output
     os.close(handle)
-    assert "5 daemons run" in fresh_project.setup("-p", tmp_path / "tasks", "--key", key, "--restart", *QUICK)
+    assert "10 daemons run" in fresh_project.setup(
+        "-p", tmp_path / "tasks", "--key", key, "--restart", *QUICK
+    )
     pids = {path: path.read_text() for path in fresh_project.folder.glob("pid_*/*.pid")}
     assert {path.name for path in pids} >= {"pymw_assimilator.pid", "pymw_validator.pid", "feeder.pid"}
     output = fresh_project.setup("-p", tmp_path / "other")
     assert "--restart, or run bin/stop" in output
-    assert "5 daemons run" in fresh_project.setup("-p", tmp_path / "tasks", "--restart")
+    assert "10 daemons run" in fresh_project.setup("-p", tmp_path / "tasks", "--restart")
     assert all(path.read_text() != old for path, old in pids.items())
 
 
@@ -258,8 +269,8 @@ def test_a_restart_starts_the_project_although_a_daemon_takes_long_to_end(
 
 def test_only_tasks_with_gpu_need_a_card(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:
     offered = (
-        "SELECT DISTINCT name, plan_class FROM app_version v JOIN app ON app.id = appid"
-        " WHERE NOT v.deprecated ORDER BY 1, 2"
+        "SELECT DISTINCT SUBSTRING_INDEX(name, '_on_', 1), plan_class FROM app_version v"
+        " JOIN app ON app.id = appid WHERE NOT v.deprecated AND NOT app.deprecated ORDER BY 1, 2"
     )
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, "--gpu", "--gpu-memory", 2**31, *QUICK)
     classes = [f"pymw_gpu_opencl_{vendor}_2048mb" for vendor in ("amd", "apple_gpu", "intel_gpu", "nvidia")]
@@ -274,7 +285,10 @@ def test_only_tasks_with_gpu_need_a_card(fresh_project: FreshProject, key: Path,
         assert daemons.assimilator_command(tmp_path / "other", app) in commands
         assert f"sample_bitwise_validator -d 3 --app {app} --sleep_interval 1" in commands
     assert [command for command in commands if command.startswith("feeder") and "--allapps" in command]
-    assert fresh_project.database.rows("SELECT homogeneous_redundancy FROM app") == [(1,), (1,)]
+    assert (
+        fresh_project.database.rows("SELECT homogeneous_redundancy FROM app WHERE NOT deprecated")
+        == [(1,)] * 10
+    )
     assert not [fault for fault in fresh_project.faults() if "version" in fault or "pymw_gpu" in fault]
     install_create_work(fresh_project.home)
     with contextlib.closing(ServerBackend(fresh_project.home)) as backend:

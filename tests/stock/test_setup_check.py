@@ -210,11 +210,11 @@ def test_daemons_that_died_and_a_stopped_project_are_found(project: FreshProject
     project.close()
     faults = project.faults()
     assert "the project is stopped: the file stop_sched exists" in faults
-    assert sum("does not run" in each for each in faults) == 5
+    assert sum("does not run" in each for each in faults) == 10
     # Another process has got the number of one of them.
     with subprocess.Popen(["sleep", "60"]) as other:
         (project.folder / f"pid_{project.host}" / "feeder.pid").write_text(f"{other.pid}\n")
-        assert sum("does not run" in each for each in project.faults()) == 5
+        assert sum("does not run" in each for each in project.faults()) == 10
         other.kill()
 
 

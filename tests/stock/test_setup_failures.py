@@ -16,7 +16,7 @@ from pymw_packager.cli import main as package
 from tests.bench.mariadb import MariaDB
 from tests.bench.soak import more
 from tests.master.interfaces.tasks import eventually, is_alive
-from tests.stock.fresh_project import QUICK, FreshProject
+from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 
 Spoil = Callable[[FreshProject], None]
 
@@ -163,7 +163,7 @@ def test_a_tool_s_failure_with_status_0_is_detected_and_the_setup_can_be_repeate
     assert not fresh_project.home.facts.exists()
     repair(fresh_project)
     assert "version 1.00" in fresh_project.setup(*arguments)
-    assert fresh_project.versions().keys() == {(100, platform) for platform in DEFAULT_PLATFORMS}
+    assert fresh_project.versions().keys() == {(100, platform) for platform in PLATFORMS}
     assert project_facts.read(fresh_project.home.facts).app == "pymw"
 
 
@@ -195,8 +195,8 @@ def test_killed_in_the_middle_the_same_call_continues(
     fresh_project.setup(*arguments, status=-signal.SIGKILL)
     repair(fresh_project)
     output = fresh_project.setup(*arguments)
-    assert "version 1.00" in output and output.count("exists; ") == 1 + 3
-    assert fresh_project.versions().keys() == {(100, platform) for platform in DEFAULT_PLATFORMS}
+    assert "version 1.00" in output and output.count("exists; ") == 1 + len(PLATFORMS)
+    assert fresh_project.versions().keys() == {(100, platform) for platform in PLATFORMS}
 
 
 def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
@@ -215,7 +215,7 @@ def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
         finally:
             setup.kill()  # if it still runs
     assert setup.returncode == 130
-    assert "interrupted; steps 1 to 9 of 12 are done, and the same command continues from there" in output
+    assert "interrupted; steps 1 to 10 of 14 are done, and the same command continues from there" in output
     assert complaint.count("Traceback") == 0
     eventually(lambda: not is_alive(int(begun.read_text())))
 

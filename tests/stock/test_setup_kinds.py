@@ -8,7 +8,10 @@ from pymw.boinc.protocol import project_facts
 
 from tests.stock.fresh_project import QUICK, FreshProject
 
-KINDS = "SELECT name, homogeneous_redundancy, homogeneous_app_version FROM app ORDER BY name"
+# The applications for single platforms count as pymw, and must agree with it.
+KINDS = """
+SELECT DISTINCT SUBSTRING_INDEX(name, '_on_', 1), homogeneous_redundancy, homogeneous_app_version FROM app
+WHERE NOT deprecated ORDER BY 1"""
 
 
 def add_application(project: FreshProject) -> None:

@@ -8,9 +8,8 @@ import sys
 from pathlib import Path
 
 from pymw.boinc.stock.setup import project_files
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 
-from tests.stock.fresh_project import QUICK, FreshProject
+from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 from tests.stock.stock_project import StockProject
 
 
@@ -35,9 +34,11 @@ def test_unfinished_versions_of_other_applications_are_not_published(
     )
     declared.write_text(declared.read_text().replace("</boinc>", f"{entries}</boinc>"))
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, *QUICK)
-    assert fresh_project.versions().keys() == {(100, platform) for platform in DEFAULT_PLATFORMS}
+    assert fresh_project.versions().keys() == {(100, platform) for platform in PLATFORMS}
     assert not (fresh_project.folder / "download/half_a_program").exists()
-    assert set(fresh_project.database.rows("SELECT name, user_friendly_name FROM app")) == {
+    assert set(
+        fresh_project.database.rows("SELECT name, user_friendly_name FROM app WHERE name NOT LIKE 'pymw_%%'")
+    ) == {
         ("other", "Renamed by hand"),
         ("pymw", "PyMW"),
     }
@@ -53,7 +54,7 @@ def test_half_a_file_in_download_is_found_and_repaired(
     (worker,) = fresh_project.folder.glob("download/pymw_worker_*")
     worker.write_bytes(worker.read_bytes()[:100])
     faults = fresh_project.faults()
-    assert sum(f"{worker} is missing or damaged" in fault for fault in faults) == len(DEFAULT_PLATFORMS)
+    assert sum(f"{worker} is missing or damaged" in fault for fault in faults) == len(PLATFORMS)
     fresh_project.setup("--upgrade", *QUICK)
     assert not [fault for fault in fresh_project.faults() if "damaged" in fault]
 
@@ -66,8 +67,8 @@ def test_a_retired_application_is_offered_again(
     fresh_project.setup(*arguments, "--key", key, *QUICK)
     fresh_project.database.change("UPDATE app SET deprecated = 1")
     assert "volunteers get its tasks again" in fresh_project.setup(*arguments)
-    assert fresh_project.database.rows("SELECT deprecated FROM app") == [(0,)]
-    assert fresh_project.versions().keys() == {(100, platform) for platform in DEFAULT_PLATFORMS}
+    assert fresh_project.database.rows("SELECT name FROM app WHERE deprecated") == [("pymw_layers",)]
+    assert fresh_project.versions().keys() == {(100, platform) for platform in PLATFORMS}
     fresh_project.database.change("UPDATE app_version SET deprecated = 1")
     assert "version 1.01 of the application, for tasks signed with 1 key" in fresh_project.setup(
         *arguments, *QUICK

@@ -19,8 +19,10 @@ from pymw_platforms import Platform
 
 from tests.stock.fresh_project import QUICK, FreshProject
 
-OFFERED = "SELECT DISTINCT version_num, plan_class FROM app_version WHERE NOT deprecated ORDER BY 1"
-KINDS = "SELECT homogeneous_redundancy, homogeneous_app_version FROM app"
+OFFERED = """
+SELECT DISTINCT version_num, plan_class FROM app_version v JOIN app a ON a.id = v.appid
+WHERE NOT v.deprecated AND NOT a.deprecated ORDER BY 1"""
+KINDS = "SELECT DISTINCT homogeneous_redundancy, homogeneous_app_version FROM app WHERE NOT deprecated"
 
 
 @pytest.fixture

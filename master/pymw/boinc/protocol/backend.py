@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,7 @@ from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 from pymw_worker import names
 
+from pymw.boinc.protocol import layer_list
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.jobs import (
@@ -24,7 +25,9 @@ from pymw.boinc.protocol.jobs import (
     Workunit,
     output_files,
 )
+from pymw.boinc.protocol.layer_list import LAYERS_APP, LayerList, ListedLayer, platform_app
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts, Pythons
+from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import NEW, Reason
 from pymw.errors import ProjectError, PyMWError
@@ -35,6 +38,7 @@ _NO_JOB = "pymw_none"  # a name that no program gives to a job
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
+_COMMONEST = "x86_64-pc-linux-gnu"
 
 
 class Unreachable(ProjectError):
@@ -350,16 +354,79 @@ class DescribedBackend(Backend):
         return self._facts.pythons
 
     def targets(self) -> Sequence[Target]:
-        return self._facts.targets
+        """Return the app versions that can get layers and have computers; all, if none can get layers."""
+        facts = self._facts
+        able = [each for each in facts.targets if platform_app(APP, each.platform) in facts.layer_apps]
+        if not able:
+            return facts.targets
+        platforms = self._status().platforms
+        # Until a computer comes, a guess keeps tasks from running without their packages.
+        guess = min(able, key=lambda each: each.platform != _COMMONEST)
+        attended = [each for each in able if each.platform in platforms] or [guess]
+        # A task whose packages are built in goes to any version, so versions that lack some count too.
+        lacking = [each for each in able if attended[0].packages.keys() - each.packages.keys()]
+        return [replace(each, takes_layers=True) for each in able if each in attended or each in lacking]
 
     def demand(self) -> Demand:
         """Require the number of equal results that was passed to pymw_setup."""
         quorum, cores = self._facts.min_quorum, max(1, self._facts.cores)
         return Demand(target_nresults=quorum, min_quorum=quorum, cores=cores)
 
+    @abstractmethod
+    def _status(self) -> Status:
+        """Return what a stock project's assimilator has published last."""
+
+    def _explained(self, reasons: Mapping[str, Reason]) -> dict[str, Reason]:
+        """Add what a stock project knows about its feeder and its scheduler."""
+        status, is_expected = self._status(), bool(self._facts.layer_apps)
+        return {name: status.explain(name, reason, is_expected) for name, reason in reasons.items()}
+
     def _by_app(self, jobs: Iterable[Job]) -> dict[str, list[Job]]:
-        """Group jobs by their application. An embedded project has only one."""
+        """Group jobs by the application that they are submitted to. An embedded project has only one."""
         groups: dict[str, list[Job]] = {}
         for job in jobs:
-            groups.setdefault(CARD_APP if job.demand.gpu and not self.learns else APP, []).append(job)
+            app = APP if self.learns else LAYERS_APP if job.platforms else _app_of(job)
+            groups.setdefault(app, []).append(job)
         return groups
+
+    def _with_layer_lists(
+        self, jobs: Sequence[Job], batch: str, pieces: Mapping[str, tuple[str, ...]]
+    ) -> list[Job]:
+        """Return jobs for LAYERS_APP, with a staged list in the place of their layers.
+
+        `pieces` has the files into which large layers were cut, by the layers' names.
+        """
+        lists: dict[object, Input] = {}
+        changed = []
+        for job in jobs:
+            key = _app_of(job), job.platforms, job.layers
+            if key not in lists:
+                name = self.stage(self._layer_list(job, pieces).data(), batch)
+                lists[key] = Input(name, layer_list.LOGICAL_NAME, sticky=True)
+            changed.append(replace(job, layers=(lists[key],), platforms=()))
+        return changed
+
+    def _layer_list(self, job: Job, pieces: Mapping[str, tuple[str, ...]]) -> LayerList:
+        app = _app_of(job)
+        if not any(platform_app(app, name) in self._facts.layer_apps for name in job.platforms):
+            raise ProjectError(
+                f"the task needs layers, but the project has no application for them on {job.platforms[0]}: "
+                "`pymw_setup --upgrade` on its server adds it, or says how to make room"
+            )
+        platforms = {}
+        for name in job.platforms:
+            layers = [layer for layer in job.layers if name in layer.platforms]
+            if len(layers) > layer_list.MOST_LAYERS:
+                raise ProjectError(
+                    f"the task has {len(layers)} layers, too many for BOINC's scheduler: build some of its "
+                    "packages in, with pymw_setup --upgrade --package"
+                )
+            platforms[name] = tuple(
+                ListedLayer(layer.file, layer.logical_name, pieces.get(layer.file, ())) for layer in layers
+            )
+        return LayerList(app, platforms)
+
+
+def _app_of(job: Job) -> str:
+    """Return the application whose versions run a job on a stock server."""
+    return CARD_APP if job.demand.gpu else APP

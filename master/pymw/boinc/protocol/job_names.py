@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path, PureWindowsPath
 from typing import Any
 
+from pymw_packager import hashing
 from pymw_packager.names import WASI
 from pymw_worker.gpu.cards import AMD, APPLE, INTEL, NVIDIA
 
@@ -36,9 +37,9 @@ def is_name(name: str) -> bool:
     return NAME.fullmatch(name) is not None and ".." not in name and not name.endswith(".")
 
 
-def remote_file(kind: str, data: bytes) -> str:
+def remote_file(kind: str, data: bytes | Path) -> str:
     """Return the name of a "bundle" or "arguments" file, which depends only on its content."""
-    return f"{REMOTE_PREFIX}{kind}_{hashlib.sha256(data).hexdigest()[:32]}"
+    return f"{REMOTE_PREFIX}{kind}_{hashing.sha256(data)[:32]}"
 
 
 # Names of plan classes: BOINC treats each as a separate app version, even with the same files.

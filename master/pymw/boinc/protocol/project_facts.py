@@ -116,6 +116,7 @@ class Facts:
         targets: the app versions that its computers get.
         gpus: the values that the option gpu may have; "" is no card.
         gpu_memory: bytes that each task's card has at least; None if programs choose.
+        layer_apps: a stock server's applications for single platforms, which send layers (layer_list.py).
     """
 
     app: str
@@ -130,6 +131,7 @@ class Facts:
     targets: tuple[Target, ...] = ()
     gpus: tuple[str, ...] = ("",)
     gpu_memory: int | None = None
+    layer_apps: tuple[str, ...] = ()
 
     @property
     def gpu(self) -> str:
@@ -140,7 +142,7 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        usual |= {"targets": (), "gpus": ("",), "gpu_memory": None}
+        usual |= {"targets": (), "gpus": ("",), "gpu_memory": None, "layer_apps": ()}
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
@@ -192,6 +194,9 @@ def parse(data: bytes) -> Facts:
         raise ValueError("has gpus that are not words")
     if not isinstance(gpu_memory, int | None):
         raise ValueError("has a gpu_memory that is not a number of bytes")
+    layer_apps = content.get("layer_apps", [])
+    if not isinstance(layer_apps, list) or not all(isinstance(word, str) for word in layer_apps):
+        raise ValueError("has layer_apps that are not words")
     return Facts(
         app,
         tuple(keys),
@@ -205,6 +210,7 @@ def parse(data: bytes) -> Facts:
         targets.parse(content.get("targets", [])),
         tuple(gpus),
         gpu_memory,
+        tuple(layer_apps),
     )
 
 

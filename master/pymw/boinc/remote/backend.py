@@ -5,7 +5,6 @@ The secret task key stays on this computer: the project receives only signed fil
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import re
 import threading
@@ -18,19 +17,22 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from pymw_packager import hashing
 from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 from pymw_packager.temporary_folder import TemporaryFolder
 
-from pymw.boinc.protocol import job_names, project_facts
+from pymw.boinc.protocol import job_names, project_facts, project_status
 from pymw.boinc.protocol.backend import Comparison, DescribedBackend, FinishedJob, Job, Unreachable, batch_of
+from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_facts import Facts
+from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import account_key, rpc
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.collection import Collection, Unwritable
-from pymw.boinc.remote.http import HttpClient, ReplyTooLarge
+from pymw.boinc.remote.http import Content, HttpClient, ReplyTooLarge
 from pymw.boinc.remote.job_states import (
     CANCELLED,
     DONE,
@@ -44,6 +46,7 @@ from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
 from pymw.errors import ProjectError, PyMWError
+from pymw.system.files import error_context
 from pymw.tasks import agreement as agreements
 from pymw.tasks.counts import FunctionCounts
 
@@ -95,7 +98,7 @@ class RemoteBackend(DescribedBackend):
         self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
-        self._bundles: dict[str, bytes] = {}
+        self._bundles: dict[str, Content] = {}
         self._reported: list[FinishedJob] = []
         self._changes_since, self._last_sweep = 0.0, 0.0
         self._last_answer = self._last_change = time.monotonic()
@@ -103,15 +106,18 @@ class RemoteBackend(DescribedBackend):
         self.takes_messages = self._facts.messages
         self._last_messages: dict[str, int] = {}  # by batch
         self._next_messages = 0.0
+        self._last_status = Status()
 
     def stage(self, data: bytes | Path, batch: str) -> str:
-        content = data.read_bytes() if isinstance(data, Path) else data
-        if isinstance(data, Path) and self.learns:  # the same name as for programs on the project's computer
-            name = f"large_{hashlib.sha256(content).hexdigest()[:32]}"
-        else:
-            name = job_names.remote_file("bundle", content)
-        self._submission.upload({name: content})
-        self._bundles[name] = content
+        with error_context(data if isinstance(data, Path) else Path(), "read"):
+            if isinstance(data, Path) and self.learns:  # as for programs on the project's computer
+                name = f"large_{hashing.sha256(data)[:32]}"
+            else:
+                name = job_names.remote_file("bundle", data)
+        # A file may be a layer, which a stock server gets in pieces; only its job will tell.
+        if self.learns or not isinstance(data, Path):
+            self._submission.upload({name: data})
+        self._bundles[name] = data
         return name
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
@@ -119,8 +125,13 @@ class RemoteBackend(DescribedBackend):
         self._load(batch)
         new = [job for job in jobs if self._jobs.status(job.name) is None]
         for app, its_jobs in self._by_app(new).items():
-            for start in range(0, len(its_jobs), JOBS_IN_BATCH):
-                self._submit(its_jobs[start : start + JOBS_IN_BATCH], batch, app)
+            ready = self._for_layers_app(its_jobs, batch) if app == LAYERS_APP else its_jobs
+            for start in range(0, len(ready), JOBS_IN_BATCH):
+                self._submit(ready[start : start + JOBS_IN_BATCH], batch, app)
+
+    def _for_layers_app(self, jobs: Sequence[Job], batch: str) -> list[Job]:
+        layers = {layer.file: self._bundles[layer.file] for job in jobs for layer in job.layers}
+        return self._with_layer_lists(jobs, batch, self._submission.upload_in_pieces(layers))
 
     def _submit(self, jobs: Sequence[Job], batch: str, app: str) -> None:
         arguments = [job_names.remote_file("arguments", job.arguments) for job in jobs]
@@ -220,14 +231,20 @@ class RemoteBackend(DescribedBackend):
             WORKING: Reason("computing", "a volunteer has it"),
         }
         states = {name: self._jobs.status(name) for name in names}
-        return {name: known[state] for name, state in states.items() if state in known}
+        reasons = {name: known[state] for name, state in states.items() if state in known}
+        return reasons if self.learns else self._explained(reasons)
 
     def targets(self) -> Sequence[Target]:
         """Ask an embedded project again: its app versions and its computers change while a program runs."""
         if self.learns:
             with suppress(ProjectError):
                 self._facts = replace(self._facts, targets=_read_facts(self._http).targets)
-        return self._facts.targets
+        return super().targets()
+
+    def _status(self) -> Status:
+        with suppress(ProjectError):  # the last one is better than none
+            self._last_status = project_status.parse(self._http.ask("GET", project_status.FILE).body)
+        return self._last_status
 
     def packaging_command(self) -> str:
         if not self.learns:

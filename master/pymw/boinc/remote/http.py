@@ -7,16 +7,18 @@ import logging
 import os
 import ssl
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from typing import IO
+from pathlib import Path
+from typing import IO, Any
 from urllib.parse import SplitResult, urlsplit
 
 import httpx
 
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.errors import ProjectError
+from pymw.system.files import error_context
 
 log = logging.getLogger(__name__)
 
@@ -28,6 +30,9 @@ _CHUNK = 1 << 16
 _LARGEST = 16 << 20  # bytes of a reply that is read into memory
 _MOVED = (301, 308)
 _PASSING = (408, 429, 502, 503, 504)  # statuses of a server that may recover
+
+Content = bytes | Path  # of an input file, or where it is
+_Body = bytes | Iterable[bytes] | None
 
 
 class ReplyTooLarge(ProjectError):
@@ -75,7 +80,7 @@ class HttpClient:
         self.close()
 
     def ask(
-        self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None
+        self, method: str, path: str, body: _Body = None, headers: Mapping[str, str] | None = None
     ) -> Reply:
         """Send one request to a path below the master URL, without retries.
 
@@ -83,6 +88,24 @@ class HttpClient:
         """
         with self._request(method, path, body, headers) as response:
             return Reply(response.status_code, _media_type(response), b"".join(_read(response, _LARGEST)))
+
+    def upload(self, path: str, request: str, files: Mapping[str, Content]) -> Reply:
+        """Post a request, and files in their order, without holding large ones in memory.
+
+        Raises Unreachable, ProjectError.
+        """
+        with ExitStack() as opened:
+            parts: dict[str, Any] = {"request": (None, request.encode())}
+            for number, (name, content) in enumerate(files.items()):
+                if isinstance(content, Path):
+                    with error_context(content, "read"):
+                        parts[f"file_{number}"] = name, opened.enter_context(content.open("rb"))
+                else:
+                    parts[f"file_{number}"] = name, content
+            form = httpx.Request("POST", "", files=parts)
+            headers = {key: form.headers[key] for key in ("Content-Type", "Content-Length")}
+            assert isinstance(form.stream, httpx.SyncByteStream)
+            return self.ask("POST", path, form.stream, headers)
 
     def download(self, path: str, file: IO[bytes], max_nbytes: int) -> Reply:
         """Write one of the project's files into `file`. Raises Unreachable, ProjectError.
@@ -103,7 +126,7 @@ class HttpClient:
 
     @contextmanager
     def _request(
-        self, method: str, path: str, body: bytes | None, headers: Mapping[str, str] | None
+        self, method: str, path: str, body: _Body, headers: Mapping[str, str] | None
     ) -> Iterator[httpx.Response]:
         try:
             with self._client.stream(method, self.url + path, content=body, headers=headers) as response:
@@ -140,13 +163,6 @@ class HttpClient:
         old, self.url = self.url, url
         log.warning("the project %s has moved: from now on its URL is %s", old, url)
         raise Unreachable(f"{old} has moved to {url}")
-
-
-def multipart(request: str, files: Mapping[str, bytes]) -> tuple[str, bytes]:
-    """Return the media type and the body of an upload: the request, then the files in the same order."""
-    parts = {f"file_{number}": file for number, file in enumerate(files.items())}
-    form = httpx.Request("POST", "", files={"request": (None, request.encode()), **parts})
-    return form.headers["Content-Type"], form.read()
 
 
 def is_loopback(host: str) -> bool:

@@ -23,7 +23,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
-from pymw.boinc.remote.http import HttpClient, Reply, multipart
+from pymw.boinc.remote.http import Content, HttpClient, Reply
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.tasks.counts import FunctionCounts, total
@@ -290,11 +290,10 @@ class Rpc:
         numbers = [int(text) for tag, text in absent if tag == "file" and text.isdecimal()]
         return [names[number] for number in numbers if number < len(names)]
 
-    def upload_files(self, files: Mapping[str, bytes], keep_until: float) -> None:
+    def upload_files(self, files: Mapping[str, Content], keep_until: float) -> None:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))
-        media_type, body = multipart(request, files)
-        reply = self._send(JOB_FILE, body, media_type)
+        reply = self._without_key(self._http.upload(JOB_FILE, request, files))
         self._content(reply, "upload_files")
 
     def counts(self) -> dict[str, int]:
@@ -355,10 +354,10 @@ class Rpc:
 
     def _post(self, command: str, arguments: Iterable[str], path: str) -> Reply:
         form = urlencode({"request": self._request(command, arguments)}).encode("ascii")
-        return self._send(path, form, "application/x-www-form-urlencoded")
+        headers = {"Content-Type": "application/x-www-form-urlencoded"}
+        return self._without_key(self._http.ask("POST", path, form, headers))
 
-    def _send(self, path: str, body: bytes, media_type: str) -> Reply:
-        reply = self._http.ask("POST", path, body, {"Content-Type": media_type})
+    def _without_key(self, reply: Reply) -> Reply:
         # The stock server quotes input that it does not understand; messages must not show the key.
         return replace(reply, body=reply.body.replace(self._key.text.encode(), b"(the account key)"))
 

@@ -6,12 +6,16 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor
+from itertools import islice
 
+from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.remote.http import Content
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError
+from pymw.system.files import error_context
 
 JOBS_IN_BATCH = 500  # in one BOINC batch: a request of 1 MB; PHP accepts 8 MB by default
 KEPT = 90 * 86_400.0  # seconds: the minimum time after which the project may expire a batch and remove files
@@ -21,6 +25,8 @@ _PAUSE = 2.0  # seconds before asking the project how much of it was done
 _BUSY = 30.0  # seconds for which rejections may have this reason
 # PHP's default limits are 20 files in a request, 8 MB in total, and 2 MB for one file.
 _FILES, _NBYTES = 20, 7_000_000
+_PIECE = 2_000_000
+_PIECES_IN_MEMORY = 12
 _NAMES = 1000  # names of files in a request
 _LIMITS = ("upload_max_filesize", "can't parse request message", "doesn't agree with request")
 
@@ -33,8 +39,9 @@ class Submission:
         self._rpc = rpc
         self._executor = executor
         self._closing = closing
+        self._pieces: dict[str, tuple[str, ...]] = {}  # their names, by that of the whole file
 
-    def upload(self, files: Mapping[str, bytes]) -> None:
+    def upload(self, files: Mapping[str, Content]) -> None:
         """Upload the input files that the project lacks, and extend the lifetime of the others.
 
         A name must always mean the same content. Raises ProjectError.
@@ -47,6 +54,21 @@ class Submission:
         finally:
             for upload in uploads:
                 upload.cancel()
+
+    def upload_in_pieces(self, files: Mapping[str, Content]) -> dict[str, tuple[str, ...]]:
+        """Upload files of any size, for pymw_assimilator to join; return the names of the large ones' pieces.
+
+        Raises ProjectError.
+        """
+        large = {name: data for name, data in files.items() if _size(data) > _PIECE}
+        self.upload({name: data for name, data in files.items() if name not in large})
+        for name in large.keys() - self._pieces.keys():
+            self._pieces[name] = tuple(job_names.remote_file("bundle", piece) for piece in _cut(large[name]))
+        for name in self._absent(list(large)):
+            pieces = zip(self._pieces[name], _cut(large[name]), strict=True)
+            while some := dict(islice(pieces, _PIECES_IN_MEMORY)):
+                self.upload(some)
+        return {name: self._pieces[name] for name in large}
 
     def submit(self, name: str, workunits: Sequence[Workunit], app: str) -> int:
         """Submit an application's workunits as a new batch, and return its id. Raises ProjectError."""
@@ -80,7 +102,7 @@ class Submission:
         parts = [names[start : start + _NAMES] for start in range(0, len(names), _NAMES)]
         return [name for part in parts for name in self._rpc.absent_files(part, until)]
 
-    def _upload(self, files: Mapping[str, bytes]) -> None:
+    def _upload(self, files: Mapping[str, Content]) -> None:
         try:
             self._send(files)
         except (Unreachable, Rejected):
@@ -89,35 +111,51 @@ class Submission:
                 raise
             self._rpc.again(lambda: self._send_absent(files), (Unreachable, Rejected), _BUSY)
 
-    def _send_absent(self, files: Mapping[str, bytes]) -> None:
+    def _send_absent(self, files: Mapping[str, Content]) -> None:
         if absent := self._absent(list(files)):
             self._send({name: files[name] for name in absent})
 
-    def _send(self, files: Mapping[str, bytes]) -> None:
+    def _send(self, files: Mapping[str, Content]) -> None:
         try:
             self._rpc.upload_files(files, _keep_until())
         except Rejected as error:
             if not any(limit in error.reason for limit in _LIMITS):
                 raise
             raise ProjectError(
-                f"{error}; the largest file has {max(map(len, files.values()))} bytes: the project's php.ini "
-                "sets upload_max_filesize, post_max_size and max_file_uploads"
+                f"{error}; the largest file has {max(map(_size, files.values()))} bytes: the project's "
+                "php.ini sets upload_max_filesize, post_max_size and max_file_uploads"
             ) from error
+
+
+def _cut(data: Content) -> Iterator[bytes]:
+    if isinstance(data, bytes):
+        yield from (data[start : start + _PIECE] for start in range(0, len(data), _PIECE))
+        return
+    with error_context(data, "read"), data.open("rb") as file:
+        while piece := file.read(_PIECE):
+            yield piece
+
+
+def _size(data: Content) -> int:
+    if isinstance(data, bytes):
+        return len(data)
+    with error_context(data, "read"):
+        return data.stat().st_size
 
 
 def _keep_until() -> float:
     return (time.time() + KEPT) // _STEP * _STEP + _STEP
 
 
-def _groups(files: Mapping[str, bytes]) -> Iterator[dict[str, bytes]]:
+def _groups(files: Mapping[str, Content]) -> Iterator[dict[str, Content]]:
     """Divide files into groups that fit into a request. A larger file forms a separate group."""
-    group: dict[str, bytes] = {}
+    group: dict[str, Content] = {}
     size = 0
     for name, data in files.items():
-        if group and (len(group) == _FILES or size + len(data) > _NBYTES):
+        if group and (len(group) == _FILES or size + _size(data) > _NBYTES):
             yield group
             group, size = {}, 0
         group[name] = data
-        size += len(data)
+        size += _size(data)
     if group:
         yield group

@@ -11,16 +11,17 @@ import os
 import threading
 import time
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from pymw_packager.names import APP
 from pymw_packager.warn_once import WarnOnce
 
-from pymw.boinc.protocol import project_facts, templates, waiting_reasons
+from pymw.boinc.protocol import project_facts, project_status, templates, waiting_reasons
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.layer_list import LAYERS_APP
+from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.stock import daemons, jobs_table, tools
@@ -60,7 +61,7 @@ class ServerBackend(DescribedBackend):
         self._app = app
         self._staging = Staging(home, self._folder)
         self._bundles: dict[str, StagedFile] = {}
-        self._templates: dict[tuple[Demand, int], tuple[str, str]] = {}  # by demand and number of data files
+        self._templates: dict[object, tuple[str, str]] = {}  # by the kind of job
         self._lock = threading.Lock()
         self._batches: dict[str, BatchFolder] = {}  # those whose journals are read
         self._message_files: dict[str, MessageFiles] = {}  # by batch
@@ -81,7 +82,8 @@ class ServerBackend(DescribedBackend):
         self._folder.create(batch)
         self._watch(batch)
         for app, its_jobs in self._by_app(jobs).items():
-            self._create(its_jobs, batch, app)
+            ready = self._with_layer_lists(its_jobs, batch, {}) if app == LAYERS_APP else its_jobs
+            self._create(ready, batch, app)
         self._watch(batch, (job.name for job in jobs))
 
     def _create(self, jobs: Sequence[Job], batch: str, app: str) -> None:
@@ -153,7 +155,8 @@ class ServerBackend(DescribedBackend):
         stopped = "" if home.exists() else waiting_reasons.no_folder(home)
         if not stopped and (programs := self._stopped_daemons()):
             stopped = f"{', '.join(sorted(programs))} does not run: no results come until bin/start in {home}"
-        return self._table.reasons(names, self._app, stopped, self._facts.gpu, self._facts.gpu_memory or 0)
+        gpu, gpu_memory = self._facts.gpu, self._facts.gpu_memory or 0
+        return self._explained(self._table.reasons(names, self._app, stopped, gpu, gpu_memory))
 
     def existing_jobs(self, names: Sequence[str]) -> set[str]:
         """Return which jobs the database or TASK_DIR has. From now on their batches' journals are read."""
@@ -213,16 +216,23 @@ class ServerBackend(DescribedBackend):
     def close(self) -> None:
         self._table.close()
 
+    def _status(self) -> Status:
+        try:
+            return project_status.parse(self._home.facts.with_name(project_status.FILE).read_bytes())
+        except OSError:
+            return Status()
+
     def _line(self, job: Job, batch: str) -> bytes:
         """Write the line for create_work."""
         arguments = self._staging.arguments_name(job.name)
-        workunit = replace(job, layers=()).workunit(arguments, batch)
+        workunit = job.workunit(arguments, batch)
         workunit.check()
-        kind = job.demand, len(job.data)
+        kind = job.demand, len(job.data), job.layers, job.layers_disk
         if kind not in self._templates:
             self._check_quorum(job.demand)
             self._templates[kind] = templates.write_templates(self._home.folder, workunit)
-        staged = [self._bundles[name] for name in (job.bundle, *job.data)]
+        names = job.bundle, *job.data, *(layer.file for layer in job.layers)
+        staged = [self._bundles[name] for name in names]
         bundle, *data = [tools.remote_file(file.url, file.nbytes, file.md5) for file in staged]
         return tools.create_work_line(
             job.name, self._templates[kind], job.command_line, (bundle, arguments, *data)
@@ -248,11 +258,12 @@ class ServerBackend(DescribedBackend):
             processes = daemons.local_daemons(self._home)
         except (ProjectError, OSError):  # config.xml is being written
             return []
+        apps = *APPS, *self._facts.layer_apps
         return [
             process.daemon.program
             for process in processes
             if process.pid is None
-            and (process.daemon.program in _NEEDED or any(map(process.daemon.validates, APPS)))
+            and (process.daemon.program in _NEEDED or any(map(process.daemon.validates, apps)))
         ]
 
     def _missing(self, jobs: Sequence[Job]) -> list[Job]:

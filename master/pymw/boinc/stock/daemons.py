@@ -129,7 +129,7 @@ def add_daemons(
     if quorum is not None or agreement:
         changes.append(_add_validator(config, validator_command(quorum or 1, agreement)))
     if cards:
-        changes.append(_copy_validator(config))
+        changes.append(copy_validator(config, CARD_APP))
     present = {daemon.program for daemon in daemons_of(config)}
     for program, command in COMMON.items():
         if program not in present:
@@ -184,19 +184,22 @@ def _add_validator(config: XmlText, command: str) -> str:
     return f"{program} replaces {present.program}"
 
 
-def _copy_validator(config: XmlText) -> str:
-    """Validate the results of graphics cards with the same command as the others, for all workunits."""
+def copy_validator(config: XmlText, app: str) -> str:
+    """Validate all workunits of another of PyMW's applications with the command of the first one.
+
+    Returns a description of the change; "" if there is none. Raises ProjectError.
+    """
     for model in _validators(config, APP)[:1]:
-        command = re.sub(rf"(-app\s+)['\"]?{APP}\b['\"]?", rf"\1{CARD_APP}", model.command)
+        command = re.sub(rf"(-app\s+)['\"]?{APP}\b['\"]?", rf"\1{app}", model.command)
         command = re.sub(r"\s--?mod\s+\d+\s+\d+", "", command)
-        present = _validators(config, CARD_APP)
+        present = _validators(config, app)
         if not present:
-            _add_named(config, command, f"{CARD_APP}_validator")
+            _add_named(config, command, f"{app}_validator")
         elif present[0].program != model.program:
             config.set_text(next(present[0].node.all("cmd")), command)
         else:
             return ""
-        return f"{model.program} also validates {CARD_APP}"
+        return f"{model.program} also validates {app}"
     return ""
 
 

@@ -27,6 +27,8 @@ _WORD = re.compile(r"""(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+""", re.DOTAL
 _TASK_DIR = re.compile(r"--?p(?:y|ym|ymw)?(?:=|$)|-p")
 _APP = re.compile(r"--?app(?:=|$)")
 
+_FEEDER_SLOTS = 100
+
 AGREE = "pymw_agree"
 APPS = (APP, CARD_APP)
 
@@ -99,6 +101,7 @@ class ServerHome:
         fanout: number of subfolders of download_dir and upload_dir; 0 for none, which is BOINC's default if
             config.xml does not have it (make_project writes 1024).
         daemons: their command lines, in the file's order.
+        feeder_slots: how many results the feeder offers to the scheduler at a time.
     """
 
     folder: Path
@@ -111,6 +114,7 @@ class ServerHome:
     key_dir: Path
     fanout: int
     daemons: tuple[str, ...]
+    feeder_slots: int = _FEEDER_SLOTS
 
     @classmethod
     def open(cls, folder: Path) -> ServerHome:
@@ -140,6 +144,7 @@ class ServerHome:
 
         host = _text(config, "host")
         fanout = _text(config, "uldl_dir_fanout")
+        slots = _text(config, "shmem_work_items")
         return cls(
             folder=folder,
             host=host,
@@ -156,6 +161,7 @@ class ServerHome:
             key_dir=path("key_dir", "keys"),
             fanout=int(fanout) if fanout.isdecimal() else 0,
             daemons=tuple(_text(daemon, "cmd") for daemon in root.iterfind("daemons/daemon")),
+            feeder_slots=(slots.isdecimal() and int(slots)) or _FEEDER_SLOTS,
         )
 
     def in_download(self, name: str) -> Path:
@@ -187,6 +193,13 @@ class ServerHome:
         raise ProjectError(
             f"the project {self.folder} has no {ASSIMILATOR}: run pymw_setup -p TASK_DIR "
             f"--project-home {self.folder}, on the server, first"
+        )
+
+    @property
+    def feeds_all_apps(self) -> bool:
+        """Return whether the feeder reserves a share of its slots for each application."""
+        return any(
+            word.lstrip("-") == "allapps" for command in self.daemons for word in split_command(command)
         )
 
     @property

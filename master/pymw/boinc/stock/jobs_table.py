@@ -18,6 +18,7 @@ from pymw_worker.gpu.cards import CUDA
 
 from pymw.boinc.protocol import endings, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
+from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
 from pymw.boinc.stock.database import Database, marks
@@ -28,6 +29,7 @@ OUTAGE_SECONDS = 60.0  # seconds for which the database may be unavailable
 _PAUSE = 0.5
 _NAMES = 1000  # in one statement
 _UNASSIMILATED = "w.assimilate_state <> 2"
+_ON_CARDS = f"w.appid IN (SELECT id FROM app WHERE LOCATE('{CARD_APP}', name) = 1)"
 # Temporary errors: the database or a file system is unavailable. Deadlocks are among them.
 AWAY = (pymysql.err.OperationalError, pymysql.err.InterfaceError, OSError)
 
@@ -125,7 +127,7 @@ class JobsTable:
         """
         if stopped:
             return dict.fromkeys(names, Reason("stopped", stopped, True))
-        on_cards = self._matching(names, f"w.appid <> {app:d}") if gpu else set()
+        on_cards = self._matching(names, _ON_CARDS) if gpu else set()
         unmet = waiting_reasons.card(gpu, memory) if on_cards and not self._knows_card(gpu, memory) else ""
         versions = [name for name, _ in self.app_versions(app)]
         return waiting_reasons_of(self._rows, names, versions, dict.fromkeys(on_cards, unmet))

@@ -1,31 +1,40 @@
-"""Removes the "variants" in buda_apps/, by which PyMW 1.1.0 sent layers.
+"""Removes the "variants" in buda_apps/, by which PyMW 1.1.0 sent layers, and rescues the jobs that use them.
 
 Schedulers from 24 February to 15 August 2026 crash on such a folder, in every request of every application
-(BOINC's commit 90ad85c092 is the fix). A scheduler's files don't tell its date, so a folder that jobs still
-use stays only while the scheduler is seen to reply.
+(BOINC's commit 90ad85c092 is the fix). A folder is rewritten as a list of layers with the same name, and its
+jobs become jobs with that list. So do those that a running program of 1.1.0 submits later.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 from pymw_packager.names import APP
 
-from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock import scheduler
+from pymw.boinc.protocol import layer_list, project_facts
+from pymw.boinc.protocol.job_names import CARD_APP
+from pymw.boinc.protocol.layer_list import ON, LayerList, ListedLayer
+from pymw.boinc.stock import applications, plan_classes, scheduler
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import APPS, ServerHome
-from pymw.system.files import error_context
+from pymw.boinc.stock.layers import documents
+from pymw.boinc.stock.task_folder import BUNDLES
+from pymw.errors import ProjectError
+from pymw.system import files
 
 FOLDER = "buda_apps"
 PREFIX = f"{APP}_layers_"
-PLAN_CLASS = re.compile(rf"{APP}\w*_on_[\w-]+")
-_NAME = re.compile(rb"<buda_app_name>(%b[0-9a-f]{24})</buda_app_name>\n?" % PREFIX.encode())
+_PLAN_CLASS = re.compile(rf"{APP}\w*{ON}[\w-]+")
+_NAME = re.compile(rf"<buda_app_name>({PREFIX}[0-9a-f]{{24}})</buda_app_name>\n?")
 _JOBS = """
 SELECT w.id, w.xml_doc FROM workunit w JOIN app a ON a.id = w.appid
 WHERE a.name IN %s AND w.assimilate_state = 0 AND w.error_mask = 0 AND LOCATE(%s, w.xml_doc)"""
+# A job that was tied to an app version is free again: that version is of another application.
+_CONVERT = "UPDATE workunit SET appid = %s, xml_doc = %s, app_version_id = 0 WHERE id = %s"
 
 
 def folders(home: ServerHome) -> list[Path]:
@@ -41,19 +50,81 @@ def are_offered(home: ServerHome) -> bool:
         return False
 
 
-def remove(home: ServerHome, database: Database) -> int:
-    """Stop offering variants, and remove those that can go; return how many stay. Raises ProjectError."""
+def are_present(home: ServerHome) -> bool:
+    """Return whether a project has variants, offers them, or has their plan classes. Raises ProjectError."""
+    return bool(are_offered(home) or folders(home) or plan_classes.matching(home.folder, _PLAN_CLASS))
+
+
+def retire(home: ServerHome, database: Database, is_binding: bool) -> bool:
+    """Stop offering variants, and remove all that can go; return whether jobs have changed.
+
+    Raises ProjectError.
+
+    Args:
+        home, database: the project's.
+        is_binding: whether the caller gives jobs their platforms. Until that is possible, variants stay for
+            their jobs, but only while the scheduler is seen to reply: its files don't tell its date.
+    """
     if are_offered(home):
         project_facts.read(home.facts).write(home.facts)
     present = folders(home)
-    if not present:
-        return 0
-    used = set[str]()
-    if scheduler.probe(home).replies:
-        rows = database.rows(_JOBS, (APPS, f"<buda_app_name>{PREFIX}"))
-        used = {name.decode() for _, document in rows for name in _NAME.findall(document)}
+    jobs = list(_jobs(database)) if present or _has_old_programs(home) else []
+    can_bind = is_binding and any(map(applications.is_platform_app, applications.offered(database)))
+    needed = set[str]()
+    if jobs and not can_bind and scheduler.probe(home).replies:
+        needed = {name for _, _, name in jobs} & {folder.name for folder in present}
     for folder in present:
-        if folder.name not in used:
-            with error_context(folder, "removed"):
-                shutil.rmtree(folder)
-    return len(folders(home))
+        # A program writes desc.json last, and fails if its folder disappears before.
+        is_being_written = is_binding and not (folder / "desc.json").exists()
+        if folder.name not in needed and not is_being_written:
+            _replace_by_list(home, folder)
+    converted = [job for job in jobs if job[2] not in needed and home.in_download(job[2]).exists()]
+    for job in converted:
+        _convert(home, database, *job)
+    if not folders(home):
+        plan_classes.remove(home.folder, plan_classes.matching(home.folder, _PLAN_CLASS))
+    return bool(converted)
+
+
+def _has_old_programs(home: ServerHome) -> bool:
+    """Return whether a batch of 1.1.0 has used variants; its program may submit more such jobs."""
+    try:
+        return any(home.task_dir.glob(f"[!.]*/{BUNDLES}/{PREFIX}*"))
+    except ProjectError:
+        return False
+
+
+def _jobs(database: Database) -> Iterator[tuple[int, str, str]]:
+    """Yield the id, the XML and the folder's name of each unfinished workunit with variants."""
+    for workunit, data in database.rows(_JOBS, (APPS, f"<buda_app_name>{PREFIX}")):
+        document = data.decode("latin-1")
+        if name := _NAME.search(document):
+            yield workunit, document, name[1]
+
+
+def _replace_by_list(home: ServerHome, folder: Path) -> None:
+    app, platforms = APP, {}
+    for path in folder.glob("*/variant.json"):
+        plan_class, _, platform = path.parent.name.partition(ON)
+        with files.error_context(path, "read"):
+            try:
+                variant = json.loads(path.read_bytes())
+                inputs = documents.entries(variant["file_infos"] + variant["file_refs"])
+            except (ValueError, TypeError, KeyError):
+                continue  # no job can have used it, and it must go all the same
+        platforms[platform] = tuple(ListedLayer(file, logical) for logical, file in inputs.items())
+        app = CARD_APP if plan_class.startswith(CARD_APP) else APP
+    listing = home.in_download(folder.name)
+    with files.error_context(listing, "written"):
+        if not listing.exists():  # otherwise an earlier call may have removed a part of the folder
+            listing.parent.mkdir(exist_ok=True)
+            files.write_durably(listing, LayerList(app, platforms).data(), files.PUBLIC)
+    with files.error_context(folder, "removed"):
+        shutil.rmtree(folder)
+
+
+def _convert(home: ServerHome, database: Database, workunit: int, document: str, name: str) -> None:
+    with files.error_context(home.in_download(name), "read"):
+        listing = documents.describe(home, name, layer_list.LOGICAL_NAME)
+    document = documents.with_inputs(_NAME.sub("", document), [listing])
+    database.change(_CONVERT, (applications.add_layers_app(database), document.encode("latin-1"), workunit))

@@ -48,7 +48,8 @@ class Daemon:
         is_first = app == APP and remainder == 0
         self._expired_files = ExpiredFiles(home, app, log, stop) if is_first else None
         self._running_tasks = RunningTasks(home, folder, log) if is_first else None
-        self._upkeep = Upkeep(home, log) if is_first else None
+        self._is_first = is_first
+        self._upkeep: Upkeep | None = None
 
     def one_pass(self) -> bool:
         """Process the finished workunits once; return whether all were completed. Raises ProjectError."""
@@ -76,9 +77,9 @@ class Daemon:
     def _try_sweep(self, completed: bool) -> bool:
         """Sweep, read messages of running tasks and remove expired files; return whether all succeeded."""
         try:
-            if self._upkeep is not None:
-                self._upkeep.work()
+            self._upkeep = self._upkeep or Upkeep(self._home, self._log, self._is_first)
             self._sweep(completed)
+            self._upkeep.work()
             if self._running_tasks is not None:
                 self._running_tasks.work()
             if self._expired_files is not None:
@@ -97,6 +98,7 @@ class Daemon:
         finished, handover = self._open()
         if not finished.lock(_LOCK_SECONDS):
             raise ProjectError("another pymw_assimilator does the same work in this project: stop it first")
+        finished.find_apps()
         handover.begin_sweep(completed)
         last_id, postponed = 0, 0
         while not self._stop.requested():
@@ -105,6 +107,8 @@ class Daemon:
                 return False
             if not workunits:
                 break
+            if self._upkeep is not None:
+                self._upkeep.note_finished(workunits)
             looked_at, done = handover.round(workunits)
             if done:
                 self._log.write(Level.NORMAL, f"Assimilated {done} workunits.")

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.statuses import ErrorMask
-from pymw.boinc.stock import jobs_table
+from pymw.boinc.stock import applications, jobs_table
 from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
 from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import ServerHome
@@ -55,7 +55,7 @@ class ExpiredFiles:
     """Removes expired files in small steps, so that other work is never delayed for long."""
 
     def __init__(self, home: ServerHome, app: str, log: Log, stop: Stop) -> None:
-        """Look after the files that the workunits of `app` use, and those for graphics cards."""
+        """Look after the files that the workunits of `app` use, and those of PyMW's other applications."""
         self._home = home
         self._app = app
         self._log = log
@@ -143,7 +143,8 @@ class ExpiredFiles:
         which extended the expiry time.
         """
         pattern = f"%{_PATTERN}"
-        for app, state in itertools.product((self._app, job_names.CARD_APP), _NOT_DONE):
+        apps = filter(applications.is_ours, applications.ids(database))
+        for app, state in itertools.product(apps, _NOT_DONE):
             last_id = 0
             while rows := database.rows(_UNFINISHED, (pattern, app, state, last_id)):
                 for _, document in rows:

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from pymw_packager.names import APP
+
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.boinc.stock import applications
 from pymw.boinc.stock.assimilator import stated_failures
 from pymw.boinc.stock.database import Database, marks
 from pymw.boinc.stock.home import DatabaseAccess
@@ -31,7 +34,7 @@ _FINISHED = f"""
     SELECT w.id, w.name, w.error_mask, w.canonical_resultid, {stated_failures.CONDITION}
     FROM workunit w FORCE INDEX (wu_assim)
     LEFT JOIN batch b ON b.id = w.batch AND b.state NOT IN ({_ENDED_BATCHES})
-    WHERE w.appid = %s AND w.assimilate_state = {_READY} AND w.id > %s AND w.id %% %s = %s
+    WHERE w.appid IN %s AND w.assimilate_state = {_READY} AND w.id > %s AND w.id %% %s = %s
     AND (b.id IS NULL OR w.mod_time > NOW() - INTERVAL 1 MINUTE AND {stated_failures.CONDITION})
     ORDER BY w.id LIMIT {ROUND}"""
 _RESULTS = """
@@ -77,7 +80,8 @@ class FinishedWorkunits:
             self._database.close()
             raise ProjectError(f"the project has no application {app}: run pymw_setup")
         self._share = (modulus, remainder)
-        self._app = rows[0][0]
+        self._app = app
+        self._apps = [rows[0][0]]
         self._lock = f"pymw_assimilator {access.name} {app} {modulus} {remainder}"
 
     def lock(self, seconds: int) -> bool:
@@ -91,10 +95,16 @@ class FinishedWorkunits:
         self._database.change(f"SET SESSION wait_timeout = {_IDLE}")
         return self._database.rows("SELECT GET_LOCK(%s, %s)", (self._lock, seconds)) == [(1,)]
 
+    def find_apps(self) -> None:
+        """Include the applications for layers, which pymw_setup may add at any time, if this one is APP."""
+        if self._app == APP:
+            ids = applications.ids(self._database)
+            self._apps[1:] = [ids[name] for name in ids if applications.is_for_layers(name)]
+
     def after(self, last_id: int) -> list[FinishedWorkunit]:
         """Return at most ROUND finished workunits with higher ids, in order."""
         while True:
-            rows = self._database.rows(_FINISHED, (self._app, last_id, *self._share))
+            rows = self._database.rows(_FINISHED, (self._apps, last_id, *self._share))
             failures = [FinishedWorkunit(*row[:-1]) for row in rows if row[-1]]
             if not failures:
                 return [FinishedWorkunit(*row[:-1]) for row in rows]

@@ -21,11 +21,11 @@ from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, version_te
 from pymw_platforms import BROWSER
 
 from pymw.boinc.protocol import job_names, project_facts
-from pymw.boinc.stock import daemons, scheduler, variants
+from pymw.boinc.stock import daemons, feeder, plan_classes, scheduler, variants
 from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
-from pymw.boinc.stock.setup import project_files, publishing, scheduling
+from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
 from pymw.boinc.stock.setup.steps import check_assimilator, read_xml
@@ -76,6 +76,9 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
             cards = read_installation(home, database, job_names.CARD_APP)
             config = read_xml(home.folder / "config.xml")
             kinds = scheduling.read_kinds(config, database)
+            facts = state.facts or project_facts.Facts(APP, (), 1)
+            of_layers = list(platform_apps.check(database, config, facts.layer_apps, bool(facts.targets)))
+            of_feeder = list(_errors_as_faults(_feeder(home, database)))
     except ProjectError as error:
         yield fault(str(error), "start it, and see db_host, db_user and db_passwd in config.xml")
         return
@@ -86,6 +89,8 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         _versions(home, state),
         _cards(home, cards),
         _facts(home, state),
+        iter(of_layers),
+        iter(of_feeder),
         scheduling.check(config, quorum),
         scheduling.check_kinds(config, kinds),
         _web_server(home, state),
@@ -189,6 +194,20 @@ def _variants(home: ServerHome) -> Iterator[Finding]:
             f"PyMW 1.1.0's variants in {variants.FOLDER} can crash the scheduler, and are still in use",
             "pymw_setup --upgrade --restart",
         )
+
+
+def _feeder(home: ServerHome, database: Database) -> Iterator[Finding]:
+    for lost in feeder.lost_classes(home, database):
+        yield fault(
+            str(lost), f"add it to {plan_classes.NAME}, as BOINC's sched/{plan_classes.NAME}.sample shows"
+        )
+    jam = feeder.jam(home, database)
+    remedy = "cancel them, or attach a computer that fits; with <debug_send/>, scheduler.log has its reasons"
+    if jam.problem:
+        yield fault(jam.problem, remedy)
+    elif jam.stuck:
+        job, cause = next(iter(jam.stuck.items()))
+        yield fault(f"no computer gets {len(jam.stuck)} of the feeder's jobs, such as {job}: {cause}", remedy)
 
 
 def _application(state: Installation) -> Iterator[Finding]:

@@ -191,6 +191,7 @@ def _run(options: argparse.Namespace) -> int:
         setup = Setup(home, database, state, plan, progress.for_stderr())
         preflight.check_plan(home, state, plan)
         preflight.check_plan_classes(home, database, plan)
+        preflight.check_room(database, plan)
         preflight.check_tasks(home, database, state, plan)
         print(f"the project {home.folder}: {_summary(plan)}", flush=True)
         steps = list(setup.steps())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import math
+import os
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Literal
@@ -24,6 +25,9 @@ from pymw.errors import ProjectError
 from pymw.tasks import task_keys
 
 DEFAULT_PLATFORMS = ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "windows_intelx86")
+# Many packages have no wheels for 32-bit Windows, so layers need this one too, if it can be built.
+WINDOWS = "windows_x86_64"
+SIGNING_KEY = "code_sign_private"
 MAX_QUORUM = 100
 FIRST_VERSION = 100  # 1.00
 PYTHON = "python"  # the value for tasks without a runtime
@@ -150,6 +154,9 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
         )
     cores = _cores(options, state, runtime)
     platforms, optional = _platforms(options, state, runtime)
+    # With the code signing key offline, the owner has signed only the platforms that were asked for.
+    if not runtime and load(WINDOWS) not in platforms and os.access(home.key_dir / SIGNING_KEY, os.R_OK):
+        platforms, optional = (*platforms, load(WINDOWS)), optional | {WINDOWS}
     trust, revoked = _trust(options, state)
     gpu, gpu_memory = _gpu(options, state, runtime)
     plan = Plan(

@@ -13,21 +13,21 @@ from pymw_packager.names import APP, version_num
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import batch_of
-from pymw.boinc.stock import tools
+from pymw.boinc.protocol.layer_list import LAYERS_APP, ON
+from pymw.boinc.stock import applications, plan_classes, tools
+from pymw.boinc.stock.applications import MOST_APPS, MOST_VERSIONS
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.setup import plan_classes
 from pymw.boinc.stock.setup.installation import Installation
-from pymw.boinc.stock.setup.plan import Plan
+from pymw.boinc.stock.setup.plan import SIGNING_KEY, Plan
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
 
 MODULE = "pymw.stock.assimilator"  # old_paths.py: scripts of projects name it, whatever moves
 _TOOLS = ("start", "stop", "xadd", "update_versions", "sign_executable")
-_KEY = "code_sign_private"
 _SIGNATURE = re.compile(r"[0-9a-f\s]{64,}\.\s*")
 _WAITING = """
-SELECT name FROM workunit WHERE appid = (SELECT id FROM app WHERE name = %s)
+SELECT name FROM workunit WHERE appid IN (SELECT id FROM app WHERE name IN %s)
 AND assimilate_state = 0 AND error_mask = 0 LIMIT 1"""
 _PLAN_CLASSES = """
 SELECT DISTINCT plan_class FROM app_version JOIN app ON app.id = appid
@@ -106,13 +106,13 @@ def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
         raise ProjectError(f"this installation of PyMW lacks {MODULE}: install PyMW again")
     if plan.mode == "folder":
         return
-    if os.access(home.key_dir / _KEY, os.R_OK):
+    if os.access(home.key_dir / SIGNING_KEY, os.R_OK):
         _check_signing(home)
     elif not _is_signed(home, state, plan):
         runtime = f"--runtime {plan.runtime} " if plan.runtime else ""
         build = f"pymw-package {runtime}--app-version {plan.version} --output {home.folder}/apps"
         raise ProjectError(
-            f"{home.key_dir} has no {_KEY} for update_versions to sign with: bring it for this "
+            f"{home.key_dir} has no {SIGNING_KEY} for update_versions to sign with: bring it for this "
             f"call, or build with `{build}`, "
             "sign each file with bin/sign_executable into FILE.sig, and run pymw_setup again"
         )
@@ -133,11 +133,33 @@ def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None
         )
 
 
+def check_room(database: Database, plan: Plan) -> None:
+    """Check that the feeder has room for PyMW's own applications and versions. Raises ProjectError.
+
+    Those for layers take what is left.
+    """
+    if plan.mode == "folder":
+        return
+    apps = [name for name in applications.offered(database) if not applications.is_ours(name)]
+    versions = [name for name in applications.offered_versions(database) if not applications.is_ours(name)]
+    new_versions = len(plan.platforms) * len(plan.plan_classes)
+    if len(apps) + len(plan.apps) > MOST_APPS or len(versions) + new_versions > MOST_VERSIONS:
+        raise ProjectError(
+            f"the project has {len(apps)} other applications with {len(versions)} versions, PyMW needs "
+            f"{len(plan.apps)} with {new_versions}, and the feeder exits with more than {MOST_APPS} or "
+            f"{MOST_VERSIONS}: first deprecate those that the project no longer needs"
+        )
+
+
 def check_tasks(home: ServerHome, database: Database, state: Installation, plan: Plan) -> None:
     """Check that the new app versions can run the tasks that BOINC already has. Raises ProjectError."""
     changes = {APP: plan.runtime != state.runtime, job_names.CARD_APP: plan.gpu != state.gpu}
     changed = [app for app, is_changed in changes.items() if is_changed]
-    if waiting := [row for app in changed for row in database.rows(_WAITING, (app,))]:
+    # Held jobs may be for graphics cards or not; doubt counts.
+    for_layers = filter(applications.is_for_layers, applications.ids(database))
+    changed += [name for name in for_layers if name.partition(ON)[0] in changed]
+    changed += [LAYERS_APP] if changes[APP] or (changed and state.gpu) else []
+    if changed and (waiting := database.rows(_WAITING, (changed,))):
         name = str(waiting[0][0])
         remove = f'pymw.interfaces.boinc.Manager("{home.folder}").delete_batch("{batch_of(name)}")'
         raise ProjectError(
@@ -183,11 +205,11 @@ def check_waiting_programs(home: ServerHome, task_dir: Path) -> None:
 def _check_signing(home: ServerHome) -> None:
     """Check that update_versions can sign. With a damaged key, it adds versions that clients reject."""
     _, output = tools.run(
-        home.folder, "sign_executable", str(home.folder / "project.xml"), str(home.key_dir / _KEY)
+        home.folder, "sign_executable", str(home.folder / "project.xml"), str(home.key_dir / SIGNING_KEY)
     )
     if not _SIGNATURE.fullmatch(output):
         raise ProjectError(
-            f"bin/sign_executable does not sign with {home.key_dir / _KEY}: {tools.error_line(output)}"
+            f"bin/sign_executable does not sign with {home.key_dir / SIGNING_KEY}: {tools.error_line(output)}"
         )
 
 

@@ -1,9 +1,8 @@
-"""Changes files of the project: its XML files, keeping mode, owner and a backup, and its shared folders."""
+"""Changes files of the project: project.xml, its programs, and its shared folders."""
 
 from __future__ import annotations
 
 import contextlib
-import itertools
 import os
 import stat
 from collections.abc import Container, Iterable, Iterator
@@ -19,40 +18,10 @@ from pymw.boinc.stock.setup.findings import Finding, fault, ok
 from pymw.boinc.stock.xml_edit import New, XmlText
 from pymw.system import files
 
-BACKUP = ".pymw-backup"
-
 FRIENDLY_NAMES = {APP: "PyMW", CARD_APP: "PyMW on graphics cards"}
 
 
 _SHARED = stat.S_ISGID | stat.S_IRWXG
-
-
-def rewrite(path: Path, data: bytes) -> Path:
-    """Replace the content of a file; return the backup of the old one. Raises ProjectError."""
-    path = path.resolve()  # a link stays a link
-    with files.error_context(path, "written"):
-        old = path.read_bytes()
-        backup = _backup_path(path, old)
-        if not backup.exists():
-            _write(backup, old, path)
-        _write(path, data, path)
-    return backup
-
-
-def _backup_path(path: Path, old: bytes) -> Path:
-    """Return a path for the backup that is free, or that already has the same content."""
-    for number in itertools.count(1):
-        backup = path.with_name(path.name + BACKUP + (f"-{number}" if number > 1 else ""))
-        if not backup.exists() or backup.read_bytes() == old:
-            return backup
-    raise AssertionError("there is always a next number")
-
-
-def _write(path: Path, data: bytes, like: Path) -> None:
-    """Write a file with the mode and owner of another. config.xml has a password: never expose it."""
-    facts = like.stat()
-    files.write(path, [data], stat.S_IMODE(facts.st_mode), owner=(facts.st_uid, facts.st_gid))
-    files.sync_folder(path.parent)
 
 
 def put_program(path: Path, text: str) -> bool:

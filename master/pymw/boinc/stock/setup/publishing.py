@@ -23,6 +23,8 @@ from pymw.boinc.stock.setup.installation import Installation
 from pymw.boinc.stock.xml_edit import XmlText
 from pymw.system import files
 
+# update_versions of release 1.2 ignores --noconfirm, and asks about the key and each version that it sees.
+_ANSWERS = b"y\n" * 200
 _SIGNATURE = ".sig"
 _UNFINISHED = ".pymw_unfinished"  # update_versions skips names that begin with a dot
 # Programs in html/inc find each other through the current folder, so this folder itself is not a link.
@@ -51,13 +53,7 @@ def add_versions(home: ServerHome, folders: Iterable[Path]) -> str:
             if path.name != VERSION_XML and path.suffix != _SIGNATURE:
                 _put_into_download(home, path)
     output = _run(home, "update_versions", "--noconfirm", versions=versions)
-    tell_feeder(home)
     return output
-
-
-def tell_feeder(home: ServerHome) -> None:
-    """Make the feeder read applications and their versions again."""
-    (home.folder / "reread_db").touch()
 
 
 def is_published(home: ServerHome, path: Path) -> bool:
@@ -98,7 +94,7 @@ def _run(
             link = folder / path.relative_to(home.folder)
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(path, target_is_directory=True)
-        return tools.run(home.folder, tool, *arguments, folder=folder)[1]
+        return tools.run(home.folder, tool, *arguments, stdin=_ANSWERS, folder=folder)[1]
 
 
 def write_browser_page(home: ServerHome, name: str, version: Path) -> None:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from pymw_packager.names import APP
 
-from pymw.boinc.protocol.job_names import CARD_APP
+from pymw.boinc.stock.applications import is_ours
 from pymw.boinc.stock.daemons import daemons_of
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import APPS, split_command
@@ -148,7 +148,7 @@ def read_kinds(config: XmlText, database: Database) -> Kinds:
     rows = database.rows(_LEVELS, (APP,))
     levels = {str(name): (int(level), bool(version)) for name, level, version in rows}
     ours, version = levels.pop(APP, (0, False))
-    others = frozenset(level for name, (level, _) in levels.items() if name != CARD_APP)
+    others = frozenset(level for name, (level, _) in levels.items() if not is_ours(name))
     return Kinds(int(everywhere) if everywhere.isdecimal() else 0, ours, version, others)
 
 

@@ -14,19 +14,27 @@ from pymw_packager import launcher_config
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets
 from pymw_packager.layers.targets import Target
-from pymw_packager.names import APP, BROWSER_PAGE, folder_name, launcher_name, version_num
+from pymw_packager.names import (
+    APP,
+    BROWSER_PAGE,
+    folder_name,
+    launcher_name,
+    platform_of,
+    version_num,
+    version_text,
+)
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
-from pymw_platforms import BROWSER, Platform, load
+from pymw_platforms import BROWSER, Platform, all_platforms, load
 from pymw_worker.gpu.cards import OPENCL, WEBGPU
 
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.project_facts import Facts, Pythons
-from pymw.boinc.stock import daemons, tools, variants
+from pymw.boinc.stock import applications, backups, daemons, plan_classes, tools, variants
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw.boinc.stock.setup import plan_classes, project_files, publishing, scheduling
+from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling
 from pymw.boinc.stock.setup.installation import Installation, read_installation
 from pymw.boinc.stock.setup.plan import Plan
 from pymw.boinc.stock.setup.preflight import MODULE, check_waiting_programs
@@ -90,12 +98,13 @@ class Setup:
             unknown = [platform for platform in plan.platforms if platform.name not in state.platforms]
             self._project_changes = project_files.add_application(self.project, unknown, plan.apps)
         self._built: list[Platform] = []
+        self._layer_apps: tuple[str, ...] = ()
 
     def steps(self) -> Iterator[Step]:
         """Yield the steps in order."""
         plan = self._plan
         # First, because no task of any application is sent while they crash the scheduler.
-        if self._has_variants():
+        if variants.are_present(self._home):
             yield Step(f"the variants of PyMW 1.1.0 in {variants.FOLDER}", self._remove_variants)
         yield Step(f"the task folder {plan.task_dir}", self._make_task_dir)
         yield Step(
@@ -128,7 +137,8 @@ class Setup:
         is_second_app_new = plan.gpu and not self._state.gpu
         if plan.alike is not None or self._kinds != self._old_kinds or is_second_app_new:
             yield Step("homogeneous redundancy and app version, in the database", self._write_kinds)
-        if plan.mode != "folder" or plan.quorum is not None or plan.agreement or plan.alike is not None:
+        yield Step("an application for each platform, for tasks that bring packages", self._offer_layers)
+        if plan.mode != "folder" or self._state.facts:
             yield Step("html/user/pymw.json, which tells programs about it", self._write_facts)
 
     def _make_task_dir(self) -> str:
@@ -152,7 +162,6 @@ class Setup:
 
     def _bring_back(self) -> str:
         self._database.change(_BRING_BACK, (APP,))
-        publishing.tell_feeder(self._home)
         return "volunteers get its tasks again"
 
     def _write_kinds(self) -> str:
@@ -184,7 +193,7 @@ class Setup:
     def _write(self, text: XmlText, changes: list[str], name: str) -> str:
         if not changes:
             return "unchanged"
-        backup = project_files.rewrite(self._home.folder / name, text.data)
+        backup = backups.rewrite(self._home.folder / name, text.data)
         return f"written; the old one is {backup.name}"
 
     def _make_version(self) -> str:
@@ -267,17 +276,48 @@ class Setup:
         new = plan_classes.add(self._home.folder, classes)
         return ", ".join(f"{name} {'added' if name in new else 'exists'}" for name in classes)
 
-    def _has_variants(self) -> bool:
-        home = self._home
-        return bool(
-            variants.are_offered(home) or variants.folders(home) or plan_classes.of_variants(home.folder)
-        )
-
     def _remove_variants(self) -> str:
-        if left := variants.remove(self._home, self._database):
-            return f"no longer offered; {ASSIMILATOR} removes the last {left} when their jobs have ended"
-        plan_classes.remove(self._home.folder, plan_classes.of_variants(self._home.folder))
+        if variants.retire(self._home, self._database, is_binding=False):
+            return "removed; their jobs continue when the daemons have been restarted"
+        if variants.folders(self._home):
+            return f"no longer offered; after a restart, {ASSIMILATOR} takes over their jobs and removes them"
         return "removed"
+
+    def _offer_layers(self) -> str:
+        choice = platform_apps.choose(self._database, self._platforms_for_layers(), self._plan.apps)
+        platform_apps.offer(self._database, choice.chosen)
+        self._layer_apps = tuple(sorted(candidate.name for candidate in choice.chosen))
+        # Results may still come for applications that were withdrawn, so those keep their validators.
+        names = sorted(filter(applications.is_for_layers, applications.ids(self._database)))
+        config = read_xml(self._home.folder / "config.xml")
+        changes = [daemons.copy_validator(config, name) for name in names]
+        if any(changes):
+            rewrite = backups.rewrite_again if self._config_changes else backups.rewrite
+            rewrite(self._home.folder / "config.xml", config.data)
+        # Only now is it sure that the feeder has room for all that the earlier steps have added.
+        if self._plan.mode != "folder" or self._state.deprecated or any(changes):
+            applications.tell_feeder(self._home)
+        done = ", ".join(self._layer_apps) or "none"
+        if choice.left_out:
+            missing = ", ".join(candidate.name for candidate in choice.left_out)
+            return f"{done}; the feeder has no room for {missing}: {platform_apps.NO_ROOM}"
+        return done
+
+    def _platforms_for_layers(self) -> list[str]:
+        """Return the platforms whose current app versions can unpack layers."""
+        if self._plan.runtime:
+            return []
+        platforms = []
+        known = {platform.name for platform in all_platforms()}
+        for name, version in read_installation(self._home, self._database).current().items():
+            if platform_of(name) not in known:
+                continue
+            platform, number = load(platform_of(name)), version_text(version.version_num)
+            folder = self._home.folder / "apps" / APP / number / name
+            launcher = folder / launcher_name(number, platform, "")
+            if targets.read(platform.name, launcher, *sorted(folder.glob("*"))).takes_layers:
+                platforms.append(platform.name)
+        return platforms
 
     def _put_browser_page(self) -> str:
         if BROWSER not in [platform.name for platform in self._built]:
@@ -302,7 +342,6 @@ class Setup:
                 self._database.change(_END_OTHERS, (app, plan_class))
             if left := others & read_installation(self._home, self._database, app).current().keys():
                 raise ProjectError(f"the database still offers {min(left)}")
-        publishing.tell_feeder(self._home)
         return "volunteers get no more of them"
 
     def _write_facts(self) -> str:
@@ -327,14 +366,16 @@ class Setup:
             quorum,
             agreements,
             pythons,
-            output_files=True,
+            output_files=plan.mode != "folder" or old is None or old.output_files,
             cores=cores,
             runtimes=runtimes,
             targets=built,
             gpus=tuple(dict.fromkeys(["", plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
             gpu_memory=gpu_memory if plan.gpu else None,
+            layer_apps=self._layer_apps,
         )
-        facts.write(path)
+        if facts != old or plan.mode != "folder":
+            facts.write(path)
         if project_facts.read(path) != facts:
             raise ProjectError(f"{path} does not have the content that was written")
         tasks = f"{len(keys)} task key{'s' * (len(keys) != 1)}" if keys else "unsigned tasks"

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from pymw.boinc.stock import variants
-from pymw.boinc.stock.setup import project_files
+from pymw.boinc.stock.backups import rewrite
 from pymw.boinc.stock.xml_edit import New, Node, XmlText
 from pymw.system.files import PUBLIC, error_context, write_durably
 
@@ -25,18 +25,18 @@ def add(project: Path, classes: Mapping[str, Mapping[str, str]]) -> list[str]:
         with error_context(path, "written"):
             write_durably(path, text.data, PUBLIC)
     elif new:
-        project_files.rewrite(path, text.data)
+        rewrite(path, text.data)
     return new
 
 
-def of_variants(project: Path) -> list[str]:
-    """Return the plan classes that PyMW 1.1.0 has added for its variants. Raises ProjectError."""
+def matching(project: Path, pattern: re.Pattern[str]) -> list[str]:
+    """Return the plan classes whose names match a pattern. Raises ProjectError."""
     path = project / NAME
     with error_context(path, "read"):
-        # BOINC also accepts files that are not well-formed; those without our classes need no parsing.
-        if not path.exists() or not variants.PLAN_CLASS.search(path.read_text("latin-1")):
+        # BOINC also accepts files that are not well-formed; those without such classes need no parsing.
+        if not path.exists() or not pattern.search(path.read_text("latin-1")):
             return []
-    return [name for name in _classes(_read(path)) if variants.PLAN_CLASS.fullmatch(name)]
+    return [name for name in _classes(_read(path)) if pattern.fullmatch(name)]
 
 
 def remove(project: Path, names: list[str]) -> None:
@@ -47,7 +47,7 @@ def remove(project: Path, names: list[str]) -> None:
     text = _read(path)
     for name in names:
         text.remove(_classes(text)[name])
-    project_files.rewrite(path, text.data)
+    rewrite(path, text.data)
     if not text.root.children:
         with error_context(path, "removed"):
             path.unlink()

@@ -1,0 +1,84 @@
+"""The present state of a stock project, which pymw_assimilator publishes beside pymw.json.
+
+BOINC's web RPCs tell a program neither which computers a project has, nor why its jobs are not sent.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, field, replace
+
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.terminal import in_a_line
+
+FILE = "pymw_status.json"
+FORMAT = 1
+_STALE = 600.0  # seconds; generous, because the clocks of the program and the server may differ
+_LONGEST = 500  # characters of a sentence
+_NO_DAEMON = (
+    "the project's pymw_assimilator is not running, or was not restarted after an upgrade: run "
+    "`pymw_setup -p TASK_DIR --restart` on its server"
+)
+
+
+@dataclass(frozen=True)
+class Status:
+    """The state of a project.
+
+    Attributes:
+        time: unix time at which it was written; 0 if the project has published none.
+        platforms: those that have computers.
+        problem: why the scheduler sends no jobs at all, in a sentence; "" if it does.
+        stuck: why no computer gets a job, by the job's name; only for the oldest jobs.
+        note: a fault of the project that harms other applications, in a sentence; "" if there is none.
+    """
+
+    time: float = 0.0
+    platforms: tuple[str, ...] = ()
+    problem: str = ""
+    stuck: Mapping[str, str] = field(default_factory=dict)
+    note: str = ""
+
+    def data(self) -> bytes:
+        """Return the content of the file."""
+        return json.dumps({"format": FORMAT, **asdict(self)}).encode("ascii")
+
+    def explain(self, job: str, reason: Reason, is_expected: bool) -> Reason:
+        """Return a better reason for a job that seems only to be in the queue.
+
+        Args:
+            job, reason: its name, and the reason so far.
+            is_expected: whether the project's setup includes an assimilator that publishes its status.
+        """
+        if not reason.kind.endswith("queue"):
+            return reason
+        if self.time < time.time() - _STALE:
+            return Reason("stopped", _NO_DAEMON, True) if is_expected else reason
+        if job in self.stuck:
+            return Reason("rejected", f"no computer gets it: {self.stuck[job]}", True)
+        if self.problem:
+            return Reason("scheduler", self.problem, True)
+        return replace(reason, text=f"{reason.text}; besides, {self.note}") if self.note else reason
+
+
+def parse(data: bytes) -> Status:
+    """Read the file's content. Anything else, such as an error page, means that there is no status."""
+    try:
+        content = json.loads(data)
+        if content["format"] != FORMAT:
+            return Status()
+        return Status(
+            float(content["time"]),
+            tuple(map(_line, content["platforms"])),
+            _line(content["problem"]),
+            {job: _line(text) for job, text in content["stuck"].items()},
+            _line(content["note"]),
+        )
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
+        return Status()
+
+
+def _line(text: object) -> str:
+    return in_a_line(str(text)[:_LONGEST])

@@ -1,0 +1,334 @@
+"""Tasks on a stock project bring their packages along. test_real_layers.py has the real scheduler."""
+
+from __future__ import annotations
+
+import io
+import json
+import random
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pymw
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from pymw.boinc.protocol import job_names, layer_list, project_facts, project_status
+from pymw.boinc.protocol.backend import Job
+from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.jobs import Input
+from pymw.boinc.protocol.layer_list import LayerList, ListedLayer
+from pymw.boinc.protocol.project_facts import Facts
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.stock import applications, feeder, plan_classes, scheduler, variants
+from pymw.boinc.stock.assimilator.conventions import Log
+from pymw.boinc.stock.assimilator.upkeep import Upkeep
+from pymw.boinc.stock.backend import ServerBackend
+from pymw.boinc.stock.layers import documents
+from pymw.boinc.stock.setup import platform_apps
+from pymw.errors import ProjectError
+from pymw_packager.client_process import dies_with_us
+from pymw_packager.layers.targets import Target
+
+from tests.layers.index import as_only_index
+from tests.stock.fake_server import FakeServer
+from tests.stock.fresh_project import QUICK, FreshProject
+from tests.stock.stock_project import StockProject, install_create_work
+from tests.stock.test_setup_check import DOWN, Web
+
+pytestmark = pytest.mark.slow
+
+LINUX, WINDOWS = "x86_64-pc-linux-gnu", "windows_intelx86"
+HOSTS = {
+    LINUX: {"os_name": "Linux Debian", "p_vendor": "GenuineIntel"},
+    WINDOWS: {"os_name": "Microsoft Windows 7", "os_version": "Home Premium x86 Edition"},
+}
+VARIANTS = f"{variants.PREFIX}{'0' * 24}"
+
+
+def version_of_fitter() -> str:
+    import importlib
+
+    return str(importlib.import_module("fitter").VERSION)
+
+
+def test_a_task_gets_the_packages_for_its_computer(
+    fresh_project: FreshProject, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fresh_project.setup("-p", tmp_path / "tasks", "--unsigned", *QUICK)
+    home = fresh_project.home
+    assert not (home.folder / plan_classes.NAME).exists()
+    # Programs of 1.1.0 read these, and must go without layers.
+    assert {target.takes_layers for target in project_facts.read(home.facts).targets} == {False}
+    install_create_work(home)
+    fresh_project.database.change(
+        "INSERT INTO host (rpc_time, os_name, p_vendor) VALUES (UNIX_TIMESTAMP(), 'Linux', 'AuthenticAMD')"
+    )
+    index = as_only_index(tmp_path, monkeypatch)
+    for system in ("manylinux2014_x86_64", "win_amd64"):
+        index.add("fitter", files={"fitter/__init__.py": f"VERSION = {system!r}"}, tag=f"py3-none-{system}")
+    command = [sys.executable, "-m", "pymw.boinc.stock.assimilator", "--sleep_interval", "0.1"]
+    with (
+        closing(FakeServer(home, tmp_path / "volunteers", 1, LINUX)),
+        subprocess.Popen([*dies_with_us(), *command, "-p", home.task_dir], cwd=home.folder) as assimilator,
+    ):
+        try:
+            with pymw.Master("boinc", project=home.folder, packages=["fitter"]) as master:
+                assert master.submit(version_of_fitter).result(120) == "manylinux2014_x86_64"
+        finally:
+            assimilator.terminate()
+    assert not list(home.download_dir.rglob("pymw_bundle_*"))
+
+
+def offer_layers(project: StockProject) -> platform_apps.Choice:
+    """Give the project versions for both platforms, and applications for them as far as there is room."""
+    if not project.database.rows("SELECT id FROM platform WHERE name = %s", (LINUX,)):
+        project.insert("app_version", appid=project.app, platformid=project.insert("platform", name=LINUX))
+    choice = platform_apps.choose(project.database, HOSTS, ["pymw"])
+    platform_apps.offer(project.database, choice.chosen)
+    names = tuple(candidate.name for candidate in choice.chosen)
+    Facts("pymw", (), 1, targets=tuple(map(Target, HOSTS)), layer_apps=names).write(project.home.facts)
+    return choice
+
+
+@pytest.fixture
+def backend(project: StockProject) -> Iterator[ServerBackend]:
+    offer_layers(project)
+    with closing(ServerBackend(project.home)) as made:
+        yield made
+
+
+def attach(project: StockProject, platform: str, **columns: object) -> None:
+    project.insert("host", rpc_time=int(time.time()), p_ncpus=1, m_nbytes=8e9, **HOSTS[platform], **columns)
+
+
+def submit(
+    backend: ServerBackend, batch: str, platforms: list[str], count: int = 1, memory: int = 10**8
+) -> None:
+    """Submit jobs with a layer for each platform, which they open by the platform's name."""
+    layers = [Input(backend.stage(name.encode(), batch), name, True, (name,)) for name in platforms]
+    bundle = backend.stage(b"code", batch)
+    job = Job("", bundle, b"x", "", Demand(memory=memory), layers=tuple(layers), platforms=tuple(platforms))
+    backend.submit([replace(job, name=f"{batch}_{number}") for number in range(count)], batch)
+
+
+def look_after(project: StockProject) -> bool:
+    """Let the transitioner and a new assimilator have a turn; return whether the feeder was emptied."""
+    project.database.change(
+        "INSERT INTO result (name, workunitid, appid, server_state) SELECT name, id, appid, 2 FROM workunit"
+        " WHERE id NOT IN (SELECT workunitid FROM result) ORDER BY id"
+    )
+    trigger, log = project.home.folder / "reread_db", io.StringIO()
+    trigger.unlink(missing_ok=True)
+    with closing(Upkeep(project.home, Log(log), is_first=True)) as upkeep:
+        upkeep.work()
+    assert not log.getvalue()
+    return trigger.exists()
+
+
+def bound(project: StockProject) -> list[tuple[str, list[str]]]:
+    """The application of each job that the feeder sees, and the platforms whose layers it has."""
+    rows = project.database.rows(
+        "SELECT a.name, w.xml_doc FROM workunit w JOIN app a ON a.id = w.appid JOIN result r"
+        " ON r.workunitid = w.id AND r.appid = a.id WHERE a.deprecated = 0 ORDER BY w.id"
+    )
+    return [(app, [name for name in documents.entries(xml.decode()) if name in HOSTS]) for app, xml in rows]
+
+
+def test_jobs_follow_the_computers_with_only_their_layers(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    submit(backend, "pymw_a", list(HOSTS), 20)
+    assert not look_after(project) and not bound(project)
+    assert "no such computer has asked" in backend._status().stuck["pymw_a_0"]
+    attach(project, WINDOWS)
+    assert not look_after(project)
+    assert bound(project) == [(f"pymw_on_{WINDOWS}", [WINDOWS])] * 2
+    assert [(each.platform, each.takes_layers) for each in backend.targets()] == [(WINDOWS, True)]
+    project.database.change("UPDATE host SET rpc_time = rpc_time - 2 * 86400")
+    attach(project, LINUX)
+    assert look_after(project)
+    assert bound(project) == [(f"pymw_on_{LINUX}", [LINUX])] * 2
+
+
+def test_layers_that_would_overflow_the_scheduler_are_refused(backend: ServerBackend) -> None:
+    with pytest.raises(ProjectError, match="150 layers, too many"):
+        submit(backend, "pymw_a", [LINUX] * 150)
+
+
+def test_only_applications_that_fit_the_feeder_are_added(project: StockProject) -> None:
+    assert len(offer_layers(project).chosen) == 2
+    attach(project, WINDOWS)
+    project.insert_all("app", [{"name": f"theirs{number}"} for number in range(8)])
+    assert not applications.fit_the_feeder(project.database)
+    choice = offer_layers(project)
+    assert [each.platform for each in (*choice.chosen, *choice.left_out)] == [WINDOWS, LINUX]
+    assert len(applications.offered(project.database)) == 10
+
+
+def test_a_project_without_room_is_refused_before_any_change(
+    fresh_project: FreshProject, tmp_path: Path
+) -> None:
+    for number in range(10):
+        fresh_project.database.change("INSERT INTO app (name) VALUES (%s)", (f"theirs{number}",))
+    before = fresh_project.fingerprint()
+    assert "first deprecate" in fresh_project.setup("-p", tmp_path / "tasks", "--unsigned", *QUICK, status=2)
+    assert fresh_project.fingerprint() == before
+
+
+def test_programs_learn_of_a_scheduler_that_answers_with_errors(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    queued = {"pymw_a_0": Reason("queue", "")}
+    assert "pymw_assimilator is not running" in backend._explained(queued)["pymw_a_0"].text
+    with closing(Web()) as web:
+        (project.home.facts.parent / "schedulers.txt").write_text(web.pages[""])
+        look_after(project)
+        assert backend._explained(queued) == queued
+        for page, words in (
+            ("", "answers 404"),
+            ("<scheduler_reply>", "does not answer"),
+            (DOWN, "feeder not"),
+        ):
+            web.pages["/sandbox_cgi/cgi"] = page
+            look_after(project)
+            assert words in backend._explained(queued)["pymw_a_0"].text
+
+
+def stage(project: StockProject, content: bytes, name: str = "") -> str:
+    path = project.home.in_download(name or job_names.remote_file("bundle", content))
+    path.parent.mkdir(exist_ok=True)
+    path.write_bytes(content)
+    return path.name
+
+
+def test_pieces_are_joined_only_under_the_name_of_their_content(project: StockProject) -> None:
+    whole, pieces = (
+        job_names.remote_file("bundle", b"onetwo"),
+        (stage(project, b"one"), stage(project, b"two")),
+    )
+
+    def read(order: tuple[str, ...]) -> None:
+        listing = LayerList("pymw", {LINUX: (ListedLayer(whole, "layer", order),)})
+        documents.Layers(project.home, project.database, stage(project, listing.data()))
+
+    with pytest.raises(ProjectError, match="damaged"):
+        read(pieces[::-1])
+    assert not project.home.in_download(whole).exists()
+    read(pieces)
+    assert project.home.in_download(whole).read_bytes() == b"onetwo"
+
+
+def test_a_full_feeder_is_explained_and_cancelling_empties_it(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    attach(project, LINUX)
+    submit(backend, "pymw_huge", [], 100, memory=10**12)
+    submit(backend, "pymw_small", [])
+    assert not look_after(project)
+    queued = Reason("queue", "")
+    reasons = backend._explained({"pymw_huge_0": queued, "pymw_small_0": queued})
+    assert "it needs 1 TB of memory, and no computer has over 8 GB" in reasons["pymw_huge_0"].text
+    assert "100 slots are full" in reasons["pymw_small_0"].text
+    backend.cancel([f"pymw_huge_{number}" for number in range(100)])
+    project.database.change("UPDATE workunit SET assimilate_state = 1 WHERE error_mask")
+    assert look_after(project)
+    assert backend._explained({"pymw_small_0": queued}) == {"pymw_small_0": queued}
+
+
+def test_jobs_that_idle_computers_do_not_get_are_noticed(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    submit(backend, "pymw_a", [])
+    attach(project, LINUX)
+    look_after(project)
+    assert not feeder.jam(project.home, project.database).stuck
+    project.database.change("UPDATE result SET mod_time = NOW() - INTERVAL 5 MINUTE")
+    assert "keeps rejecting" in feeder.jam(project.home, project.database).stuck["pymw_a_0"]
+
+
+def test_plan_classes_that_other_applications_have_lost_are_noticed(project: StockProject) -> None:
+    project.insert("app_version", appid=project.insert("app", name="theirs"), plan_class="mt")
+    assert not feeder.lost_classes(project.home, project.database)
+    plan_classes.add(project.home.folder, {})
+    assert feeder.lost_classes(project.home, project.database) == [("theirs", "mt")]
+    plan_classes.add(project.home.folder, {"mt": {}})
+    assert not feeder.lost_classes(project.home, project.database)
+
+
+def add_variants(project: StockProject) -> Path:
+    """Write what PyMW 1.1.0 has written for a job with a layer for Linux."""
+    info, reference = documents.describe(project.home, stage(project, b"layer"), LINUX)
+    folder = project.home.folder / variants.FOLDER / VARIANTS
+    (folder / f"pymw_on_{LINUX}").mkdir(parents=True)
+    variant = {"file_infos": info, "file_refs": reference}
+    (folder / f"pymw_on_{LINUX}" / "variant.json").write_text(json.dumps(variant))
+    (folder / "desc.json").write_text("{}")
+    (folder.parent / "theirs").mkdir()
+    plan_classes.add(project.home.folder, {f"pymw_on_{LINUX}": {"os_regex": "libc"}})
+    facts = json.loads(project.home.facts.read_bytes())
+    project.home.facts.write_text(json.dumps({**facts, "variants": True}))
+    (project.tasks.create("pymw_old").folder / "bundles" / VARIANTS).touch()
+    add_old_job(project, "pymw_old_1")
+    return folder
+
+
+def add_old_job(project: StockProject, name: str) -> None:
+    document = f"<workunit>\n<buda_app_name>{VARIANTS}</buda_app_name>\n</workunit>"
+    project.insert("workunit", name=name, appid=project.app, xml_doc=document)
+
+
+@pytest.mark.parametrize("replies", [False, True])
+def test_variants_stay_only_for_their_jobs_and_a_scheduler_that_replies(
+    project: StockProject, monkeypatch: pytest.MonkeyPatch, replies: bool
+) -> None:
+    folder = add_variants(project)
+    monkeypatch.setattr(scheduler, "probe", lambda _: scheduler.Health(replies))
+    look_after(project)
+    assert not variants.are_offered(project.home) and folder.exists() == replies
+    project.database.change("UPDATE workunit SET assimilate_state = 2")
+    look_after(project)
+    assert [path.name for path in folder.parent.iterdir()] == ["theirs"]
+    assert not (project.home.folder / plan_classes.NAME).exists()
+
+
+def test_jobs_with_variants_keep_their_layers(project: StockProject) -> None:
+    offer_layers(project)
+    attach(project, LINUX)
+    plan_classes.add(project.home.folder, {"mt": {}})
+    folder = add_variants(project)
+    assert look_after(project) and not folder.exists()
+    add_old_job(project, "pymw_old_2")
+    look_after(project)
+    assert bound(project) == [(f"pymw_on_{LINUX}", [LINUX])] * 2
+    assert not project.database.rows("SELECT id FROM workunit WHERE LOCATE('buda', xml_doc)")
+    text = (project.home.folder / plan_classes.NAME).read_text()
+    assert "<name>mt<" in text and "pymw" not in text
+
+
+VALUES = st.recursive(
+    st.none() | st.integers() | st.floats() | st.text(max_size=5) | st.just("../a"),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.text(max_size=3), inner, max_size=2),
+    max_leaves=4,
+)
+
+
+@given(VALUES, st.randoms(use_true_random=False))
+def test_damaged_lists_and_statuses_do_no_harm(value: object, chance: random.Random) -> None:
+    listing = json.loads(LayerList("pymw", {LINUX: (ListedLayer("a", "b", ("c",)),)}).data())
+    status = json.loads(project_status.Status(stuck={"a": "b"}).data())
+    for part in (chance.choice([listing, listing["platforms"], listing["platforms"][LINUX][0]]), status):
+        part[chance.choice(sorted(part))] = value
+    assert project_status.parse(json.dumps(status).encode()).problem.isprintable()
+    try:
+        read = layer_list.parse(json.dumps(listing).encode())
+    except ValueError:
+        return
+    layers = [layer for layers in read.platforms.values() for layer in layers]
+    assert all(
+        job_names.is_name(name) for each in layers for name in (each.file, each.logical_name, *each.pieces)
+    )

@@ -1,0 +1,144 @@
+"""Packages on a real BOINC server, beside its example application: PYMW_BOINC_PROJECT=DIR make soak."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import numpy
+import pymw
+import pytest
+from pymw.interfaces.boinc import BOINCInterface
+
+from tests.bench.chroot import Chroot
+from tests.docs.blocks import blocks_of
+from tests.layers.index import as_only_index
+from tests.stock.real_conformance import needs_server
+from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
+from tests.stock.real_server import ROOT, RealServer
+
+pytestmark = [*needs_server, pytest.mark.timeout(3 * LONG)]
+
+VERSION_OF_NUMPY = """
+import sys, pymw
+
+def version():
+    import numpy
+    return numpy.__version__
+
+if __name__ == "__main__":
+    with pymw.Master("boinc", project=sys.argv[1], packages=[f"numpy=={sys.argv[2]}"]) as master:
+        print(*{future.result() for future in [master.submit(version) for _ in range(3)]})
+"""
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory, chroot: Chroot) -> Iterator[RealServer]:
+    with opened(tmp_path_factory) as made:
+        made.install("--quorum", 1)
+        made.start_clients(1)
+        made.start_32_bit_client(chroot)
+        with example_application(made):
+            yield made
+
+
+@pytest.fixture
+def fitter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The option `packages` for a package that knows the word size of its wheel."""
+    index = as_only_index(tmp_path, monkeypatch)
+    for bits, machine in ((64, "x86_64"), (32, "i686")):
+        index.add(
+            "fitter", files={"fitter/__init__.py": f"BITS = {bits}"}, tag=f"py3-none-manylinux2014_{machine}"
+        )
+    return ["fitter"]
+
+
+def word_sizes(seconds: float = 0) -> tuple[int, int]:
+    import importlib
+    import struct
+    import time
+
+    time.sleep(seconds)
+    return importlib.import_module("fitter").BITS, 8 * struct.calcsize("P")
+
+
+def test_monte_pi_runs_and_the_check_finds_nothing(server: RealServer) -> None:
+    example = ROOT / "examples" / "monte_pi.py"
+    with started(example, "-i", "boinc", "-p", server.home.folder, "--num_tests", 400_000) as program:
+        assert "pi is about 3.1" in output_of(program)
+    report = server.check()
+    assert "FAULT" not in report and "layers, by pymw_on_" in report, report
+
+
+@pytest.mark.parametrize("way", ["url", "folder"])
+def test_the_program_of_the_readme_brings_numpy(server: RealServer, tmp_path: Path, way: str) -> None:
+    text = next(block.text for block in blocks_of(ROOT / "README.md") if "default_rng" in block.text)
+    address = server.home.master_url if way == "url" else str(server.home.folder)
+    path = tmp_path / "program.py"
+    assert '"multicore"' in text
+    path.write_text(text.replace('"multicore"', f'"boinc", project={address!r}'))
+    with started(path) as program:
+        expected = sum(numpy.random.default_rng(seed).normal() for seed in range(20))
+        assert float(output_of(program)) == pytest.approx(expected)
+
+
+def test_two_programs_have_different_versions_of_numpy_at_once(server: RealServer, tmp_path: Path) -> None:
+    path = tmp_path / "program.py"
+    path.write_text(VERSION_OF_NUMPY)
+    with (
+        started(path, server.home.folder, "1.26.4") as one,
+        started(path, server.home.master_url, "2.2.6") as other,
+    ):
+        assert (output_of(one), output_of(other)) == ("1.26.4", "2.2.6")
+
+
+def test_each_platform_gets_its_own_layers(server: RealServer, fitter: list[str]) -> None:
+    with pymw.Master("boinc", project=server.home.master_url, packages=fitter) as master:
+        futures = [master.submit(word_sizes, 3) for _ in range(10)]
+        assert {future.result(LONG) for future in futures} == {(64, 64), (32, 32)}
+
+
+def test_a_quorum_spans_platforms(server: RealServer, fitter: list[str]) -> None:
+    server.setup("-p", server.task_dir, "--quorum", 2)
+    try:
+        interface = BOINCInterface(server.home.folder)
+        with pymw.Master(interface, packages=fitter) as master:
+            assert master.submit(has_the_right_wheel).result(LONG) is True
+            hosts = server.database.rows(
+                "SELECT DISTINCT r.hostid FROM result r JOIN workunit w ON w.id = r.workunitid"
+                " WHERE w.name LIKE %s AND r.validate_state = 1",
+                (f"{interface._batch}%",),
+            )
+        assert len(hosts) == 2
+    finally:
+        server.setup("-p", server.task_dir, "--quorum", 1)
+
+
+def has_the_right_wheel() -> bool:
+    wheel, python = word_sizes()
+    return wheel == python
+
+
+def test_tasks_with_layers_that_fit_no_computer_delay_no_others(
+    server: RealServer, fitter: list[str]
+) -> None:
+    with pymw.Master("boinc", project=server.home.folder, packages=fitter) as master:
+        huge = [master.options(memory=10**12).submit(word_sizes) for _ in range(300)]
+        server.wait_for(lambda: "of memory, and no computer" in huge[0].why(), LONG, "the reason")
+        assert master.submit(has_the_right_wheel).result(LONG) is True
+        for future in huge:
+            future.cancel()
+
+
+def test_a_full_feeder_is_noticed_and_cancelling_frees_it(server: RealServer) -> None:
+    with (
+        pymw.Master("boinc", project=server.home.master_url) as clogging,
+        pymw.Master("boinc", project=server.home.master_url) as master,
+    ):
+        huge = [clogging.options(memory=10**12).submit(abs, number) for number in range(300)]
+        server.wait_for(lambda: "slots are full" in server.check(), LONG, "the check to notice")
+        waiting = master.submit(abs, -3)
+        server.wait_for(lambda: "slots are full" in waiting.why(), LONG, "the reason")
+        for future in huge:
+            future.cancel()
+        assert waiting.result(LONG) == 3

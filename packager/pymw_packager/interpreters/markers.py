@@ -6,6 +6,7 @@ Requirements are read from command lines, files in pip's format, and the metadat
 import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack
 from importlib import metadata
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
 
 from pymw_packager.files import read_text, sha256_of, straight_quotes
+from pymw_packager.interpreters import wheel_metadata
 from pymw_packager.names import PYMW
 
 SYSTEMS = {
@@ -230,12 +232,12 @@ def choose(
     Returns:
         The wheels without those that only this machine needs, and the requirements that they do not satisfy.
     """
-    packages = {
-        str(canonicalize_name(package.name)): package
-        for package in metadata.distributions(path=list(map(str, wheels)))
-    }
-    needed, missing = _closure(packages, requirements, environment)
-    needed_here, _ = _closure(packages, requirements, {k: str(v) for k, v in default_environment().items()})
+    here = {name: str(value) for name, value in default_environment().items()}
+    with ExitStack() as open_wheels:
+        distributions = [open_wheels.enter_context(wheel_metadata.opened(wheel)) for wheel in wheels]
+        packages = {str(canonicalize_name(package.name)): package for package in distributions}
+        needed, missing = _closure(packages, requirements, environment)
+        needed_here, _ = _closure(packages, requirements, here)
     unneeded = needed_here - needed
     return [wheel for wheel in wheels if canonicalize_name(_name(wheel.name)) not in unneeded], missing
 

@@ -110,7 +110,7 @@ def _remembered(causes: object, make: Callable[[Path], Made]) -> Made:
 def _packages(
     wanted: Wanted, platform: Platform, version: str, built_in: Mapping[str, str], say: Say, work: Path
 ) -> Made:
-    from pymw_packager.interpreters import requirements
+    from pymw_packager.interpreters import requirements, wheel_metadata
     from pymw_packager.layers import archives
 
     # A stated file has its own versions.
@@ -127,13 +127,14 @@ def _packages(
     public = set[tuple[str, str]]()
     sent, versions, withheld = [], {}, {}
     for wheel in requirements.fetch(platform, version, arguments, work, say, public=public):
-        (package,) = metadata.distributions(path=[str(wheel)])
-        name, number = str(canonicalize_name(package.name)), package.version
+        with wheel_metadata.opened(wheel) as package:
+            name, number = str(canonicalize_name(package.name)), package.version
+            why = _why_withheld(name, package, wanted, (name, canonicalize_version(number)) in public)
         if name == PYMW:
             continue
         if built_in.get(name) == number:
             versions[name] = number
-        elif why := _why_withheld(name, package, wanted, (name, canonicalize_version(number)) in public):
+        elif why:
             withheld[name] = why
         else:
             versions[name] = number

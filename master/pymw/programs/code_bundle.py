@@ -312,12 +312,9 @@ def pickled(
     except Warning:  # the program has made it an error
         raise
     except (Exception, SystemExit) as error:
-        reason = call_arguments.reason(error)
-        raise FunctionError(f"the function {entry} cannot be pickled: {reason}") from error
+        raise _cannot_be_pickled(entry, error) from error
 
-    needed.find(program.imports)
-    for package in ("builtins", *program.packages):
-        needed.find(sent_settings.imports.get(package, ()))
+    _find_modules(needed, program, sent_settings)
     data = _for_older_workers(data, needed, workers)
     packed = _pack(needed, data_files.read(files), entry, bundle.PICKLE, python, data)
 
@@ -357,6 +354,17 @@ def _read_program(
         extra = [*extra, Dependencies(modules=frozenset(own_modules))]
         snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
     return snapshot, sent_settings
+
+
+def _cannot_be_pickled(entry: str, error: BaseException) -> FunctionError:
+    return FunctionError(f"the function {entry} cannot be pickled: {call_arguments.reason(error)}")
+
+
+def _find_modules(needed: Modules, program: Program, settings: PackedSettings) -> None:
+    """Add the modules that the function imports, and those that the settings of its packages need."""
+    needed.find(program.imports)
+    for package in ("builtins", *program.packages):
+        needed.find(settings.imports.get(package, ()))
 
 
 def _for_older_workers(data: bytes, needed: Modules, workers: Workers) -> bytes:

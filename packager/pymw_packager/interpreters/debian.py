@@ -99,10 +99,7 @@ def assemble(
             needed = _without_data(source.closure(names), names)
             complete = [COMPLETE_ON_PYPI[name] for name in needed if name in COMPLETE_ON_PYPI]
             requirements.install(platform, version, complete, prefix, progress, glibc=glibc)
-            # Debian links some extension modules to libpython, which its own program does not use.
-            system.unpack([f"libpython{minor}"])
-            system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages)
-            installation.finish(prefix.packages, minor)
+            system.install_modules([n for n in needed if n not in COMPLETE_ON_PYPI], prefix.packages, minor)
         system.install_libraries(loader, lean)
         system.install_licences()
     runtime.install_host(native_programs.interpreter_host(platform.name), tree / platform.python)
@@ -153,8 +150,10 @@ class System:
             if (file := self._folder / COMMON_LICENCES / name).is_file():
                 runtime.write(self._tree / "licenses/common-licenses" / name, file.read_bytes())
 
-    def install_modules(self, names: Sequence[str], folder: Path) -> None:
+    def install_modules(self, names: Sequence[str], folder: Path, minor: str) -> None:
         """Copy the Python modules of packages; `install_libraries` then adds the libraries that they need."""
+        # Debian links some extension modules to libpython, which its own program does not use.
+        self.unpack([f"libpython{minor}"])
         # Python's own libraries work without their directories, such as glibc's for character sets.
         self._checked.update(map(self._library, self._libraries))
         self.unpack(names)
@@ -165,6 +164,7 @@ class System:
         for extension in sorted(modules.rglob("*.so")):
             self._require_no_fixed_path(extension, extension.relative_to(modules).parts[0])
         shutil.copytree(modules, folder, ignore=_absolute_links, dirs_exist_ok=True)
+        installation.finish(folder, minor)
 
     def install_libraries(self, loader: str, lean: bool) -> None:
         """Copy the libraries that the runtime's files are linked to or wheels expect, and theirs in turn."""

@@ -62,7 +62,7 @@ class CodeBundle:
         digest: SHA-256 of the file's manifest, in hexadecimal.
         identity: The key of the function with its variables and settings, but without modules and files.
         modules: The names of the user's modules in the file, and of the modules that it requires.
-        requested_python: The versions that the program asked for; "" if the source determines them.
+        asked: The versions that the program asked for; "" if the source determines them.
         large: The data files that are sent beside the file.
         sends_installed: See Modules.
         stored: The large data that the function refers to.
@@ -81,7 +81,7 @@ class CodeBundle:
     digest: str
     identity: bytes = field(repr=False)
     modules: frozenset[str] = field(repr=False)
-    requested_python: str = ""
+    asked: str = ""
     large: tuple[LargeFile, ...] = field(default=(), repr=False)
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
@@ -145,7 +145,7 @@ class CodeBundle:
         if self.form == bundle.PICKLE:
             return self.python
         # Versions that the source determines are covered by the source. Older runs have this range instead.
-        return self.requested_python or "3.6-"
+        return self.asked or "3.6-"
 
     @property
     def required(self) -> frozenset[str]:
@@ -260,7 +260,7 @@ class CodeBundle:
             needed.find(self.settings_imports.get(top_of(name), ()))
 
         python = self.python
-        if self.form == bundle.SOURCE and not self.requested_python:
+        if self.form == bundle.SOURCE and not self.asked:
             python = _versions_for(contents.function().decode(), needed)
         file_names = [name for name in archive.members if name.startswith(_FILES)]
         small_files = {name.removeprefix(_FILES): archive.read(name) for name in file_names}
@@ -405,7 +405,7 @@ def from_source(
     if older_workers.needs_more(data, needed.shipped.values()):
         data = older_workers.with_source(data)
     packed = _pack(needed, data_files.read(files), name_of(function), bundle.SOURCE, versions, data)
-    return replace(packed, identity=identity, requested_python=python)
+    return replace(packed, identity=identity, asked=python)
 
 
 def _pack(

@@ -250,7 +250,7 @@ class Command:
             digest=bundle.read(data).digest,
             identity=identity,
             modules=frozenset(),
-            requested_python=_PYTHON,
+            asked=_PYTHON,
             large=files.large,
         )
 

@@ -227,6 +227,13 @@ class Interface(OriginalMethods, ABC):
         """Return why these tasks have not ended, as far as that is known."""
         return {}
 
+    def delay(self) -> str:
+        """Return the fixable reasons why its tasks are waiting, as of the last check; "" for none.
+
+        This is kept for programs that call it. `Master.why` has all reasons.
+        """
+        return ""
+
     def records(self, task: Task) -> bytes:
         """Return the records of a running task's reports so far (pymw_worker/reports.py)."""
         return b""

@@ -352,6 +352,9 @@ class BOINCInterface(Interface):
             if name in reasons
         }
 
+    def delay(self) -> str:
+        return self._delays.fixable
+
     def records(self, task: Task) -> bytes:
         return self._messages_of(task).records
 

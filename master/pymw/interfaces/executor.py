@@ -105,6 +105,9 @@ class ExecutorInterface(Interface):
         """Return why tasks wait, if the cluster has no workers."""
         return {} if self._has_workers else {task: Reason("no workers", _NO_WORKERS, True) for task in tasks}
 
+    def delay(self) -> str:
+        return "" if self._has_workers else _NO_WORKERS
+
     def room(self) -> int:
         """Return room for two tasks for each that can run: no worker waits, and priorities still matter."""
         with self._lock:

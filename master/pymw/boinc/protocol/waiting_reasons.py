@@ -386,7 +386,11 @@ def moment(then: float, now: float) -> str:
 
 
 class Delays:
-    """Finds out why a program's jobs are waiting, and warns once of each fixable reason."""
+    """Finds out why a program's jobs are waiting, and warns once of each fixable reason.
+
+    Attributes:
+        fixable: The fixable reasons as of the last check, a line for each kind; "" if there are none.
+    """
 
     def __init__(self, ask: Callable[[Sequence[str]], dict[str, Reason]]) -> None:
         """Use `ask` to get the project's reasons for jobs by name."""
@@ -395,15 +399,20 @@ class Delays:
         self._next = time.monotonic() + _CHECK_PERIOD
         self._known: dict[str, Reason] = {}
         self._until = 0.0
+        self.fixable = ""
 
     def look(self, names: Sequence[str]) -> None:
         """Check some of the jobs that have not ended, if the last check is old enough."""
         now = time.monotonic()
         if not names:
             self._next = now + _CHECK_PERIOD
+            self.fixable = ""
         elif now >= self._next:
             self._next = now + _CHECK_PERIOD
-            for reason in self.of(names[:_CHECKED_JOBS]).values():
+            reasons = self.of(names[:_CHECKED_JOBS]).values()
+            texts_by_kind = {reason.kind: reason.text for reason in reasons if reason.is_fixable}
+            self.fixable = "\n".join(texts_by_kind.values())
+            for reason in reasons:
                 # A program that seems to hang must say why, even if waiting is all that helps.
                 if reason.is_fixable or reason.kind == BUILDING:
                     self._warnings.warn(f"tasks are waiting: {reason.text}", topic=reason.kind)

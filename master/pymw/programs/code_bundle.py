@@ -303,8 +303,7 @@ def pickled(
     workers = workers or Workers()
     cache = cache or PickleCache()
     needed = Modules(sends_installed)
-    named_modules = frozenset([needed.add(module) for module in modules])
-    extra = [dependencies, Dependencies(modules=named_modules)]
+    extra = [dependencies, Dependencies(modules=frozenset(map(needed.add, modules)))]
     try:
         snapshot, sent_settings = _read_program(function, extra, settings, workers, python != HERE, cache)
         program = Program(snapshot, workers, cache)

@@ -237,7 +237,7 @@ def test_imports_count_in_functions_and_in_own_modules_and_editable_projects_kee
     exec("def task():\n    import iniconfig, layered_model, os\n", names)
     code = code_bundle.pickled(names["task"])
     assert environments.installed_imports(code) == {"idna", "iniconfig"}
-    from_a_run = dataclasses.replace(code, modules=frozenset(), named_packages=frozenset())
+    from_a_run = dataclasses.replace(code, modules=frozenset(), speaks_of=frozenset())
     assert environments.installed_imports(from_a_run) >= {"idna", "iniconfig"}
     sent = bundle.read(environments.completed(code, Plan()).data)
     assert b"Version: 1.0" in sent.module("model-1.0.dist-info/METADATA")

@@ -113,7 +113,7 @@ def _for_card(code: CodeBundle, options: Options) -> list[str]:
 
 def _hosts(code: CodeBundle) -> set[str]:
     """Return the top-level names of the installed packages that a bundle names."""
-    names = {*code.required, *code.named_packages}
+    names = {*code.required, *code.speaks_of}
     return {module_origin.top_of(name) for name in names if module_origin.is_owned_by(name, Owner.INSTALLED)}
 
 
@@ -151,22 +151,18 @@ def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
 def installed_imports(code: CodeBundle) -> frozenset[str]:
     """Return the installed modules that a task may import: also in functions, and in the user's modules."""
     code = _with_own(code, plug_ins := _plug_ins(code))
-    box, names = bundle.read(code.data), {*code.required, *code.named_packages, *plug_ins}
+    box, names = bundle.read(code.data), {*code.required, *code.speaks_of, *plug_ins}
     sources = [box.function()] if code.form == bundle.SOURCE else []
-    if (
-        not code.modules and not code.named_packages
-    ):  # `pymw retry` has only the bytes: any name may be a module's
+    if not code.modules and not code.speaks_of:  # `pymw retry` has only the bytes: any name may be a module's
         sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
         names |= {name[: length[0]].decode() for length, name in _TEXT.findall(box.function())}
     imports = [one for source in sources for one in source_imports.of_text(source, "")]
-    if code.program:  # `named_packages` has only the first name, which says little of a namespace package
-        imports += [
-            one for one in code.program.imports if module_origin.top_of(one.module) in code.named_packages
-        ]
+    if code.program:  # `speaks_of` has only the first name, which says little of a namespace package
+        imports += [one for one in code.program.imports if module_origin.top_of(one.module) in code.speaks_of]
     for name in filter(shipped_modules.can_travel, code.modules):
         imports += shipped_modules.imports_of(name)
     for package in ("builtins", *_hosts(code)):  # statements that tasks repeat, as `register_heif_opener()`
-        imports += code.settings_imports.get(package, ())
+        imports += code.for_settings.get(package, ())
     names.update(name for one in imports for name in (one.module, *one.taken()))
     origins = filter(None, map(module_origin.origin_of, filter(None, names)))
     return frozenset(origin.base for origin in origins if origin.owner is Owner.INSTALLED)

@@ -66,9 +66,9 @@ class CodeBundle:
         large: The data files that are sent beside the file.
         sends_installed: See Modules.
         stored: The large data that the function refers to.
-        named_packages: The packages that its pickle names, or that it imports when it is called.
+        speaks_of: The packages that its pickle names, or that it imports when it is called.
         function: The function itself.
-        settings_imports: The imports that the program's settings cause, by the package that they are for.
+        for_settings: The imports that the program's settings cause, by the package that they are for.
         without_arguments: The function's own bundle, if this one also has large arguments.
         program: The function's variables, for a bundle with a pickle.
         settings: The settings that count for its key.
@@ -85,9 +85,9 @@ class CodeBundle:
     large: tuple[LargeFile, ...] = field(default=(), repr=False)
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
-    named_packages: frozenset[str] = field(default=frozenset(), repr=False)
+    speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
     function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
-    settings_imports: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
+    for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
     program: Program | None = field(default=None, repr=False, compare=False)
     settings: Settings = field(default=(), repr=False, compare=False)
@@ -257,7 +257,7 @@ class CodeBundle:
         names = sorted(names)
         needed.need(names)
         for name in names:  # a table among the arguments may need the module that has registered an accessor
-            needed.find(self.settings_imports.get(top_of(name), ()))
+            needed.find(self.for_settings.get(top_of(name), ()))
 
         python = self.python
         if self.form == bundle.SOURCE and not self.asked:
@@ -324,11 +324,11 @@ def pickled(
         identity=identity or b"",
         sends_installed=sends_installed,
         stored=stored,
-        named_packages=frozenset(program.packages),
+        speaks_of=frozenset(program.packages),
         function=function,
         program=program,
         settings=settings_in_key,
-        settings_imports=sent_settings.imports,
+        for_settings=sent_settings.imports,
     )
 
 

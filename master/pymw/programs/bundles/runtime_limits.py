@@ -37,7 +37,7 @@ def packages(bundle: CodeBundle) -> tuple[str, ...]:
     if bundle.form == bundles.SOURCE:  # not a pickle: it also has settings of packages that it does not need
         sources.append(box.read("function"))
         imports += source_imports.of_text(box.read("function"), "")
-    needed = _loaded_by_installed(bundle, imports, installed) | bundle.named_packages | bundle.required
+    needed = _loaded_by_installed(bundle, imports, installed) | bundle.speaks_of | bundle.required
     return tuple(name for name in PACKAGES if name in needed or _is_imported_in(sources, name))
 
 
@@ -46,7 +46,7 @@ def _loaded_by_installed(bundle: CodeBundle, imports: list[Import], installed: s
 
     Installed packages often use numpy only if it is there, so only their certain imports are followed.
     """
-    names = set(bundle.named_packages)
+    names = set(bundle.speaks_of)
     for statement in imports:
         names.add(statement.module)
         names.update(statement.taken())

@@ -122,7 +122,7 @@ class TaskFolders:
 
 def _mentions_file_search(code: CodeBundle) -> bool:
     """Return whether the function's code, or the source of a module that is sent with it, looks for files."""
-    names = {code.entry, *code.named_packages}
+    names = {code.entry, *code.speaks_of}
     if code.program is not None:
         names |= code.program.snapshot.code.names
     if _LOOKS_FOR_FILES.search(" ".join(names).encode("utf-8", "replace")):

@@ -69,7 +69,7 @@ class Upkeep:
         self._is_feeder_outdated |= not withdrawn <= self._withdrawn
 
     def work(self) -> None:
-        """Do the chores that are due."""
+        """Do the chores that are due. Raises ProjectError if the database is away."""
         for chore in self._chores:
             started = time.monotonic()
             if started < chore.due:
@@ -77,6 +77,7 @@ class Upkeep:
             try:
                 chore.run()
             except ProjectError as error:
+                self._database.rows("SELECT 1")  # an outage is reported once, by the daemon
                 self._log.fault(chore.name, f"{chore.name} failed: {error}; trying again")
             else:
                 self._log.recovered(chore.name)

@@ -8,7 +8,7 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any
 
@@ -49,6 +49,11 @@ def backend(idle: Site, monkeypatch: pytest.MonkeyPatch) -> Iterator[RemoteBacke
     assert idle.project.counts().workunits == 0
 
 
+def content(body: bytes | Iterable[bytes] | None) -> bytes:
+    """The bytes of a request's body, which is a stream for an upload."""
+    return body if isinstance(body, bytes) else b"".join(body or ())
+
+
 @pytest.fixture
 def lose(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str]]:
     """Loses the first requests with this command, or the replies to them; returns what was lost."""
@@ -60,7 +65,7 @@ def lose(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str]]:
         asked = HttpClient.ask
 
         def ask(self: HttpClient, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
-            if command.encode() not in (body or b"") or len(lost) == times:
+            if command.encode() not in content(body) or len(lost) == times:
                 return asked(self, method, path, body, headers)
             lost.append(command)
             if arrives:
@@ -111,7 +116,7 @@ def outage(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], threading.Event]:
         def ask(self: HttpClient, method: str, path: str, body: Any = None, headers: Any = None) -> Any:
             if not down.is_set():
                 reply = asked(self, method, path, body, headers)
-                if not any(word in (body or b"") for word in awaited):
+                if not any(word in content(body) for word in awaited):
                     return reply
                 awaited.clear()
                 down.set()

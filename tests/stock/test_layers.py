@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pymw
 import pytest
@@ -238,6 +239,45 @@ def test_a_full_feeder_is_explained_and_cancelling_empties_it(
     project.database.change("UPDATE workunit SET assimilate_state = 1 WHERE error_mask")
     assert look_after(project)
     assert backend._explained({"pymw_small_0": queued}) == {"pymw_small_0": queued}
+
+
+@pytest.mark.parametrize("is_new", [False, True])
+@pytest.mark.parametrize("assimilate_state", [0, 1, 2])
+def test_cancelling_by_url_empties_the_feeder_once(
+    project: StockProject, monkeypatch: pytest.MonkeyPatch, assimilate_state: int, is_new: bool
+) -> None:
+    """The state in which BOINC's web RPCs leave a job depends on the release, and on the batch's end."""
+    clock = SimpleNamespace(now=0.0, time=time.time, monotonic=lambda: clock.now)
+    monkeypatch.setattr("pymw.boinc.stock.assimilator.upkeep.time", clock)
+    trigger, log = project.home.folder / "reread_db", io.StringIO()
+    theirs = project.insert("app", name="theirs")
+
+    def empties_the_feeder(upkeep: Upkeep) -> bool:
+        clock.now += 60
+        trigger.unlink(missing_ok=True)
+        upkeep.work()
+        return trigger.exists()
+
+    def cancel(name: str) -> None:
+        project.database.change(
+            "UPDATE workunit SET error_mask = 16, assimilate_state = %s WHERE name = %s",
+            (assimilate_state, name),
+        )
+
+    project.insert("workunit", name="pymw_a_0", appid=project.app)
+    project.insert("workunit", name="their_job", appid=theirs)
+    with closing(Upkeep(project.home, Log(log), is_first=True)) as upkeep:
+        assert not empties_the_feeder(upkeep)
+        cancel("their_job")
+        if is_new:
+            project.database.change("UPDATE workunit SET assimilate_state = 2 WHERE name = 'pymw_a_0'")
+        assert not empties_the_feeder(upkeep)
+        if is_new:  # it comes and goes between two turns
+            project.insert("workunit", name="pymw_a_1", appid=project.app)
+        cancel("pymw_a_1" if is_new else "pymw_a_0")
+        assert empties_the_feeder(upkeep)
+        assert not empties_the_feeder(upkeep)
+    assert not log.getvalue()
 
 
 def test_jobs_that_idle_computers_do_not_get_are_noticed(

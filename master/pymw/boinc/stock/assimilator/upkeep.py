@@ -23,10 +23,17 @@ _LONGEST_REST = 60.0  # seconds
 _PROBE_SECONDS = 30.0  # between two requests to the scheduler: each leaves lines in its log
 _REREAD_SECONDS = 5.0  # at least, between two times that the feeder is emptied
 _WITHDRAWN = ErrorMask.CANCELLED | ErrorMask.TOO_MANY_SUCCESSES  # the ends that may leave unsent results
-# Jobs that were submitted by URL stay in this state until their program has ended.
+# BOINC's web RPCs cancel a job without the transitioner, so that it may never become ready for assimilation:
+# it keeps assimilate_state 0, and release 1.4 sets 2 when the batch is retired. A project may have millions
+# of jobs in that last state, so only those from an id onwards are read.
 _WITHDRAWN_JOBS = f"""
 SELECT id FROM workunit FORCE INDEX (wu_assim)
-WHERE appid IN %s AND assimilate_state = 1 AND error_mask & {_WITHDRAWN:d}"""
+WHERE appid IN %s AND (assimilate_state IN (0, 1) OR assimilate_state = 2 AND id >= %s)
+AND error_mask & {_WITHDRAWN:d}"""
+# The lowest id of a job that can still be cancelled; if there is none, that of the next job.
+_OLDEST_OPEN_JOB = """
+SELECT COALESCE(MIN(id), (SELECT MAX(id) + 1 FROM workunit), 0) FROM workunit FORCE INDEX (wu_assim)
+WHERE appid IN %s AND assimilate_state = 0 AND error_mask = 0"""
 
 
 @dataclass
@@ -49,6 +56,7 @@ class Upkeep:
         self._database = Database(home.database)
         self._binding = Binding(home, self._database)
         self._withdrawn = set[int]()
+        self._oldest_open: int | None = None  # at the last look for cancelled jobs
         self._is_feeder_outdated = False
         self._health = scheduler.Health()
         self._next_probe = 0.0
@@ -97,9 +105,14 @@ class Upkeep:
 
     def _find_withdrawn(self) -> None:
         ours = [id_ for name, id_ in applications.ids(self._database).items() if applications.is_ours(name)]
-        withdrawn = {workunit for (workunit,) in self._database.rows(_WITHDRAWN_JOBS, (ours or [0],))}
+        if not ours:
+            return
+        ((oldest_open,),) = self._database.rows(_OLDEST_OPEN_JOB, (ours,))
+        first_id = oldest_open if self._oldest_open is None else self._oldest_open
+        withdrawn = {workunit for (workunit,) in self._database.rows(_WITHDRAWN_JOBS, (ours, first_id))}
         self._is_feeder_outdated |= not withdrawn <= self._withdrawn
         self._withdrawn = withdrawn
+        self._oldest_open = oldest_open
 
     def _free_feeder(self) -> None:
         """Empty the feeder, which otherwise keeps a cancelled or moved job until a computer fits it."""

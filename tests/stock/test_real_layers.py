@@ -124,7 +124,7 @@ def test_tasks_with_layers_that_fit_no_computer_delay_no_others(
 ) -> None:
     with pymw.Master("boinc", project=server.home.folder, packages=fitter) as master:
         huge = [master.options(memory=10**12).submit(word_sizes) for _ in range(300)]
-        server.wait_for(lambda: "of memory, and no computer" in huge[0].why(), LONG, "the reason")
+        server.wait_for(lambda: "of memory, and no computer" in master.why(), LONG, "the reason")
         assert master.submit(has_the_right_wheel).result(LONG) is True
         for future in huge:
             future.cancel()
@@ -138,7 +138,7 @@ def test_a_full_feeder_is_noticed_and_cancelling_frees_it(server: RealServer) ->
         huge = [clogging.options(memory=10**12).submit(abs, number) for number in range(300)]
         server.wait_for(lambda: "slots are full" in server.check(), LONG, "the check to notice")
         waiting = master.submit(abs, -3)
-        server.wait_for(lambda: "slots are full" in waiting.why(), LONG, "the reason")
+        server.wait_for(lambda: "slots are full" in master.why(), LONG, "the reason")
         for future in huge:
             future.cancel()
         assert waiting.result(LONG) == 3

@@ -37,6 +37,28 @@ FIELDS = """\
 The scientific packages that are used most, packaged for x86_64-pc-linux-gnu, each field's together, and then
 imported on a system that has only a kernel.
 """
+# Written by hand: the tests of tests/stock that need a real server do not record their results.
+SERVERS = """\
+## Stock BOINC servers
+
+[The tests with a real server](testing.md) ran on 2026-12-26, on servers that were compiled from BOINC's
+sources, with a 64-bit and a 32-bit Linux client. No other release was tried.
+
+| tried | 1.4.7 | 1.6.2 | commit `c5c6cb79` |
+| --- | --- | --- | --- |
+| `monte_pi.py`, and `pymw_setup --check` without a fault | works | works | works |
+| a task that brings numpy, by folder and by URL | works | works | works |
+| two programs with different versions of numpy at once | works | works | works |
+| each platform gets its own layers | **fails** | works | works |
+| a quorum with layers spans platforms | **fails** | works | works |
+| upgrading from PyMW 1.1.0 with tasks in flight | not run | not run | works |
+
+On 1.4.7 the 32-bit client got no job with layers; the cause is not known.
+
+No real server has confirmed [the handling of a full feeder](boinc-server.md#when-no-computer-gets-a-task).
+On all three, jobs that were cancelled by URL stayed in the feeder, and stalled BOINC's example application.
+The assimilator now looks for such jobs, but that, like the reasons in `master.why()`, was not tried there.
+"""
 # Each table: its heading, what it is about, and its columns.
 TABLES = {
     "clients": ("BOINC's clients", CLIENTS, ("system", "client", "python", "result", "date")),
@@ -68,7 +90,7 @@ def render(seen: dict[str, Row]) -> str:
         lines += [_line(columns), _line(["---"] * len(columns))]
         lines += sorted(_line([row.get(column.replace(" ", "_"), "") for column in columns]) for row in rows)
         lines += [""]
-    return "\n".join(lines)
+    return "\n".join([*lines, SERVERS])
 
 
 def _line(cells: object) -> str:

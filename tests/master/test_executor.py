@@ -13,7 +13,7 @@ import textwrap
 import threading
 import time
 import weakref
-from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
+from concurrent.futures import BrokenExecutor, ProcessPoolExecutor, ThreadPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 
 import pymw
@@ -391,8 +391,8 @@ def test_it_has_the_arguments_of_a_process_pool():
         pymw.Executor(max_tasks_per_child=0)
     with pytest.raises(ValueError, match="fork"):
         pymw.Executor(1, multiprocessing.get_context("fork"), max_tasks_per_child=1)
-    with pytest.raises(ValueError, match="interface"):
-        pymw.Executor(interface="generic", initializer=print)
+    with ThreadPoolExecutor(1) as threads, pytest.raises(ValueError, match="need the interface"):
+        pymw.Executor(interface=threads, initializer=print)
     with pymw.Executor(3) as pool:
         assert pool._max_workers == 3  # tqdm and Dask look at it
 

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any
+from unittest import mock
 
 import pymw
 import pytest
@@ -133,13 +134,18 @@ def test_a_new_task_waits_for_the_end_of_a_long_outage(
     site: Site, outage: Callable[[str], threading.Event], caplog: pytest.LogCaptureFixture, command: str
 ) -> None:
     warning = ("pymw", logging.WARNING, "the network is down; PyMW keeps trying")
-    with pymw.Master(BOINCInterface(site.url)) as master:
+    interface = BOINCInterface(site.url)
+    with (
+        mock.patch.object(interface, "_start", wraps=interface._start) as attempts,
+        pymw.Master(interface) as master,
+    ):
         down, value = outage(command), os.urandom(8)
         future = master.submit(same, value)
-        eventually(lambda: future.done() or caplog.record_tuples.count(warning) > 1)
+        eventually(lambda: future.done() or attempts.call_count > 3)
         assert down.is_set()
         down.clear()
         assert future.result(SOON) == value
+    assert caplog.record_tuples.count(warning) == 1
     assert site.project.counts().workunits == 0
 
 

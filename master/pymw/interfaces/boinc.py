@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw_packager.user_path import user_path
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker.arguments import Live
 
 from pymw import results
@@ -223,6 +224,7 @@ class BOINCInterface(Interface):
     def start(self, tasks: list[Task]) -> None:
         """Stage new code bundles, and submit a job for each task; wait while the network is down."""
         end = time.monotonic() + _OUTAGE_SECONDS
+        outages = WarnOnce()
         while self._error is None:
             try:
                 with self._making:
@@ -231,7 +233,7 @@ class BOINCInterface(Interface):
             except Unreachable as error:  # the jobs that may have arrived are cancelled
                 if time.monotonic() > end or self._closing.wait(_POLL_SECONDS):
                     raise
-                log.warning("%s; PyMW keeps trying", error)
+                outages.warn(f"{error}; PyMW keeps trying", topic=type(error).__name__)
         raise self._error
 
     def _start(self, tasks: list[Task]) -> None:

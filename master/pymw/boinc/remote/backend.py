@@ -21,6 +21,7 @@ from pymw_packager import hashing
 from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 from pymw_packager.temporary_folder import TemporaryFolder
+from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
 from pymw.boinc.protocol.backend import Comparison, DescribedBackend, FinishedJob, Job, Unreachable, batch_of
@@ -85,6 +86,7 @@ class RemoteBackend(DescribedBackend):
         # Only an embedded project can ask functions.
         self.learns = self._reports_reasons = agreements.FUNCTION in self._facts.agreements
         self._closing = threading.Event()
+        self._outages = WarnOnce()
         self._http.follows = True
         find = partial(account_key.find_key, self._http.url, account_file)
         self._rpc, self._last_rpc, self._quick_rpc = (
@@ -312,7 +314,8 @@ class RemoteBackend(DescribedBackend):
                 self._last_sweep = now if sweep else self._last_sweep
             self._last_answer = now
         except Unreachable as error:
-            log.warning("%s; PyMW keeps trying", error)
+            # The time of the last answer tells one outage from the next.
+            self._outages.warn(f"{error}; PyMW keeps trying", topic=self._last_answer, show=log.warning)
             if now - self._last_answer > _GIVE_UP:
                 raise
         if self._jobs.unreported():

@@ -28,7 +28,7 @@ from pymw_packager.layers.targets import Target
 store.folder = lambda: pathlib.Path("layers").absolute()
 here = "{}.{}".format(*sys.version_info)
 targets = [Target(name, sys.version.split()[0], takes_layers=True) for name in sys.argv[1:]]
-plan = Planner(here, "", WarnOnce()).plan(["numpy", "scipy", "pandas"], (), None, here, targets)
+plan = Planner(here, lambda: "", WarnOnce()).plan(["numpy", "scipy", "pandas"], (), None, here, targets)
 print(sum(layer.size for layer in plan.users))
 if len(targets) == 1:
     pathlib.Path(sys.argv[1]).write_bytes(plan.added_to(pathlib.Path("plain").read_bytes(), {}))

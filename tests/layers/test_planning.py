@@ -36,7 +36,7 @@ def plan(index: Index, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Plann
     """Plans for a program that imports `fitter`, of which it has version 2.0."""
     install(tmp_path / "site", Index(tmp_path / "own").add("fitter", "2.0"))
     monkeypatch.syspath_prepend(tmp_path / "site")
-    planner = Planner(HERE, "pymw_setup --upgrade", WarnOnce())
+    planner = Planner(HERE, lambda: "pymw_setup --upgrade", WarnOnce())
 
     def make(*targets: Target, packages: Sequence[str] = ()) -> Plan:
         return planner.plan(["fitter"], packages, None, HERE, targets)
@@ -108,7 +108,7 @@ def test_where_a_file_leaves_a_choice_tasks_get_the_program_s_versions_and_proje
     install(tmp_path / "site", own)
     (tmp_path / "site/study-1.0.dist-info/direct_url.json").write_text('{"dir_info": {"editable": true}}')
     (tmp_path / "in.txt").write_text("study[fit]\n")
-    made = Planner(HERE, "", WarnOnce()).plan([], [], str(tmp_path / "in.txt"), HERE, [LINUX])
+    made = Planner(HERE, lambda: "", WarnOnce()).plan([], [], str(tmp_path / "in.txt"), HERE, [LINUX])
     assert packages_in(made, LINUX) == {"fitter-2.0", "study-1.0"}
     (tmp_path / "in.txt").write_text("study[fit]\nfitter>2\n")
     assert not stated.read(tmp_path / "in.txt", []).preferred
@@ -164,7 +164,7 @@ def test_the_remedy_is_a_valid_command_that_keeps_the_packages_of_other_programs
     file = tmp_path / "my needs.txt"
     file.write_text("fitter>=2\n")
     stock = Target(LINUX.platform, LINUX.python, packages={"fitter": "1.0", "theirs": "3.0"})
-    Planner(HERE, "pymw_setup --upgrade", WarnOnce()).plan([], ["more[x]"], str(file), HERE, [stock])
+    Planner(HERE, lambda: "pymw_setup --upgrade", WarnOnce()).plan([], ["more[x]"], str(file), HERE, [stock])
     (warning,) = caplog.messages
     options = cli._parser().parse_args(shlex.split(warning.partition("pymw_setup")[2]))
     assert (options.upgrade, options.python_version, options.requirement) == (True, HERE, [str(file)])

@@ -118,7 +118,7 @@ class TestRealPackages:
         version = packages.get(PLATFORM.name, lean=True)
         target = targets.read(PLATFORM.name, *version.glob("*.exe"), *version.iterdir())
         # Later ones use `crealf`, which Wine lacks.
-        plan = Planner(HERE, "", WarnOnce()).plan(["numpy"], ["numpy==2.0.2"], None, HERE, [target])
+        plan = Planner(HERE, lambda: "", WarnOnce()).plan(["numpy"], ["numpy==2.0.2"], None, HERE, [target])
         windows = Windows(wine, windows_python, version)
         assert windows.play_job("run", job_with(plan, norm)) == {"exit": 0}, windows.stderr()
         assert value_in(windows.project / names.RESULT) == (5.0, "2.0.2", True)

@@ -206,8 +206,7 @@ class JobMaker:
         self._backend = backend
         self._arguments = arguments
         self._refusals = Refusals(backend)
-        remedy = "pymw-package" if backend.learns else "pymw_setup --upgrade"
-        self.environments = environments.Environments(backend.targets, remedy)
+        self.environments = environments.Environments(backend.targets, backend.packaging_command)
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
         # files' names in the project.
         self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}

@@ -34,11 +34,11 @@ _LOOKS_AFTER_FAILURE = 12  # that are left out: each attempt may wait for the ne
 class Environments:
     """The environments of one program's tasks. Not thread-safe.
 
-    `targets` returns the app versions of the project's computers; `remedy` is the command that builds new
-    ones.
+    `targets` returns the app versions of the project's computers; `remedy` returns the command that builds
+    new ones.
     """
 
-    def __init__(self, targets: Callable[[], Sequence[Target]], remedy: str) -> None:
+    def __init__(self, targets: Callable[[], Sequence[Target]], remedy: Callable[[], str]) -> None:
         self._targets = targets
         self._remedy = remedy
         self._warnings = WarnOnce()

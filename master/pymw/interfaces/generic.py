@@ -110,7 +110,7 @@ class GenericInterface(Interface):
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
         self._shared: set[Path] = set()  # files of bundles with large arguments
         self._started_tasks = 0
-        self._environments = environments.Environments(of_this_computer, "pymw-package")
+        self._environments = environments.Environments(of_this_computer, lambda: "pymw-package")
         self._lock = threading.Lock()
         self._idle = list(range(num_workers))
         self._cards = LocalCards(num_workers, self._python)

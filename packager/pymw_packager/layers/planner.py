@@ -5,7 +5,7 @@
 
 import shlex
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -28,15 +28,15 @@ class Planner:
 
     Args:
         here: the program's minor version of Python.
-        remedy: the command that builds packages into the project's app versions.
+        remedy: returns the command that builds packages into app versions; it may ask the server.
         warnings: knows the messages that earlier plans have shown.
     """
 
-    def __init__(self, here: str, remedy: str, warnings: WarnOnce) -> None:
+    def __init__(self, here: str, remedy: Callable[[], str], warnings: WarnOnce) -> None:
         self._here = here
         self._remedy = remedy
         self._warnings = warnings
-        self._build_line = ""
+        self._build_options = ""
         self.was_hindered = False  # by the network or the disk: a later plan may be better
 
     def plan(
@@ -61,7 +61,7 @@ class Planner:
         """
         wanted, is_asked = _wanted(modules, packages, environment), bool(packages or environment)
         platforms, lacking = {}, {}
-        self._build_line = self._line_to_build(wanted, self._minor(pythons), targets)
+        self._build_options = self._options_to_build(wanted, self._minor(pythons), targets)
         for name, file in sorted(wanted.edited.items()):
             self._warnings.warn(
                 f"{file} has changed since {name} was installed, but tasks get the original. "
@@ -163,11 +163,13 @@ class Planner:
             return
         text = f"no layers for {target.platform}: {why}"
         if differences:
-            text += f". {'; '.join(differences)}{self._build_line}"
+            text += f". {'; '.join(differences)}"
+            if self._build_options:
+                text += f". To build them in: {self._remedy()} {self._build_options}"
         self._warnings.warn(text)
 
-    def _line_to_build(self, wanted: Wanted, minor: str, targets: Sequence[Target]) -> str:
-        """Return the sentence with the command that builds the packages in; "" if there is none."""
+    def _options_to_build(self, wanted: Wanted, minor: str, targets: Sequence[Target]) -> str:
+        """Return the options of the command that builds the packages in; "" if it cannot."""
         if wanted.conda and not wanted.instead:
             return ""
         # A new app version has only what its command names, and other programs need the present packages.
@@ -178,7 +180,7 @@ class Planner:
         requests |= wanted.to_build
         words = ["--python-version", minor, *(["--requirement", wanted.file] if wanted.file else [])]
         words += ["--package", *sorted(requests.values())] if requests else []
-        return f". To build them in: {self._remedy} {shlex.join(words)}"
+        return shlex.join(words)
 
     def _minor(self, pythons: str) -> str:
         """Return the version of Python to send: the program's, or else the oldest that can run the task."""

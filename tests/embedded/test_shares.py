@@ -64,7 +64,9 @@ class Site:
             self._ask(client, 0.0)
         bundle = Input("bundle", "pymw_bundle", sticky=True)
         with database.transaction(self._db):
-            self._db.execute("INSERT INTO input_file VALUES ('bundle', 1, '', 0)")
+            self._db.execute(
+                "INSERT INTO input_file (name, nbytes, md5, created) VALUES ('bundle', 1, '', 0)"
+            )
             jobs = (Workunit(name=f"wu{at:03}", inputs=(bundle,), **about) for at in range(count))  # type: ignore[arg-type]
             submission.submit(self._db, jobs, 0.0)
         queue = [(1.0 + number, number) for number in range(len(clients))]

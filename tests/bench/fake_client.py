@@ -206,8 +206,12 @@ def _clean_with_ansi_functions(folder: bytes) -> bool:
     """Do what client_clean_out_dir of client/sandbox.cpp does."""
     kernel: Any = ctypes.windll.kernel32  # type: ignore[attr-defined,unused-ignore]
     is_folder, is_read_only, normal = 0x10, 0x1, 0x80
+    try:
+        names = os.listdir(folder.decode("mbcs"))
+    except FileNotFoundError:  # the launcher's guard has just parked it
+        return False
     is_empty = True
-    for name in os.listdir(folder.decode("mbcs")):
+    for name in names:
         path = folder + b"\\" + name.encode("mbcs", "replace")
         attributes = kernel.GetFileAttributesA(path)
         if attributes == -1 or len(path) >= _MAX_PATH:

@@ -240,6 +240,14 @@ def keep(slot: Path, kept: Path) -> None:
                 (kept / path.name).write_bytes(path.read_bytes())
 
 
+def empty_slot(client: Any, scenario: str) -> None:
+    """Try once a second, as a client that needs a slot does: each try deletes what the guard has begun."""
+    deadline = time.monotonic() + SECONDS
+    while not client.clean():
+        assert time.monotonic() < deadline, f"the slot cannot be emptied after {scenario}"
+        time.sleep(1)
+
+
 def main() -> None:
     """Run the scenarios in the file."""
     scenarios = {scenario.__name__: scenario for scenario in SCENARIOS}
@@ -250,7 +258,7 @@ def main() -> None:
             client.link(logical, path)
         seen.append(scenarios[what["scenario"]](client, what["command"]))
         keep(Path(client.slot), Path("kept", Path(client.slot).name))
-        fake_client.wait_for(client.clean, SECONDS, f"a slot that can be emptied after {what['scenario']}")
+        empty_slot(client, what["scenario"])
     print(json.dumps(seen))
 
 

@@ -15,7 +15,7 @@ from pymw.tasks.declarations import Interfaces, Support
 from pymw.tasks.options import DECLARATIONS
 from pymw_packager.warn_once import WarnOnce
 
-from tests.master.interfaces.tasks import SOON, same, square, wait_for
+from tests.master.interfaces.tasks import SOON, same, square, wait_while
 
 TESTS = Path(__file__).parents[2]
 
@@ -131,10 +131,13 @@ class EachOption:
 
     @shows("timeout")
     def test_a_task_that_exceeds_its_time_limit_fails(self, master: pymw.Master, tmp_path: Path) -> None:
+        # Not every interface can stop the task. It would miss a new file, as tmp_path is removed at once.
+        hold = tmp_path / "hold"
+        hold.touch()
         try:
-            error = master.options(timeout=0.2).submit(wait_for, tmp_path / "go").exception(SOON)
+            error = master.options(timeout=0.2).submit(wait_while, hold).exception(SOON)
         finally:
-            (tmp_path / "go").touch()  # not every interface can stop it
+            hold.unlink()
         assert isinstance(error, errors.TimeLimitExceeded)
 
     @shows("fresh")

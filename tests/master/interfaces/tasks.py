@@ -72,6 +72,12 @@ def wait_for(path: Path) -> str:
     return "went" if path.exists() else "waited in vain"
 
 
+def wait_while(path: Path) -> None:
+    end = time.monotonic() + 2 * SOON
+    while path.exists() and time.monotonic() < end:
+        time.sleep(0.01)
+
+
 def wait_if(path: Path, wanted: bool) -> None:
     if wanted:
         wait_for(path)

@@ -57,8 +57,8 @@ def test_overridden_methods_are_called_and_may_call_super(make_master: Make, bas
 
 def test_a_subclass_of_the_boinc_interface_still_withholds_secrets(make_master: Make, tmp_path: Path) -> None:
     Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/lab/", unsigned=True).close()
-    audience = make_master(noted(interfaces.BOINCInterface)(tmp_path / "lab"))._functions.audience
-    assert not audience.is_private and not audience.gets_environment
+    workers = make_master(noted(interfaces.BOINCInterface)(tmp_path / "lab"))._functions.workers
+    assert not workers.is_private and not workers.gets_environment
 
 
 def test_tasks_are_stopped_and_their_worker_continues(make_master: Make) -> None:

@@ -95,3 +95,16 @@ def test_a_fault_in_the_loop_ends_its_tasks(monkeypatch, method):
             futures[0].cancel()
         assert not wait(futures, SOON).not_done
         assert isinstance(master.submit(abs, 1).exception(SOON), errors.InterfaceError)
+
+
+def test_a_task_ends_if_the_interface_fails_while_it_is_handed_over(monkeypatch):
+    interface = MulticoreInterface(1)
+    start = interface.start
+
+    def fail_and_start(tasks):
+        interface.fail(errors.InterfaceError("just now"))
+        start(tasks)
+
+    monkeypatch.setattr(interface, "start", fail_and_start)
+    with pymw.Master(interface) as master:
+        assert "just now" in str(master.submit(abs, 1).exception(SOON))

@@ -212,7 +212,7 @@ class MulticoreInterface(Interface):
             return max(0, batches * pool.times.typical - waiting) if not pool.closed else 0
 
     def start(self, tasks: list[Task]) -> None:
-        """Queue these tasks, and send what the workers can take."""
+        """Queue these tasks, and send what the workers can take. Raises InterfaceError if this has failed."""
         most = max(1, self._cores)
         if refused := [task for task in tasks if task.options.cores and task.options.cores > most]:
             tasks = [task for task in tasks if task not in refused]
@@ -225,6 +225,8 @@ class MulticoreInterface(Interface):
                 tasks = [other for other in tasks if other is not task]
                 self.listener.ended([(task, Ending(ending.REFUSED, error=error))])
         with self._pool.lock:
+            if self._pool.failure is not None:  # since `room` was asked; nothing would ever end these tasks
+                raise self._pool.failure
             self._pool.add(tasks, cards)
         self._feed()
 

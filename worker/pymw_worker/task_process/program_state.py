@@ -44,6 +44,7 @@ _entered = []  # the State whose variables are in place
 _class_marks = {}  # by variable of a class that was sent by value: the State that has assigned it
 _class_names = weakref.WeakKeyDictionary()  # by such a class: the names that the last State has sent of it
 _imported = weakref.WeakKeyDictionary()  # the _Imported of each of the program's modules
+_current_tracer = getattr(sys, "gettrace", lambda: None)  # Python 2.5 does not tell
 
 
 class Deleted(object):
@@ -244,9 +245,12 @@ class State(object):
             variable.set(self.context[variable])
         self.settings.put_all()
         checks_of_call = self.checks.before_call()
+        tracer = _current_tracer()
         try:
             return function(*args, **kwargs)
         finally:
+            if _current_tracer() is not tracer:  # the function's own would see, and disturb, the checks
+                sys.settrace(tracer)
             self.checks.after_call(checks_of_call)
 
 

@@ -192,6 +192,35 @@ result["before"] = len(before)
     held("kills of the launcher while it starts its Python, on Windows", number)
 
 
+def test_a_launcher_that_is_killed_while_it_starts_its_guard_frees_the_slot(
+    windows: WindowsApplication, runtime: Path
+) -> None:
+    windows.under_client()
+    code = """
+def is_freed():
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        try:
+            os.remove("pymw_claim")
+            return True
+        except PermissionError:
+            time.sleep(0.02)
+    return False
+result["freed"] = 0
+for delay in (0.002, 0.005, 0.01, 0.02, 0.04, 0.06, 0.09, 0.13):
+    launcher = subprocess.Popen(command)
+    while not os.path.exists("pymw_claim") and launcher.poll() is None:
+        time.sleep(0.001)
+    time.sleep(delay)
+    launcher.kill()
+    launcher.wait()
+    if not is_freed():
+        break
+    result["freed"] += 1
+"""
+    assert windows.drive(runtime, code, "--python", NOT_THIS) == {"freed": 8}
+
+
 @pytest.mark.fault("kill -9 of the launcher")
 def test_killing_the_launcher_kills_the_worker(windows: WindowsApplication, runtime: Path) -> None:
     install_python(runtime, windows.wine.c / "Python25")

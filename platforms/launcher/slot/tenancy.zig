@@ -6,6 +6,9 @@
 //!
 //! The client cannot delete the open claim, so it gives the slot to no other job meanwhile. When it kills a job, it also
 //! kills all descendants of the launcher (client/app_control.cpp). So a go-between starts the guard, and ends at once.
+//!
+//! The guard opens the claim itself. If it inherited it, a kill in the middle of CreateProcess would leave a process
+//! that never runs, and holds the claim for ever.
 const std = @import("std");
 const child = @import("../os/child_windows.zig");
 const files = @import("../os/files_windows.zig");
@@ -27,6 +30,10 @@ const process_patience = 60_000;
 /// Milliseconds in which the processes of a killed launcher end, and virus scanners close their files.
 const guard_patience = 60_000;
 const pause = 100;
+const short_pause = 5;
+/// FILE_SHARE_READ and FILE_SHARE_WRITE. Nobody shares the right to delete the claim.
+const share_reading = 1;
+const share_writing = 2;
 
 const Tenancy = struct { arena: Allocator, slot: []const u8, guard: ?w.Handle = null };
 var tenancy: Tenancy = undefined;
@@ -35,8 +42,8 @@ var tenancy: Tenancy = undefined;
 /// puts this one into a job object. Leaves the slot when this process exits.
 pub fn begin(arena: Allocator, launcher: []const u8) !void {
     tenancy = .{ .arena = arena, .slot = currentFolder(arena) catch |err| return postponed(arena, err) };
-    if (claim(arena)) |handle| {
-        tenancy.guard = startGuard(arena, launcher, handle);
+    if (claim(arena)) |_| {
+        tenancy.guard = startGuard(arena, launcher);
     } else |err| {
         // On a full disk the job goes as far as it can.
         if (err == error.InUse) return postponed(arena, err);
@@ -68,39 +75,72 @@ fn currentFolder(arena: Allocator) files.Error![]const u8 {
 fn claim(arena: Allocator) files.Error!w.Handle {
     const deadline = process.milliseconds() + claim_patience;
     while (true) : (process.sleep(pause)) {
-        return files.openAlone(arena, claim_name) catch |err| {
+        return claimIfFree(arena) catch |err| {
             if (err != error.InUse or process.milliseconds() > deadline) return err;
             continue;
         };
     }
 }
 
-/// Returns the guard's process. The job runs without one, too.
-fn startGuard(arena: Allocator, launcher: []const u8, held: w.Handle) ?w.Handle {
+/// Opens the claim so that a guard can open it too, but no other launcher.
+fn claimIfFree(arena: Allocator) files.Error!w.Handle {
+    files.close(try files.openAlone(arena, claim_name));
+    return openClaim(arena, w.write_access, share_reading, w.open_always);
+}
+
+fn openClaim(arena: Allocator, access: u32, share: u32, disposition: u32) files.Error!w.Handle {
+    const handle = w.CreateFileW(try files.wide(arena, claim_name), access, share, null, disposition, w.attribute_normal, null);
+    return if (handle == w.invalid) files.failure() else handle;
+}
+
+/// Returns the guard's process, when it has the claim. The job runs without one, too.
+fn startGuard(arena: Allocator, launcher: []const u8) ?w.Handle {
     var reader: w.Handle = undefined;
     var writer: w.Handle = undefined; // stays open, and no other process inherits it
     if (w.CreatePipe(&reader, &writer, null, 0) == 0) return null;
     defer files.close(reader);
-    const go_between = child.startApart(arena, launcher, go_between_option, reader, held) catch return null;
+    var answer_reader: w.Handle = undefined;
+    var answer_writer: w.Handle = undefined;
+    if (w.CreatePipe(&answer_reader, &answer_writer, null, 0) == 0) return null;
+    defer files.close(answer_reader);
+    const started = child.startApart(arena, launcher, go_between_option, reader, answer_writer);
+    files.close(answer_writer);
+    const go_between = started catch return null;
     defer files.close(go_between.process);
     var guard_id: u32 = 0;
     if (w.WaitForSingleObject(go_between.process, process_patience) != w.wait_object_0) return null;
     _ = w.GetExitCodeProcess(go_between.process, &guard_id);
     // Windows' own exit statuses of failure are larger than any process id.
-    return if (guard_id == 0 or guard_id >= 0x8000_0000) null else w.OpenProcess(w.terminate_and_wait_access, 0, guard_id);
+    if (guard_id == 0 or guard_id >= 0x8000_0000) return null;
+    return if (awaitAnswer(answer_reader)) w.OpenProcess(w.terminate_and_wait_access, 0, guard_id) else null;
 }
 
-/// Passes the pipe and the claim on to the guard, and returns its process id.
+/// Returns whether the guard has written that it has the claim.
+fn awaitAnswer(pipe: w.Handle) bool {
+    const deadline = process.milliseconds() + process_patience;
+    while (process.milliseconds() < deadline) : (process.sleep(short_pause)) {
+        var available: u32 = 0;
+        if (w.PeekNamedPipe(pipe, null, 0, null, &available, null) == 0) return false;
+        if (available > 0) return true;
+    }
+    return false;
+}
+
+/// Passes both pipes on to the guard, and returns its process id.
 fn goBetween(arena: Allocator) ?u32 {
     const launcher = process.ownPath(arena) orelse return null;
     const pipe = process.standard(w.std_input) orelse return null;
-    const held = process.standard(w.std_output) orelse return null;
-    const started = child.startApart(arena, launcher, guard_option, pipe, held) catch return null;
+    const answer = process.standard(w.std_output) orelse return null;
+    const started = child.startApart(arena, launcher, guard_option, pipe, answer) catch return null;
     return started.id;
 }
 
 fn guard(arena: Allocator) void {
     const pipe = process.standard(w.std_input) orelse return;
+    const answer = process.standard(w.std_output) orelse return;
+    _ = openClaim(arena, w.read_access, share_reading | share_writing, w.open_existing) catch return;
+    // This fails if the launcher has gone already. The claim may then be another job's.
+    files.write(answer, "!") catch return;
     var nothing: [1]u8 = undefined;
     _ = files.read(pipe, &nothing) catch {};
     const slot = currentFolder(arena) catch return;

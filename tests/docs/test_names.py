@@ -15,7 +15,9 @@ from tests.docs.blocks import PAGES, ROOT, blocks_of, inline_code_of, name_of
 
 OURS = ("pymw", "pymw-package", "pymw_setup", "pymw_assimilator")
 COMMAND = re.compile(
-    rf"(?:^|[\s/$]|&& |\| )({'|'.join(OURS)})(?![\w.-])((?: [^|&;#\n]+|\\\n)*)", re.MULTILINE
+    # In `from pymw import Pool` it is the module, not the command.
+    rf"(?:^|[\s/$]|&& |\| )(?<!from )({'|'.join(OURS)})(?![\w.-])((?: [^|&;#\n]+|\\\n)*)",
+    re.MULTILINE,
 )
 
 

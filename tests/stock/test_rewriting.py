@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.stock import backups
+from pymw.boinc.stock.setup import project_files
 from pymw.errors import ProjectError
 
 
@@ -56,11 +57,11 @@ def test_an_unwritable_file_stays_unchanged(tmp_path: Path, monkeypatch: pytest.
 
 def test_a_program_is_written_once_and_everybody_may_run_it(tmp_path: Path) -> None:
     path = tmp_path / "tool"
-    assert backups.put_program(path, "#!/bin/sh\n")
+    assert project_files.put_program(path, "#!/bin/sh\n")
     assert stat.S_IMODE(path.stat().st_mode) == 0o755
     before = path.stat().st_mtime_ns
-    assert not backups.put_program(path, "#!/bin/sh\n")
+    assert not project_files.put_program(path, "#!/bin/sh\n")
     assert path.stat().st_mtime_ns == before
     path.chmod(0o644)
-    assert backups.put_program(path, "#!/bin/sh\n")
+    assert project_files.put_program(path, "#!/bin/sh\n")
     assert os.access(path, os.X_OK)

@@ -34,7 +34,7 @@ _FINISHED = f"""
     SELECT w.id, w.name, w.error_mask, w.canonical_resultid, {stated_failures.CONDITION}
     FROM workunit w FORCE INDEX (wu_assim)
     LEFT JOIN batch b ON b.id = w.batch AND b.state NOT IN ({_ENDED_BATCHES})
-    WHERE w.appid IN %s AND w.assimilate_state = {_READY} AND w.id > %s AND w.id %% %s = %s
+    WHERE w.appid = %s AND w.assimilate_state = {_READY} AND w.id > %s AND w.id %% %s = %s
     AND (b.id IS NULL OR w.mod_time > NOW() - INTERVAL 1 MINUTE AND {stated_failures.CONDITION})
     ORDER BY w.id LIMIT {ROUND}"""
 _RESULTS = """
@@ -104,7 +104,11 @@ class FinishedWorkunits:
     def after(self, last_id: int) -> list[FinishedWorkunit]:
         """Return at most ROUND finished workunits with higher ids, in order."""
         while True:
-            rows = self._database.rows(_FINISHED, (self._apps, last_id, *self._share))
+            # The index is in order only within one application: for several, the database would sort.
+            rows: list[tuple[Any, ...]] = []
+            for app in self._apps:
+                rows += self._database.rows(_FINISHED, (app, last_id, *self._share))
+            rows = sorted(rows)[:ROUND]
             failures = [FinishedWorkunit(*row[:-1]) for row in rows if row[-1]]
             if not failures:
                 return [FinishedWorkunit(*row[:-1]) for row in rows]

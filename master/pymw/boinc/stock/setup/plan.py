@@ -243,6 +243,9 @@ def _platforms(
     current = map(platform_of, state.current())
     names += [name for name in current if name in buildable]
     optional = buildable - set(names) if options.all else set()
+    # This one was added for layers, which a runtime lacks; its computers can run the 32-bit version.
+    if runtime and not state.runtime and WINDOWS in names and WINDOWS not in options.platform:
+        optional.add(WINDOWS)
     names += sorted(optional)
     return tuple(load(name) for name in dict.fromkeys(names)), frozenset(optional)
 

@@ -419,7 +419,7 @@ class DescribedBackend(Backend):
             if len(layers) > layer_list.MOST_LAYERS:
                 raise ProjectError(
                     f"the task has {len(layers)} layers, too many for BOINC's scheduler: build some of its "
-                    "packages in, with pymw_setup --upgrade --package"
+                    "packages in, for example with pymw_setup --upgrade --package numpy"
                 )
             platforms[name] = tuple(
                 ListedLayer(layer.file, layer.logical_name, pieces.get(layer.file, ())) for layer in layers

@@ -18,8 +18,8 @@ FORMAT = 1
 _STALE = 600.0  # seconds; generous, because the clocks of the program and the server may differ
 _LONGEST = 500  # characters of a sentence
 _NO_DAEMON = (
-    "the project's pymw_assimilator is not running, or was not restarted after an upgrade: run "
-    "`pymw_setup -p TASK_DIR --restart` on its server"
+    "the project's pymw_assimilator is not running, or was not restarted after an upgrade: restart the "
+    "project's daemons on its server, with bin/stop and then bin/start"
 )
 
 

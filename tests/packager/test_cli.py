@@ -158,7 +158,7 @@ def test_an_interrupted_build_leaves_nothing(which: signal.Signals, tmp_path: Pa
     command = [*COMMAND, *options, "--output", str(output)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         deadline = time.monotonic() + 60
-        while len(list(output.glob("pymw/.*/1.00"))) < len(platforms):
+        while len(list(output.glob("pymw/.*/*/1.00"))) < len(platforms):
             assert process.poll() is None
             assert time.monotonic() < deadline
             time.sleep(0.01)

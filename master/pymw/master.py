@@ -364,7 +364,13 @@ class Master(concurrent.futures.Executor):
 
     def status(self) -> dict[str, Any]:
         """Return the numbers of tasks in each state, and the interface's own status."""
-        return {**self._dispatcher.state(), "interface": self._interface.get_status()}
+        counts = self._dispatcher.state()
+        unfinished = counts["waiting"] + counts["running"]
+        # The interface may hold tasks that nobody computes yet, for example in a volunteer's queue.
+        computing = sum(share.count for share in self._dispatcher.shares() if share.reason.is_running)
+        counts["running"] = min(computing, unfinished)
+        counts["waiting"] = unfinished - counts["running"]
+        return {**counts, "interface": self._interface.get_status()}
 
     def why(self) -> str:
         """Return why tasks have not ended, a line for each kind of reason. Future.state explains one task."""

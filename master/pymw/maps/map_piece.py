@@ -233,6 +233,8 @@ class Piece:
             self.seconds = others[1] if others else None
             # A run may have stored a chunk that stopped at its first failure.
             must_split = self._tasks.returns_errors and len(values) < self.size
+        elif isinstance(future, Future) and future.end.is_function_unloadable:
+            must_split = False  # each call would fail in the same way
         else:
             must_split = self._tasks.returns_errors or isinstance(error, _SHARED)
         if must_split and self.size > 1 and not self._tasks.is_stopped:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,9 @@ UNREAD = "unread"  # there is a value, but this program cannot read it, or is no
 LATE = "late"  # the time limit was reached
 REFUSED = "refused"  # the interface could not run it; `error` says why
 STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
+
+# The words of pymw_worker's load_function, in app versions of any age. It runs before arguments are read.
+_FUNCTION_NOT_LOADED = re.compile(r"\bthe function \S+ (cannot be loaded:|needs Python) ")
 
 
 @dataclass(slots=True)
@@ -55,6 +59,11 @@ class Ending:
     elapsed: float | None = None
     records: bytes = b""
     files: dict[str, Path] | None = None
+
+    @property
+    def is_function_unloadable(self) -> bool:
+        """Whether the function itself could not be loaded, so that other arguments would not help."""
+        return self.status == UNLOADABLE and _FUNCTION_NOT_LOADED.search(self.message) is not None
 
     @property
     def log(self) -> dict[str, str]:

@@ -78,6 +78,21 @@ def test_a_module_that_the_worker_lacks_is_named(find_python: Callable[[str], Pa
     assert isinstance(error, pymw.ModuleMissing) and "loky" in str(error)
 
 
+class LoadsOnlyHere:
+    def __call__(self, number: int) -> int:
+        return number
+
+    def __reduce__(self):
+        return int, ("no number",)
+
+
+def test_a_chunk_whose_function_cannot_be_loaded_is_not_repeated_call_by_call() -> None:
+    with pymw.Master(GenericInterface(1)) as master:
+        with pytest.raises(pymw.LoadError, match="no number"):
+            list(master.map(LoadsOnlyHere(), range(40), chunksize=40))
+        assert master.status()["submitted"] == 1
+
+
 def test_each_task_gets_an_empty_folder() -> None:
     with pymw.Master(GenericInterface(1)) as master:
         (worker, folder, found), (same_worker, _, _) = (master.submit(where).result(SOON) for _ in range(2))

@@ -257,6 +257,29 @@ def test_a_call_that_ends_its_process_is_found() -> None:
             list(mapped)
 
 
+@pytest.mark.parametrize(("part", "is_divided"), [("the function square", False), ("the arguments", True)])
+def test_a_job_that_cannot_be_loaded_is_divided_only_if_that_may_help(part: str, is_divided: bool) -> None:
+    interface = FakeVolunteer()
+    message = f"it failed; the last computer said: {part} cannot be loaded: KeyError: 'LAB_ROOT'"
+    interface.compute = lambda task: Ending(ending.UNLOADABLE, type="program", message=message)
+    with pymw.Master(interface) as master:
+        master.map(square, range(300))
+        interface.finish(master)
+        assert master.status()["failed"] == 300
+    assert (interface.jobs >= 300) == is_divided
+
+
+def test_tasks_that_no_computer_has_taken_are_not_counted_as_running() -> None:
+    interface = FakeVolunteer()
+    with pymw.Master(interface) as master:
+        futures = [master.submit(square, number) for number in range(5)]
+        until(lambda: len(interface.sent) == 5)
+        interface.listener.started(futures[0], "computer 1")
+        status = master.status()
+        master.cancel()
+    assert (status["running"], status["waiting"]) == (1, 4)
+
+
 def test_values_that_are_too_large_together_come_in_several_jobs() -> None:
     interface = FakeVolunteer()
     interface.limit = 20_000

@@ -388,6 +388,8 @@ def _concerns_all_calls(end: Ending) -> bool:
     """Return whether a job has failed for a reason that smaller jobs would have, too."""
     if end.error is not None:
         return not isinstance(end.error, ResultsDisagree)
+    if end.is_function_unloadable:
+        return True
     return end.status == ending.UNLOADABLE and end.type in (Unloadable.PYTHON, Unloadable.UNTRUSTED)
 
 

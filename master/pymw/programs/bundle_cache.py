@@ -5,6 +5,7 @@
             master.submit(grow, x)
 
 These 2,000 tasks need two bundles. Each `submit` checks whether the last one still matches the program.
+A `map` checks nothing: all its calls get the program as it was at the first.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from pymw.programs.graph.program import PickleCache, name_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import Workers
-from pymw.programs.settings import values
+from pymw.programs.settings import values as setting_values
 from pymw.programs.settings.values import Settings
 from pymw.tasks.options import HERE, Options
 
@@ -91,7 +92,8 @@ class BundleCache:
         self._function = function
         self._options = options
         self._workers = workers
-        self._frozen_state = PickleCache() if once else None
+        self._once = once
+        self._first_pickles = PickleCache() if once else None  # later variants get the variables from here
         # Several threads may submit, so this is never changed in place.
         self._bundles: dict[Dependencies, CachedBundle] = {}
 
@@ -100,14 +102,14 @@ class BundleCache:
         """Return approximately how many bytes the bundles keep in memory."""
         return sum(cached.size * (1 + len(cached.with_more_modules)) for cached in self._bundles.values())
 
-    def latest(self) -> CachedBundle:
+    def last_built(self) -> CachedBundle:
         """Return the function's own bundle, which may be out of date. Raises FunctionError."""
         return self._bundles.get(NO_DEPENDENCIES) or self.current(NO_DEPENDENCIES)
 
     def current(self, dependencies: Dependencies) -> CachedBundle:
         """Return a bundle that matches the program, for arguments with these needs. Raises FunctionError."""
         previous = self._bundles.get(dependencies)
-        if previous is not None and (self._frozen_state is not None or self._is_current(previous)):
+        if previous is not None and (self._once or self._is_current(previous)):
             return previous
         cached = self._rebuild(dependencies, previous)
         self._keep(dependencies, cached)
@@ -121,7 +123,7 @@ class BundleCache:
         program = cached.bundle.program
         if program is None:  # source is sent without variables and settings
             return True
-        return program.versions.are_latest() and values.current() is cached.settings
+        return program.versions.are_latest() and setting_values.current() is cached.settings
 
     def _rebuild(self, dependencies: Dependencies, previous: CachedBundle | None) -> CachedBundle:
         # These are read first: if another thread changes them meanwhile, the next check notices it.
@@ -148,15 +150,15 @@ class BundleCache:
 
     def _settings_now(self) -> Settings:
         own = self._bundles.get(NO_DEPENDENCIES)
-        if own is not None and self._frozen_state is not None:
+        if own is not None and self._once:
             return own.settings
-        return () if self.is_source else values.current()
+        return () if self.is_source else setting_values.current()
 
     def _files_now(self) -> _Files:
         paths = [path for _, path in self._options.files]
         if isinstance(self._function, Command) and (paths or not self._workers.is_local):
             paths += filter(is_file, self._function.named())
-        needs_stamps = bool(paths) and self._frozen_state is None
+        needs_stamps = bool(paths) and not self._once
         return _Files(self._workers.folder(), data_files.stamps(paths) if needs_stamps else None)
 
     def _build(self, dependencies: Dependencies, settings: Settings) -> tuple[CodeBundle, Snapshot | None]:
@@ -189,7 +191,7 @@ class BundleCache:
             settings=settings,
             workers=self._workers,
             dependencies=dependencies,
-            cache=self._frozen_state,
+            cache=self._first_pickles,
         )
         assert bundle.program is not None
         return bundle, bundle.program.snapshot

@@ -67,7 +67,7 @@ class UserFunction:
         shares_jobs: bool = False,
         workers: Workers | None = None,
     ) -> None:
-        """With `once`, all tasks get the program as it is at the first one, even if it changes."""
+        """With `once`, as in a `map`, all tasks get the program as it is at the first one."""
         self.function = function
         self.name = name_of(function)
         self.shares_jobs = shares_jobs
@@ -119,7 +119,8 @@ class UserFunction:
             cached = self._bundles.current(NO_DEPENDENCIES)
             plain = cached.bundle.pack(args, kwargs)
             return cached, PackedCall(plain.pickle, plain.modules, NO_DEPENDENCIES)
-        latest = self._bundles.latest()  # an error of the function itself comes before one of its arguments
+        # An error of the function itself comes before one of its arguments.
+        last_built = self._bundles.last_built()
         call = args, dict(kwargs)
         as_text = self._bundles.python != HERE
         pickler = GraphPickler(as_text=as_text, for_arguments=True)
@@ -127,17 +128,19 @@ class UserFunction:
             data = pickler.dumps(call)
         except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
             raise call_arguments.argument_error(self.name, args, kwargs, False, as_text, error) from error
-        cached, extra = self._bundle_for(pickler.dependencies(), latest)
+        cached, extra = self._bundle_for(pickler.dependencies(), last_built)
         assert cached.bundle.program is not None
         data = cached.bundle.program.pickle_call(call, data, pickler)
         modules = call_arguments.missing_modules(pickler.references, cached.bundle.modules)
         return cached, PackedCall(data, modules, extra)
 
-    def _bundle_for(self, needed: Dependencies, latest: CachedBundle) -> tuple[CachedBundle, Dependencies]:
+    def _bundle_for(
+        self, needed: Dependencies, last_built: CachedBundle
+    ) -> tuple[CachedBundle, Dependencies]:
         """Return a current bundle that has what arguments need, and what it has beyond the function's own."""
-        if latest.covers(needed):
+        if last_built.covers(needed):
             cached = self._bundles.current(NO_DEPENDENCIES)
-            if cached is latest or cached.covers(needed):  # a changed program may reach less
+            if cached is last_built or cached.covers(needed):  # a changed program may reach less
                 return cached, NO_DEPENDENCIES
         return self._bundles.current(needed), needed
 

@@ -9,7 +9,12 @@
 Building a bundle for each call would be slow, so a bundle is used again while the program is unchanged. A
 value counts as unchanged only if it is the same object, and either immutable through and through
 (immutable.py) or still pickles to the same bytes (digests.py). watch.py checks that before each call, and
-versions.py tells workers when to replace what they have.
+versions.py tells workers when to replace what they have. cache_clearing.py makes `cache_clear()` a change.
 
-fingerprint.py answers another question: whether a later run of the program submits the same work.
+So WEIGHTS is hashed at each `submit`. An array of 1 MiB or more on multicore is compared with its stored copy
+instead (large_data/). Arguments need no check, because they are pickled for each call.
+
+The other modules play no part in that. They answer whether a *later run* of the program submits the same
+work: fingerprint.py makes its keys, with key_pickler.py and code_keys.py, and hash_seed.py keeps the order of
+sets in workers the same.
 """

@@ -6,6 +6,10 @@
 
 Pickle's protocol 5 hands over the memory of arrays by itself. Here it is stored, and the pickle says where.
 Each task maps the file copy-on-write, so it may change what it was given.
+
+This happens only within `storing`, which the multicore interface enters for each `submit`. It then applies to
+all of PyMW's picklers in that thread, also to the one that looks for changes (changes/watch.py): a changed
+array gets a new copy, so its pickle has another reference, and so another hash.
 """
 
 from __future__ import annotations

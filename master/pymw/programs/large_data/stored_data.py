@@ -6,8 +6,8 @@
     second = master.submit(solve, grid)
     third = master.submit(solve, grid)             # shares the copy of `second`
 
-Each `submit` compares the array with its last copy. A copy is gone when neither a task nor the program's own
-array needs it.
+Each `submit` compares the array with its last copy, unless Linux says that nothing has written to it
+(written_pages.py). A copy is gone when neither a task nor the program's own array needs it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from pymw.programs.large_data.array_memory import address_of, address_of_buffer,
 from pymw.programs.large_data.data_file import DataFile
 from pymw.programs.large_data.written_pages import PageWatch
 
-LEAST = 1 << 20  # bytes of data that get their own file
+LEAST = 1 << 20  # bytes from which data count as large: they are kept once, in a file of their own
 _MAX_OPEN_FILES = 100  # each needs two descriptors
 _SCARCE_FILES = _MAX_OPEN_FILES // 2  # from this many on, a task's arrays share one file
 

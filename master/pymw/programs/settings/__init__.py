@@ -6,7 +6,9 @@
     db = sqlite3.connect("data.db")                    # 4. a handle
     master.submit(query)
 
-1. pymw_worker/task_process/library_settings/table.py lists these, and says HOW TO ADD A LIBRARY'S SETTING.
+Each of the four lines gets to the task in its own way:
+
+1. Such settings are always read. The worker, which sets them again, has their table.
 2. effects.py finds the assignments and calls in the text, and in_libraries.py the settings that they make.
 3. registrations.py and plug_ins.py find the statements whose effect nothing can read. evidence.py tells real
    registrations from other work, by library_code.py. Tasks run them again, as statements.py prepares them.
@@ -15,4 +17,7 @@
 in_text.py collects 2 and 3 for the whole program, values.py reads the values of 1 to 3, and packing.py
 pickles them for workers. seeds.py finds the one setting that tasks do not get. program_text.py and
 blocks.py help the others to read the program's source.
+
+A new library usually needs nothing, because 2 finds its settings. One that 2 misses goes into the table,
+worker/pymw_worker/task_process/library_settings/table.py, whose docstring has the steps.
 """

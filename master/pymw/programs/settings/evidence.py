@@ -49,23 +49,24 @@ def verdict_on(called: Dotted, call: ast.Call, namespace: dict[str, Any]) -> Ver
     arguments = _all_arguments(call)
     values = [value for argument in arguments for value in _values_in(argument, namespace)]
     has_data = any(_is_data(value.obj) for value in values if not value.in_library)
-    has_behaviour = any(_is_behaviour(value.obj) for value in values)
     is_named_register = "regist" in called[-1].lower()
+    looks_like_work = has_data and not is_named_register
     findings = _findings_for(called, call, namespace)
     # Options such as `tqdm.pandas(desc="rows")` need not be kept; anything else that it is given must be.
-    has_only_options = not call.args and all(isinstance(argument, ast.Constant) for argument in arguments)
-    if findings.keeps_arguments or (findings.changes_library and has_only_options):
-        if has_data and not is_named_register:
-            return Verdict.UNCLEAR
-        return Verdict.REGISTRATION
-    if findings.is_complete:
+    if findings.keeps_arguments or (findings.changes_library and _has_only_options(call)):
+        return Verdict.UNCLEAR if looks_like_work else Verdict.REGISTRATION
+    if findings.is_complete or looks_like_work:
         return Verdict.WORK
     # Its compiled code cannot be read. `sqlite3.register_adapter(Point, adapt)` has nothing to work on.
+    has_behaviour = any(_is_behaviour(value.obj) for value in values)
     if is_named_register and not has_data and (has_behaviour or not arguments):
         return Verdict.REGISTRATION
-    if has_data and not is_named_register:
-        return Verdict.WORK
     return Verdict.UNCLEAR
+
+
+def _has_only_options(call: ast.Call) -> bool:
+    """Return whether a call has nothing but keywords with constants."""
+    return not call.args and all(isinstance(argument, ast.Constant) for argument in _all_arguments(call))
 
 
 def _all_arguments(call: ast.expr) -> list[ast.expr]:

@@ -112,9 +112,9 @@ def _contents(path: Dotted) -> Iterator[Place]:
     if notices.words(name)[-1:] == ["cache"]:  # it grows by itself, and each process fills its own
         return
     container = find(path)
-    if not isinstance(container, _CONTAINERS) or container is find(
-        ("matplotlib", "rcParams")
-    ):  # in the table
+    if not isinstance(container, _CONTAINERS):
+        return
+    if container is find(("matplotlib", "rcParams")):  # it is in the table
         return
     # A task may import only the package, so the package's own name for the container is preferred.
     path_in_package = top_of(module), name

@@ -47,9 +47,8 @@ class PackedSettings:
             id(value) for value in snapshot.definitions.by_name.values() if isinstance(value, type)
         }
         self.settings = settings
-        if snapshot.code.names.isdisjoint(
-            _READERS_OF_ARGV
-        ):  # so that a run can continue with another command line
+        # Only a function that reads sys.argv gets it, so that a run can continue with another command line.
+        if snapshot.code.names.isdisjoint(_READERS_OF_ARGV):
             self.settings = tuple((place, value) for place, value in settings if place != table.ARGV)
         self.imports: dict[str, list[Import]] = {}
         self.pickles = self._pickle_by_module()

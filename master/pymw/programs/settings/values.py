@@ -36,7 +36,7 @@ REDUCERS = Place(("copyreg", "dispatch_table", "additions"))  # those of the pro
 _WITHOUT_EFFECT = ("logging", "warnings", "variables", "backend", "setrecursionlimit", "setdefaulttimeout")
 
 
-class _Snapshot:
+class _Reading:
     """The settings at one moment, and how to tell that they are still the same.
 
     Attributes:
@@ -94,15 +94,15 @@ class SettingsReader:
 
     def __init__(self) -> None:
         self.search = TextSearch()
-        self._last: _Snapshot | None = None
+        self._last: _Reading | None = None
 
     def current(self) -> Settings:
         """Return the program's settings; the same object as before if none has changed."""
-        snapshot = self._last
-        if snapshot is None or snapshot.progress != self.search.progress() or not snapshot.is_unchanged():
-            snapshot = _Snapshot(self.search)
-            self._last = snapshot
-        return snapshot.settings
+        reading = self._last
+        if reading is None or reading.progress != self.search.progress() or not reading.is_unchanged():
+            reading = _Reading(self.search)
+            self._last = reading
+        return reading.settings
 
 
 reader = SettingsReader()  # libraries belong to the process, so all masters share it

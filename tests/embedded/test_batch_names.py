@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import job_names
 
+from tests.embedded.server import wait_for
 from tests.embedded.site import OWNER, Site, read
 
 pytestmark = pytest.mark.slow
@@ -70,8 +71,7 @@ def test_the_owner_s_page_shows_a_batch_s_name_and_progress(
     monkeypatch.setattr(sys, "argv", ["/somewhere/my sweep.py", "--fast"])
     with pymw.Master("boinc", project.folder, run=run) as master:
         master.submit(pow, 2, 3)
-        while not project.counts().workunits:
-            assert "REFUSED" not in master.why()
+        wait_for(lambda: project.counts().workunits, 60, "the job", master.why)
         site.sign_in()
         page = read(site, f"{OWNER}/batches")
         assert f">{name}</a>" in page and f"pymw_{name}_" in page

@@ -23,6 +23,7 @@ from tests.bench.soak import SOAKING, only_soaking
 pytestmark = pytest.mark.slow
 
 CODE_SIGNATURE, OLDEST_SYSTEM = 0x1D, 0x24  # LC_CODE_SIGNATURE, LC_VERSION_MIN_MACOSX of <mach-o/loader.h>
+OUTDATED = build.outdated()
 
 
 @pytest.mark.parametrize("platform", all_platforms(), ids=lambda platform: platform.name)
@@ -51,7 +52,7 @@ def test_the_repository_has_the_programs_that_were_built_and_no_others() -> None
 @pytest.mark.parametrize(
     "name",
     [  # built.txt says which programs these sources and this compiler have made
-        pytest.param(name, marks=[] if name in build.outdated() else only_soaking("it is up to date"))
+        pytest.param(name, marks=[] if name in OUTDATED else only_soaking("it is up to date"))
         for name in build.commands()
     ],
 )

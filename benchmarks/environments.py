@@ -25,10 +25,11 @@ import pathlib, sys
 from pymw_packager.layers import store
 from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.targets import Target
+from pymw_packager.layers.wanted import Request
 store.folder = lambda: pathlib.Path("layers").absolute()
 here = "{}.{}".format(*sys.version_info)
 targets = [Target(name, sys.version.split()[0], takes_layers=True) for name in sys.argv[1:]]
-plan = Planner(here, lambda: "", WarnOnce()).plan(["numpy", "scipy", "pandas"], (), None, here, targets)
+plan = Planner(here, lambda: "", WarnOnce()).plan(Request(here, frozenset(["numpy", "scipy", "pandas"])), targets)
 print(sum(layer.size for layer in plan.users))
 if len(targets) == 1:
     pathlib.Path(sys.argv[1]).write_bytes(plan.added_to(pathlib.Path("plain").read_bytes(), {}))

@@ -1,8 +1,8 @@
-"""Explains failed downloads in the same words, whether pip, apt, httpx or rattler has tried them."""
+"""Explains failed downloads in the same words, whether pip, apt or httpx has tried them."""
 
 import re
 
-from pymw_packager.errors import FetchError
+from pymw_packager.errors import FetchError, NetworkError
 
 # Where users name a mirror, as the end of a sentence.
 FOR_PIP = "of PyPI in the variable PIP_INDEX_URL"
@@ -20,11 +20,19 @@ _CAUSES = {
     r"name resolution|service not known|nor servname|getaddrinfo failed|No address associated|dns error"
     r"|Could not resolve (host|')|failure resolving": ("the server's name was not found", _NETWORK),
     r"Connection refused|actively refused": ("the connection was refused", _NETWORK),
-    r"(connect\w*|read|operation) timed out|(Connect|Read)Timeout": ("the server does not answer", _NETWORK),
+    r"(connect\w*|read|operation) timed out|(Connect|Read|Write|Pool)Timeout": (
+        "the server does not answer",
+        _NETWORK,
+    ),
     r"Network is unreachable|No route to host|Connection (reset|aborted|broken)|establish a new connection"
-    r"|(Unable|Failed|Could not) (to )?connect to|error sending request|^(Connect|Read|RemoteProtocol)Error"
-    r"|Download failed after|incomplete-download": ("the connection failed", _NETWORK),
+    r"|(Unable|Failed|Could not) (to )?connect to|error sending request"
+    r"|^(Connect|Read|Write|RemoteProtocol)Error|Download failed after|incomplete-download": (
+        "the connection failed",
+        _NETWORK,
+    ),
 }
+# HTTP statuses of a server that is overloaded or restarting, in the words of pip and of `downloader`.
+_BUSY = re.compile(r"\b(status |too many )(408|429|5\d\d)\b|\b(408|429|5\d\d) (Client|Server) Error")
 # A URL, or a host as urllib3 prints it.
 _ADDRESS = re.compile(r"\w+://[^\s'\")]*[^\s'\").:]|(?<=host=')[^']+")
 
@@ -39,7 +47,8 @@ def failed(address: str, reason: str, mirror: str) -> FetchError:
     """
     cause, remedy = _cause(reason) or (reason, _NETWORK)
     message = f"the download from {address} failed: {cause}; {remedy}, or name a mirror {mirror}."
-    return FetchError(without_passwords(message))
+    kind = NetworkError if _cause(reason) or _BUSY.search(reason) else FetchError
+    return kind(without_passwords(message))
 
 
 def network_error(output: str, mirror: str) -> FetchError | None:

@@ -4,7 +4,10 @@
     ├── UsageError          an option's value makes no sense
     ├── MissingToolError    a program or library must be installed first
     ├── FetchError          a download failed, or returned something else than was requested
+    │   ├── NetworkError    the server was not reached, or has failed: a later attempt may succeed
     │   └── NoWheelError    the package index answered, but has no suitable wheel
+    ├── IncompleteError     no platform can get all packages of a task
+    ├── PostponedError      the packages of a task cannot be prepared now, but probably later
     ├── InterpreterError    no source has this Python, or it is for another platform
     ├── ImmutableError      BOINC already knows another file by this name
     ├── StorageError        a folder or file cannot be read or written, or the disk is full
@@ -38,6 +41,10 @@ class FetchError(PackagerError):
     can_pass = True
 
 
+class NetworkError(FetchError):
+    """The server was not reached, or has failed: a later attempt may succeed."""
+
+
 class NoWheelError(FetchError):
     """The package index answered, but has no suitable wheel.
 
@@ -47,6 +54,14 @@ class NoWheelError(FetchError):
 
     can_pass = False
     package = ""
+
+
+class IncompleteError(PackagerError):
+    """No platform can get all packages of a task."""
+
+
+class PostponedError(PackagerError):
+    """The packages of a task cannot be prepared now, but probably later."""
 
 
 class InterpreterError(PackagerError):

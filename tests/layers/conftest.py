@@ -1,13 +1,62 @@
-"""A package index and a cache of layers for one test."""
+"""A package index, a folder of installed packages and a cache of layers for one test."""
 
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from pymw_packager.layers import distributions
 
-from tests.layers.index import Index, as_only_index
+from tests.bench.warm_pip import Run, warm_pip
+from tests.layers.index import Index, Server, as_only_index, served
 
 
 @pytest.fixture
 def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Index:
     """An empty index that is all that pip knows; the cache of layers is empty, too."""
     return as_only_index(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """An empty folder on sys.path, which has all the distributions that layers find."""
+    folder = tmp_path / "site"
+    folder.mkdir()
+    monkeypatch.syspath_prepend(folder)
+    everything = distributions.installed
+
+    def in_site() -> dict[str, distributions.Distribution]:
+        with monkeypatch.context() as patch:
+            patch.setattr(sys, "path", [str(folder)])
+            return everything()
+
+    monkeypatch.setattr(distributions, "installed", in_site)
+    return folder
+
+
+@pytest.fixture
+def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
+    """A server of the test's folder; the `index` is at /index."""
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with served(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def _warm_pip() -> Iterator[Run]:
+    with warm_pip() as run:
+        yield run
+
+
+@pytest.fixture
+def quick_pip(monkeypatch: pytest.MonkeyPatch, _warm_pip: Run) -> None:
+    """Runs pip in forks of one process, one command at a time."""
+    lock = threading.Lock()
+
+    def run(*arguments, **options):  # type: ignore[no-untyped-def]
+        with lock:
+            return _warm_pip(*arguments, **options)
+
+    monkeypatch.setattr(subprocess, "run", run)

@@ -1,6 +1,7 @@
 """Programs with different environments share a project whose app version has no packages."""
 
 import errno
+import os
 import time
 from collections.abc import Callable
 from contextlib import closing
@@ -20,8 +21,9 @@ from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
 from pymw.boinc.remote import account_key
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.cli.main import main
-from pymw.interfaces import boinc, environments
-from pymw_packager.errors import FetchError
+from pymw.interfaces import boinc, environments, held_tasks
+from pymw.programs.own_modules import module_origin
+from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
 
 from tests.bench.packages import Packages
@@ -30,7 +32,7 @@ from tests.embedded.conftest import Lab, http, new_client, opened, project  # no
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import wait_for
 from tests.layers import two_programs
-from tests.layers.index import BALLAST, Index
+from tests.layers.index import BALLAST, Index, Server, install
 from tests.layers.two_programs import SOON, add_python
 
 pytestmark = pytest.mark.slow
@@ -41,7 +43,7 @@ LINUX, WINDOWS = "x86_64-pc-linux-gnu", "windows_x86_64"
 def versions():  # type: ignore[no-untyped-def]
     import iniconfig
 
-    return iniconfig.VERSION, __import__("".join(["sha", "red"])).VERSION
+    return iniconfig.__name__, __import__("".join(["sha", "red"])).VERSION
 
 
 def test_two_programs_share_a_client_that_is_killed_and_gets_an_altered_layer(
@@ -85,14 +87,21 @@ class TestRealPackages:
 
 
 def test_generic_runs_a_task_in_its_layers_without_the_program_s_other_packages(index: Index) -> None:
-    index.add("iniconfig", metadata.version("iniconfig"))
     index.add("shared")
-    with pymw.Master("generic", packages="shared") as master:
+    with pymw.Master("generic", packages=["shared", "iniconfig"]) as master:
         assert master.submit(versions).result(SOON)[1] == "1.0"
         with pytest.raises(pymw.errors.ModuleMissing, match="idna"):
             master.submit(eval, "__import__('idna')").result(SOON)
+        assert master.submit(found_by_child, ["shared", "idna"]).result(SOON) == [True, False]
         with pytest.raises(pymw.errors.InterfaceError, match=r"absent\.txt does not exist"):
-            master.options(environment="absent.txt").submit(versions).result(SOON)
+            master.options(environment="absent.txt").submit(versions)
+
+
+def found_by_child(modules):  # type: ignore[no-untyped-def]
+    import subprocess
+    import sys
+
+    return [not subprocess.call([sys.executable, "-c", f"import {name}"]) for name in modules]
 
 
 def tables():  # type: ignore[no-untyped-def]
@@ -178,7 +187,7 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
         future = master.submit(abs, -1)
         wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
-        fail_once(monkeypatch, pip, "run", FetchError("the index does not answer"))
+        fail_once(monkeypatch, pip, "run", NetworkError("the index does not answer"))
         fail_once(monkeypatch, RemoteBackend, "stage", OSError(errno.ENOSPC, "No space left on device"))
         for method in ("submit", "cancel"):
             fail_once(monkeypatch, RemoteBackend, method, Unreachable("the network is down"))
@@ -210,3 +219,89 @@ def test_a_project_keeps_a_layer_for_two_weeks_after_its_last_job(
         monkeypatch.setattr(time, "time", lambda now=now: now)
         project.forget("long")
         assert Layout(project.folder).download(layer).exists() == exists
+
+
+def needs_fitter():  # type: ignore[no-untyped-def]
+    import fitter
+
+    return fitter.VERSION
+
+
+@pytest.fixture
+def installed_in_site(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    usual = module_origin.is_installed
+    monkeypatch.setattr(
+        module_origin, "is_installed", lambda name, file: file.startswith(str(site)) or usual(name, file)
+    )
+
+
+def test_tasks_wait_for_the_first_app_version_and_for_the_index_and_say_why(
+    tmp_path: Path,
+    packages: Packages,
+    index: Index,
+    site: Path,
+    server: Server,
+    installed_in_site: None,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(held_tasks, "_PAUSE", 0.02)
+    monkeypatch.setattr(environments, "_FIRST_DELAY", 0.02)
+    monkeypatch.setattr(environments, "_LONGEST_DELAY", 0.02)
+    monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")
+    install(site, index.add("fitter"))
+    server.drops = 10**6
+    assert main(["project", "create", str(tmp_path / "new"), "--unsigned"]) == 0
+    with (
+        Project.open(tmp_path / "new") as new,
+        only_server(Layout(new.folder)),
+        pymw.Master("boinc", new.folder, environment=True) as master,
+    ):
+        futures = [master.submit(needs_fitter), master.submit(needs_fitter), master.submit(abs, -1)]
+        wait_for(
+            lambda: "app version" in futures[0].state, SOON, "the first reason", lambda: futures[0].state
+        )
+        wait_for(lambda: new.counts().results_unsent == 1, SOON, "the job without packages", str)
+        new.add_version(packages.get(LINUX, "none"))
+        wait_for(lambda: "the connection failed" in futures[0].state, SOON, "the second reason", str)
+        futures[1].cancel()
+        server.drops = 0
+        wait_for(lambda: "packages" not in futures[0].state, SOON, "the job with layers", str)
+        wait_for(lambda: new.counts().results_unsent == 2, SOON, "both jobs", str)
+        assert not futures[0].done()
+        for future in futures:
+            future.cancel()
+
+
+def test_submit_raises_if_an_imported_package_is_withheld(
+    project: Project,  # noqa: F811
+    packages: Packages,
+    index: Index,
+    site: Path,
+    installed_in_site: None,
+    tmp_path: Path,
+) -> None:
+    project.add_version(packages.get(LINUX, "none"))
+    install(site, Index(tmp_path / "own").add("fitter"))
+    with pymw.Master("boinc", project.folder, environment=True) as master:
+        with pytest.raises(pymw.errors.InterfaceError, match=r'set packages=\["fitter"\]'):
+            master.submit(needs_fitter)
+        master.options(environment=False).submit(needs_fitter).cancel()
+        assert not list(Layout(project.folder).folder.rglob("large_*"))
+
+
+def test_a_run_warns_if_it_continues_with_other_files_of_a_package(
+    index: Index, site: Path, installed_in_site: None, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    for text, warnings in (("first", 0), ("first", 0), ("corrected", 1)):
+        install(site, index.add("fitter", files={"fitter/model.py": text}))
+        with pymw.Master("generic", packages="fitter", run=tmp_path / "run") as master:
+            assert master.submit(needs_fitter).result(SOON) == "1.0"
+        assert caplog.text.count("using results from other files of fitter 1.0") == warnings
+
+
+def test_a_stated_file_s_variables_reach_the_task(index: Index, tmp_path: Path) -> None:
+    (tmp_path / "environment.yml").write_text(
+        "dependencies: [python]\nvariables: {MODE: it's größer}\n", "utf-8"
+    )
+    with pymw.Master("generic", environment=tmp_path / "environment.yml") as master:
+        assert master.submit(os.getenv, "MODE").result(SOON) == "it's größer"

@@ -4,9 +4,9 @@ import time
 import zipfile
 
 import pymw_platforms
-from pymw_packager.layers import archives, store
+from pymw_packager.layers import store
 
-from tests.layers.index import as_only_index
+from tests.layers.index import as_only_index, layers_of
 
 COMMAND = {"fitter-1.0.dist-info/entry_points.txt": "[console_scripts]\nfit = fitter:main\n"}
 
@@ -20,6 +20,6 @@ def test_a_layer_with_a_command_for_windows_does_not_depend_on_the_time(tmp_path
         monkeypatch.setattr(
             zipfile.time, "localtime", lambda *_, year=year: time.gmtime((year - 1970) * 32e6)
         )
-        (layer,) = archives.of_wheels([wheel], platform, print)
+        (layer,) = layers_of([wheel], platform)
         made.add(layer.path.read_bytes())
     assert len(made) == 1

@@ -10,10 +10,11 @@ from pymw_packager.errors import FetchError, NoWheelError, PackagerError
 from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import markers, requirements
 from pymw_packager.layers import stated
+from pymw_packager.layers.stated import poetry
 
 from tests.layers.index import Index
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip")]
 
 SCRIPT = """\
 # /// script
@@ -72,7 +73,36 @@ version = "1.0"
 source = { registry = "i" }
 dependencies = [{ name = "checker" }]
 """
+POETRY = """\
+[project]
+name = "study"
+[tool.poetry.dependencies]
+python = "^3.10"
+fitter = "2.0"
+tint = { version = "1.0", platform = "win32" }
+plots = { version = "*", optional = true }
+[tool.poetry.group.dev.dependencies]
+checker = "*"
+"""
+POETRY_LOCK = """\
+package = [
+  { name = "checker", version = "1.0", groups = ["dev"] },
+  { name = "fitter", version = "2.0", groups = ["main", "dev"], markers = { dev = "os_name == 'nt'" } },
+  { name = "plots", version = "1.0", groups = ["main"], markers = "extra == 'plots'" },
+  { name = "tint", version = "1.0", groups = ["main"], markers = "os_name == 'nt'" },
+]
+"""
+PIXI = """\
+workspace = { channels = ["conda-forge"] }
+dependencies = { python = ">=3.10" }
+pypi-dependencies = { fitter = "==2.0", study = { path = ".", editable = true } }
+target.win.pypi-dependencies = { tint = { version = "==1.0" } }
+feature.test.pypi-dependencies = { checker = "*" }
+"""
 FILES = {
+    "poetry.pyproject.toml": POETRY,
+    "poetry.lock": POETRY_LOCK,
+    "pixi.toml": PIXI,
     "requirements.txt": "fitter==2.0\nPyMW_boinc==1.0\ntint==1.0 ; os_name == 'nt'\n",
     "study.py": SCRIPT,
     "pylock.toml": PYLOCK,
@@ -123,16 +153,18 @@ def test_a_project_may_have_its_dependencies_in_another_file_or_none(index: Inde
     file.write_text(f'project.dynamic = ["dependencies"]\n{dynamic}\n')
     assert on("windows_x86_64", stated.as_requirements(file)) == {"fitter==2.0"}
     file.write_text('project.name = "study"\n')
-    assert stated.read(file, []).arguments == ()
+    assert on("windows_x86_64", stated.as_requirements(file)) == set()
 
 
 def test_a_conda_file_has_requests_for_conda_and_for_pip(index: Index, tmp_path: Path) -> None:
     (tmp_path / "e.yaml").write_text(
         "dependencies: [python=3.9, conda-forge::vina=1.2, a=1=h_0, pip, pip: [tint==1.0, -e .]]"
     )
-    wanted = stated.read(tmp_path / "e.yaml", [])
-    assert (wanted.conda, wanted.versions) == (("vina=1.2", "a ==1 h_0"), {"tint": "1.0"})
-    assert Path(wanted.arguments[1]).read_text().split() == ["tint==1.0", tmp_path.as_uri()]
+    statement = stated.read(tmp_path / "e.yaml")
+    assert statement.conda and statement.conda.specs == ("python=3.9", "vina=1.2", "a ==1 h_0")
+    assert statement.accepts_python("3.9") and not statement.accepts_python("3.10")
+    assert statement.requirements
+    assert statement.requirements.read_text().split() == ["tint==1.0", tmp_path.as_uri()]
 
 
 LOCKS = {
@@ -153,7 +185,10 @@ wheels = [{ hash = "sha256:DIGITS" }]
 
 def fetched(file: Path, *more: str) -> list[str]:
     """Return the packages that Windows gets for a file."""
-    windows, arguments = pymw_platforms.load("windows_x86_64"), stated.read(file, more).arguments
+    windows, arguments = (
+        pymw_platforms.load("windows_x86_64"),
+        ["-r", str(stated.as_requirements(file)), *more],
+    )
     wheels = requirements.fetch(windows, "3.11.9", arguments, file.parent, print)
     return [wheel.name.partition("-py3")[0] for wheel in wheels]
 
@@ -193,7 +228,7 @@ def test_pymw_package_reads_the_same_files(index: Index, tmp_path: Path) -> None
     )
     platforms = [pymw_platforms.load("windows_x86_64")]
     (recipe,) = recipes.read(options, platforms, version="1.00", runtime="", trust=(), revoked=())
-    assert recipe.requirements == stated.read(tmp_path / "uv.lock", []).arguments
+    assert recipe.requirements == ("-r", str(stated.as_requirements(tmp_path / "uv.lock")))
 
 
 def test_a_project_may_be_beside_its_requirements_file(
@@ -210,21 +245,7 @@ def test_a_project_may_be_beside_its_requirements_file(
 
 def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None:
     (tmp_path / "STUDY.PY").write_text(SCRIPT, encoding="utf-16", newline="\r\n")
-    assert stated.read(tmp_path / "STUDY.PY", []).roots == {"fitter", "tint"}
-
-
-@pytest.mark.parametrize(
-    ("text", "is_fixed"),
-    [
-        ("a==1 \\\n  --hash=sha256:00 # why\n", True),
-        ("a>=1", False),
-        ("a==1.*", False),
-        ("-r more.txt", False),
-    ],
-)
-def test_only_a_file_of_exact_versions_is_resolved_once(tmp_path: Path, text: str, is_fixed: bool) -> None:
-    (tmp_path / "in.txt").write_text(text)
-    assert (stated.read(tmp_path / "in.txt", []).key is not None) == is_fixed
+    assert on("windows_x86_64", stated.as_requirements(tmp_path / "STUDY.PY")) == {"fitter==2.0", "tint==1.0"}
 
 
 @pytest.mark.parametrize(
@@ -233,9 +254,13 @@ def test_only_a_file_of_exact_versions_is_resolved_once(tmp_path: Path, text: st
         ("plain.py", "import os\n", "does not state packages"),
         ("uv.lock", "package = 3\n", "does not state packages"),
         ("pylock.toml", "[[", "invalid TOML"),
-        ("environment.yml", "channels: [bioconda]\ndependencies: [bwa]\n", "only conda-forge"),
-        ("environment.yml", "dependencies: 3\n", "not a conda environment"),
-        ("poetry.lock", '[[package]]\nname = "six"\n', "does not state packages"),
+        ("environment.yml", "dependencies: [bioconda::bwa]\n", "only conda-forge"),
+        ("environment.yml", "dependencies: [bwa]\npost-install: x\n", "the key post-install"),
+        ("frozen.txt", "numpy @ file:///home/conda/feedstock_root/work\n", "pip list --format=freeze"),
+        ("pixi.toml", 'workspace = {}\nactivation.scripts = ["a.sh"]', "needs a shell"),
+        ("pyproject.toml", 'tool.poetry.dependencies.six = "^1 || ^2"', "name poetry.lock"),
+        ("environment.yml", "dependencies: 3\n", "does not state packages"),
+        ("poetry.lock", '[[package]]\nname = "six"\n', "poetry lock --regenerate"),
         ("Pipfile.lock", '{\n  "default": {}\n}\n', "does not state packages"),
         ("pixi.lock", "version: 6\n", "does not state packages"),
         ("conda-list.txt", "# platform: linux-64\nsix=1.17.0=pyhd8ed1ab_0\n", "does not state packages"),
@@ -248,4 +273,21 @@ def test_a_file_that_states_nothing_is_refused(
     if text is not None:
         (tmp_path / name).write_text(text)
     with pytest.raises(PackagerError, match=f"{name} .*{cause}"):
-        stated.read(tmp_path / name, [])
+        stated.read(tmp_path / name)
+
+
+@pytest.mark.parametrize(
+    ("constraint", "meaning"),
+    [
+        ("^1.2.3", ">=1.2.3,<2"),
+        ("^0.2.3", ">=0.2.3,<0.3"),
+        ("^0.0", ">=0.0,<0.1"),
+        ("~1.2.3", ">=1.2.3,<1.3"),
+        ("~1", ">=1,<2"),
+        (">= 1.2, < 1.5", ">=1.2,<1.5"),
+        ("1.*", "==1.*"),
+        ("*", ""),
+    ],
+)
+def test_poetry_s_constraints_keep_their_meaning(constraint: str, meaning: str) -> None:
+    assert poetry.specifier(constraint) == meaning

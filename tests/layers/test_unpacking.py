@@ -10,14 +10,13 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey, sign
-from pymw_packager.layers import archives
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_worker import bundle, outcome
 from pymw_worker.boinc.on_posix import Lock
 from pymw_worker.layers import folders, relocation
 
 from tests.bench.packages import log_facts, value_in
-from tests.layers.index import Index
+from tests.layers.index import Index, layers_of
 from tests.worker.job import Job
 
 pytestmark = pytest.mark.slow
@@ -32,7 +31,7 @@ class Computer:
     """Jobs in several slots of one client, with a layer that has the package `fitter`."""
 
     def __init__(self, folder: Path, index: Index, files: Mapping[str, str] | None = None) -> None:
-        (self.layer,) = archives.of_wheels([index.add("fitter", files=files)], LINUX, print)
+        (self.layer,) = layers_of([index.add("fitter", files=files)], LINUX)
         self._folder, self._jobs = folder, 0
         self.archive = folder / "projects" / "a test" / "data_0"
         self.unpacked = Path(folders.path_of(str(self.archive), HERE))

@@ -13,14 +13,14 @@ from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.remote import account_key
 from pymw.tasks.options import HERE
 from pymw_packager import task_keys
-from pymw_packager.layers import making, store
-from pymw_packager.layers.wanted import Wanted
+from pymw_packager.layers import pythons, store
+from pymw_packager.progress import Progress
 from pymw_worker.layers import folders
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import Lab
 from tests.embedded.server import wait_for
-from tests.layers.index import BALLAST, as_only_index
+from tests.layers.index import BALLAST, as_only_index, install
 
 OTHER = "3.12" if HERE != "3.12" else "3.13"
 SOON = 300.0
@@ -53,11 +53,15 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
     """
     own, downloads = metadata.version("iniconfig"), client.folder / "projects"
     monkeypatch.setattr(store, "folder", lambda: lab.folder / "cache")
-    making.python(Wanted(), pymw_platforms.load(platform), OTHER, print)  # while the real index is known
+    pythons.layer(pymw_platforms.load(platform), OTHER, Progress())  # while the real index is known
     index = as_only_index(lab.folder, monkeypatch)
     index.add("shared", files=BALLAST | COMMAND)
-    for version in (own, "0.1", "99"):
+    for version in ("0.1", "99"):
         index.add("iniconfig", version, needs=["shared"])
+    install(
+        lab.folder / "site", index.add("iniconfig", own, needs=["shared"]), *index.folder.glob("shared/*.whl")
+    )
+    monkeypatch.syspath_prepend(lab.folder / "site")
     (lab.folder / "old.txt").write_text("iniconfig==0.1\n")
     monkeypatch.setenv(account_key.VARIABLE, lab.project.owner_key())
     wait_for(lambda: bool(lab.project.hosts()), SOON, "the client's first request", str)

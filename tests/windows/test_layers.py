@@ -12,9 +12,10 @@ from pymw.programs import code_bundle
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey
 from pymw_packager.client_folder import Job
-from pymw_packager.layers import archives, targets
+from pymw_packager.layers import targets
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.planner import Planner
+from pymw_packager.layers.wanted import Request
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle, names
 
@@ -23,7 +24,7 @@ from tests.bench.soak import only_soaking
 from tests.bench.wine import Wine
 from tests.embedded.conftest import opened
 from tests.layers import two_programs
-from tests.layers.index import as_only_index
+from tests.layers.index import as_only_index, layers_of
 from tests.reach.roots import Foreign
 from tests.windows.volunteer import Windows
 
@@ -90,9 +91,7 @@ def test_a_layer_is_unpacked_once_and_again_if_the_server_has_changed_it(
     )
     windows.install_python(wine.c / "Python25")
     wheel = as_only_index(tmp_path, monkeypatch).add("fitter", files=COMMAND)
-    job = job_with(
-        Plan({PLATFORM.name: Environment(HERE, None, list(archives.of_wheels([wheel], PLATFORM, print)))})
-    )
+    job = job_with(Plan({PLATFORM.name: Environment(HERE, None, list(layers_of([wheel], PLATFORM)))}))
 
     def run() -> Path:
         assert windows.play_job("run", job) == {"exit": 0}, windows.stderr()
@@ -118,7 +117,7 @@ class TestRealPackages:
         version = packages.get(PLATFORM.name, lean=True)
         target = targets.read(PLATFORM.name, *version.glob("*.exe"), *version.iterdir())
         # Later ones use `crealf`, which Wine lacks.
-        plan = Planner(HERE, lambda: "", WarnOnce()).plan(["numpy"], ["numpy==2.0.2"], None, HERE, [target])
+        plan = Planner(HERE, lambda: "", WarnOnce()).plan(Request(HERE, packages=("numpy==2.0.2",)), [target])
         windows = Windows(wine, windows_python, version)
         assert windows.play_job("run", job_with(plan, norm)) == {"exit": 0}, windows.stderr()
         assert value_in(windows.project / names.RESULT) == (5.0, "2.0.2", True)

@@ -393,6 +393,13 @@ class Dispatcher(Owner):
         # Tasks of the worker, which has the runtimes, always run in another folder.
         if task.bundle is not None and (options.files or options.outputs or self._interface.has_runtimes):
             task.bundle = self._folders.placed(task.bundle, options, work if work.shares_jobs else None)
+        if not self.may_have_values:
+            self._interface.check(task)
+
+    @property
+    def may_have_values(self) -> bool:
+        """Whether a new task may get a stored value, so that it does not matter if it could run."""
+        return False
 
     def announce(self, tasks: list[Task]) -> list[Task]:
         """Prepare for the start of these tasks; return those that the interface does not have yet."""

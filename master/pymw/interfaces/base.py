@@ -182,6 +182,9 @@ class Interface(OriginalMethods, ABC):
         packed = work.pack(args, kwargs)
         return self._shared_arguments.moved(*packed) if self.shares_arguments else packed
 
+    def check(self, task: Task) -> None:
+        """Raise InterfaceError if a new task can never run, so that `submit` raises it."""
+
     @cached_property
     def _shared_arguments(self) -> SharedArguments:
         return SharedArguments()

@@ -30,6 +30,8 @@ from pymw.errors import InterfaceError, PyMWError
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.boinc_jobs import JobMaker
+from pymw.interfaces.environments import NotReadyError
+from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.packing.job import comparing
 from pymw.results.worker_files import Outputs
 from pymw.tasks import agreement as agreements
@@ -100,7 +102,8 @@ class BOINCInterface(Interface):
             self._backend.close()
             raise
         self._batch = f"pymw_{uuid.uuid4().hex[:12]}"
-        self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args))
+        self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args), self.preparation)
+        self._held = HeldTasks(self._start_held)
         self.origin: dict[str, Any] = {
             "name": "boinc",
             "project_home": _absolute(project_home),
@@ -204,7 +207,12 @@ class BOINCInterface(Interface):
 
     def room(self) -> int:
         """Return how many more jobs the project can have."""
-        return 0 if self._backend.is_full() else _MAX_JOBS - len(self._names)
+        return 0 if self._backend.is_full() else _MAX_JOBS - len(self._names) - len(self._held)
+
+    def check(self, task: Task) -> None:
+        """Raise InterfaceError if the task can never get its packages."""
+        if task.bundle is not None:
+            self._jobs.environments.check(task.bundle, task.options)
 
     def job_limits(self, options: Options) -> tuple[float, int]:
         """Return the limits from the options and set_boinc_args."""
@@ -231,10 +239,21 @@ class BOINCInterface(Interface):
                     self._start(tasks)
                 return
             except Unreachable as error:  # the jobs that may have arrived are cancelled
-                if time.monotonic() > end or self._closing.wait(_POLL_SECONDS):
-                    raise
                 outages.warn(f"{error}; PyMW keeps trying", topic=type(error).__name__)
+                with self.preparation.stage(str(error), is_fixable=True):
+                    if time.monotonic() > end or self._closing.wait(_POLL_SECONDS):
+                        raise
         raise self._error
+
+    def _start_held(self, tasks: list[Task]) -> None:
+        """Try again to submit tasks that wait for their packages. An error ends them."""
+        try:
+            self.start(tasks)
+        except Exception as error:
+            for task in tasks:
+                self.cancel(task)
+            if not self._closing.is_set():
+                self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in tasks])
 
     def _start(self, tasks: list[Task]) -> None:
         tasks_by_name: dict[str, Task] = {}
@@ -258,12 +277,18 @@ class BOINCInterface(Interface):
             self._submitting = frozenset()
 
     def _make(self, name: str, task: Task) -> Job | None:
-        """Return the job of a task; None if the task is no longer needed, or if the project cannot run it."""
+        """Return the job of a task; None if it is no longer needed, is held, or the project cannot run it."""
         call, bundle = task.call, task.bundle
         if call is None or bundle is None:  # it was cancelled meanwhile
+            self._held.release(task)
             return None
         with self._making:
             demand = self._jobs.demand_of(task, bundle, self.job_limits(task.options)[0])
+            if isinstance(demand, NotReadyError):
+                self._cancel_job(task)  # if the project has lost it, the task gets a new one
+                self._held.hold(task, str(demand))
+                return None
+            self._held.release(task)
             if not isinstance(demand, PyMWError):
                 return self._jobs.make(name, task, bundle, call, demand, self._live(task))
         self.listener.ended([(task, Ending(ending.REFUSED, error=demand))])
@@ -334,6 +359,10 @@ class BOINCInterface(Interface):
 
         The project is told soon, about all cancelled jobs together: a program may cancel thousands at once.
         """
+        self._held.release(task)
+        self._cancel_job(task)
+
+    def _cancel_job(self, task: Task) -> None:
         with self._lock:
             name = self._names.pop(task, None)
             if name is not None:
@@ -348,7 +377,7 @@ class BOINCInterface(Interface):
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         names = {task: name for task in tasks if (name := self._names.get(task))}
         reasons = self._delays.of(list(names.values()))
-        return {
+        return self._held.reasons(tasks) | {
             task: with_card(reasons[name], task.options.card)
             for task, name in names.items()
             if name in reasons
@@ -372,6 +401,7 @@ class BOINCInterface(Interface):
         if self._closing.is_set():
             return
         self._closing.set()
+        self._held.close()
         if self._thread.is_alive():
             self._thread.join()
         left = wanted()

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pymw_packager.layers.plan import Plan
+from pymw_packager.layers.targets import Target
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import manifest, signatures
 from pymw_worker.arguments import Live
@@ -21,9 +22,10 @@ from pymw.boinc.protocol.backend import Backend, Comparison, Job, batch_of, data
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
-from pymw.interfaces import environments
+from pymw.interfaces import environments, publishing
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
+from pymw.interfaces.preparation import Preparation
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
 from pymw.results import Reader
@@ -197,8 +199,10 @@ class JobMaker:
         key: signs the files; None if the project accepts unsigned ones.
     """
 
-    def __init__(self, backend: Backend, key: task_keys.TaskKey | None, arguments: str) -> None:
-        """Prepare jobs whose command lines end with `arguments`."""
+    def __init__(
+        self, backend: Backend, key: task_keys.TaskKey | None, arguments: str, preparation: Preparation
+    ) -> None:
+        """Prepare jobs whose command lines end with `arguments`; report long steps to `preparation`."""
         self.demand = backend.demand()
         self.agreement: Agreement = agreements.BITWISE
         self.run_times = RunTimes()
@@ -206,7 +210,8 @@ class JobMaker:
         self._backend = backend
         self._arguments = arguments
         self._refusals = Refusals(backend)
-        self.environments = environments.Environments(backend.targets, backend.packaging_command)
+        self.environments = environments.Environments(self._targets, backend.packaging_command, preparation)
+        self._preparation = preparation
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
         # files' names in the project.
         self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
@@ -224,6 +229,9 @@ class JobMaker:
             return no_card
         try:
             plan = self.environments.plan(bundle, options)
+        except environments.NotReadyError as error:
+            # Waiting is pointless if the task is refused anyway.
+            return self._refusals.of(bundle, agreement, quorum, outputs, options.runtime, True) or error
         except InterfaceError as error:
             return error
         if refusal := self._refusals.of(
@@ -254,7 +262,7 @@ class JobMaker:
         agreement = task.options.agreement or self.agreement
         plan = self.environments.plan(bundle, task.options)
         if (bundle.digest, plan.fact) not in self._staged:
-            self._staged[bundle.digest, plan.fact] = self._stage(bundle, plan, batch_of(name))
+            self._staged[bundle.digest, plan.fact] = self._stage(bundle, task.options, plan, batch_of(name))
         packed, staged, data = self._staged[bundle.digest, plan.fact]
         line = (
             f"--python {plan.launchers_python(bundle.python)} --max-result {demand.max_nbytes} --task {name}"
@@ -318,11 +326,34 @@ class JobMaker:
             seconds = self.run_times.of(bundle.digest)
         return min(rounded(seconds), latest) if seconds else None
 
-    def _stage(self, bundle: CodeBundle, plan: Plan, batch: str) -> tuple[CodeBundle, str, tuple[str, ...]]:
-        for layer in plan.users:
-            if layer.sha256 not in self._layers:
+    def _targets(self) -> Sequence[Target] | str:
+        """Return the app versions of the project's computers; or why an embedded project has none yet."""
+        # A server of PyMW 1.0 describes no targets either, but it names the Pythons of its app versions.
+        may_be_empty = self._backend.learns and not self._backend.pythons()
+        targets = self._backend.targets()
+        if targets or not may_be_empty:
+            return targets
+        obstacle = self._backend.obstacle()
+        return obstacle.text if obstacle else "the project has no app version yet"
+
+    def _stage_layers(self, plan: Plan, batch: str) -> None:
+        new = [layer for layer in plan.users if layer.sha256 not in self._layers]
+        if not new:
+            return
+        total = sum(layer.size for layer in new)
+        with self._preparation.stage("uploading"), self._preparation.bar("packages", total) as advance:
+            for layer in new:
                 self._layers[layer.sha256] = self._backend.stage(layer.path, batch)
-        packed = environments.completed(bundle, plan).compressed()
+                advance(layer.size)
+
+    def _stage(
+        self, bundle: CodeBundle, options: Options, plan: Plan, batch: str
+    ) -> tuple[CodeBundle, str, tuple[str, ...]]:
+        warnings = self.environments.warnings
+        public = publishing.filtered(environments.completed(bundle, plan), options, warnings)
+        publishing.announce(public, plan, warnings)
+        self._stage_layers(plan, batch)
+        packed = public.compressed()
         if packed.head_size > manifest.MAX_HEAD:
             log.warning(
                 "%s has more files than app versions from an older pymw-package can read: build a new one",

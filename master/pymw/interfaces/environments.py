@@ -6,68 +6,123 @@
 from __future__ import annotations
 
 import re
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
-from pymw_packager.errors import PackagerError
+from pymw_packager.errors import PackagerError, PostponedError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
+from pymw_packager.layers.wanted import Request
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle
 
-from pymw.errors import InterfaceError
+from pymw.errors import InterfaceError, PyMWError
+from pymw.interfaces import task_imports
 from pymw.interfaces.base import Task
+from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.own_modules import module_origin, shipped_modules, source_imports
-from pymw.programs.own_modules.module_origin import Owner
+from pymw.programs.own_modules import module_origin, shipped_modules
 from pymw.tasks.options import HERE, Options
 
-_TEXT = re.compile(rb"\x8c(.)([A-Za-z_][\w.]*)", re.DOTALL)  # a pickle's SHORT_BINUNICODE: length, name
+if TYPE_CHECKING:
+    from pymw_packager.layers.planner import Draft, Planner
+
 _LOOK_SECONDS = 10.0  # between two looks for new app versions and new kinds of computers
 _LOOKS_AFTER_FAILURE = 12  # that are left out: each attempt may wait for the network, and results with it
+_FIRST_DELAY, _LONGEST_DELAY = 1.0, 60.0  # seconds until packages are tried again; it doubles
+_PREPARING = "preparing packages"
+
+
+class NotReadyError(InterfaceError):
+    """A task's packages cannot be prepared now. The task must wait, and the message says why."""
+
+
+@dataclass
+class _Failure:
+    """The last error of a request. Until `expires` (monotonic), other tasks get it without a new attempt."""
+
+    error: InterfaceError
+    delay: float
+    expires: float
+
+
+@dataclass
+class _Plans:
+    """All that has been worked out for one state of the project's app versions and computers."""
+
+    targets: Sequence[Target]
+    drafts: dict[Request, Draft] = field(default_factory=dict)
+    finished: dict[Request, Plan] = field(default_factory=dict)
+    failures: dict[Request, _Failure] = field(default_factory=dict)
 
 
 class Environments:
-    """The environments of one program's tasks. Not thread-safe.
+    """The environments of one program's tasks. Any thread may call `check`; the others need a lock.
 
-    `targets` returns the app versions of the project's computers; `remedy` returns the command that builds
-    new ones.
+    Args:
+        targets: returns the app versions of the project's computers; or why it has no app version at all.
+        remedy: returns the command that builds new ones.
+        preparation: shows the long steps.
+        is_rehearsal: whether tasks run on this computer.
     """
 
-    def __init__(self, targets: Callable[[], Sequence[Target]], remedy: Callable[[], str]) -> None:
+    def __init__(
+        self,
+        targets: Callable[[], Sequence[Target] | str],
+        remedy: Callable[[], str],
+        preparation: Preparation,
+        is_rehearsal: bool = False,
+    ) -> None:
+        self.warnings = WarnOnce()
         self._targets = targets
         self._remedy = remedy
-        self._warnings = WarnOnce()
-        self._known: Sequence[Target] | None = None
+        self._preparation = preparation
+        self._is_rehearsal = is_rehearsal
+        self._looking = threading.Lock()
+        self._plans: _Plans | None = None
         self._next_look = 0.0
-        self._imports: dict[str, frozenset[str]] = {}  # by the digest of a bundle
-        self._plans: dict[tuple[Any, ...], Plan] = {}
-        self._is_hindered = False  # whether the network or the disk has made a plan worse
+        self._why_no_versions = ""
+        self._without_versions_until = 0.0
+        self._imports: dict[str, task_imports.TaskImports] = {}  # by the digest of a bundle
+
+    def check(self, code: CodeBundle, options: Options) -> None:
+        """Raise InterfaceError if a task can never get its packages, so that `submit` fails at once."""
+        request = self._request(code, options)
+        if request is None or not request.has_packages:
+            return
+        try:
+            plans = self._current(request)
+        except PyMWError:  # the task waits, or gets the project's error later
+            return
+        if request not in plans.finished and request not in plans.drafts:
+            with suppress(NotReadyError), self._attempt(plans, request):
+                plans.drafts[request] = self._planner.draft(request, plans.targets)
 
     def plan(self, code: CodeBundle, options: Options) -> Plan:
-        """Return what each platform gets for a task; the first time, make it. Raises InterfaceError."""
-        if options.environment is False or options.runtime:
-            return Plan()
-        if self._known is None:
-            self._known, self._next_look = self._targets(), time.monotonic() + _LOOK_SECONDS
-        if code.digest not in self._imports:
-            self._imports[code.digest] = installed_imports(code)
-        packages = (*options.packages, *_for_card(code, options))
-        key = self._imports[code.digest], packages, options.environment, code.python
-        if key not in self._plans:
-            from pymw_packager.layers.planner import Planner
+        """Return what each platform gets for a task; the first time, make it.
 
-            planner = Planner(HERE, self._remedy, self._warnings)
+        Raises:
+            NotReadyError: that is not possible now, but may be later.
+            InterfaceError: it will never be.
+        """
+        request = self._request(code, options)
+        if request is None:
+            return Plan()
+        plans = self._current(request)
+        if request not in plans.finished:
             try:
-                self._plans[key] = planner.plan(*key, self._known)
-                self._is_hindered |= planner.was_hindered
-            except PackagerError as error:
-                raise InterfaceError(f"the task's environment cannot be used: {error}".rstrip(".")) from error
-        return self._plans[key]
+                with self._attempt(plans, request):
+                    draft = plans.drafts.get(request) or self._planner.draft(request, plans.targets)
+                    plans.finished[request] = self._planner.pack(draft)
+            finally:
+                plans.drafts.pop(request, None)
+        return plans.finished[request]
 
     @contextmanager
     def updated(self, tasks: Sequence[Task]) -> Iterator[list[Task]]:
@@ -75,94 +130,129 @@ class Environments:
 
         After an exception the changes count as unseen, so a later look yields the tasks again.
         """
-        old_targets, old_plans, was_hindered = self._known, self._plans, self._is_hindered
-        if old_targets is None or time.monotonic() < self._next_look:
+        old = self._plans
+        if old is None or time.monotonic() < self._next_look:
             yield []
             return
         self._next_look = time.monotonic() + _LOOK_SECONDS
-        if (targets := self._targets()) == old_targets:
+        targets = self._look()
+        if isinstance(targets, str):
+            targets = ()
+        if list(targets) == list(old.targets) and not _has_provisional(old):
             yield []
             return
         try:
             before = {task: self._platforms(task) for task in tasks}
-            self._known, self._plans = targets, {}
-            outdated = [task for task in tasks if self._platforms(task) - before[task]]
-            if self._is_hindered and not was_hindered:  # they would fail there without their packages
-                raise InterfaceError("its layers cannot be made now")
-            yield outdated
+            self._plans = _Plans(targets)
+            yield [task for task in tasks if self._platforms(task) - before[task]]
         except BaseException:
-            self._known, self._plans, self._is_hindered = old_targets, old_plans, was_hindered
-            self._next_look = time.monotonic() + _LOOKS_AFTER_FAILURE * _LOOK_SECONDS
+            self._plans = old
             raise
+        finally:
+            if self._plans is old or _has_provisional(self._plans):
+                self._next_look = time.monotonic() + _LOOKS_AFTER_FAILURE * _LOOK_SECONDS
+
+    @cached_property
+    def _planner(self) -> Planner:
+        from pymw_packager.layers.planner import Planner
+
+        return Planner(HERE, self._remedy, self.warnings, self._preparation, self._is_rehearsal)
+
+    def _request(self, code: CodeBundle, options: Options) -> Request | None:
+        """Return what a task asks for; None if it has no layers in any case."""
+        if options.environment is False or options.runtime:
+            return None
+        if code.digest not in self._imports:
+            self._imports[code.digest] = task_imports.of(code)
+        imports = self._imports[code.digest]
+        packages = (*options.packages, *_for_gpu(code, options))
+        return Request(code.python, imports.certain, imports.optional, packages, options.environment)
+
+    def _current(self, request: Request) -> _Plans:
+        """Return the plans for the project as it was last seen. Raises PyMWError."""
+        plans = self._plans
+        if plans is not None and (plans.targets or not request.has_packages or request in plans.finished):
+            return plans
+        targets = self._look()
+        if isinstance(targets, str):  # as while `pymw project serve` is building them
+            if request.has_packages:
+                raise NotReadyError(targets)
+            targets = ()
+        if plans is None or targets:
+            plans = self._plans = _Plans(targets)
+            self._next_look = time.monotonic() + _LOOK_SECONDS
+        return plans
+
+    def _look(self) -> Sequence[Target] | str:
+        """Ask the project for its targets; while it has none, at most once in a second for all tasks."""
+        with self._looking:
+            if time.monotonic() < self._without_versions_until:
+                return self._why_no_versions
+            targets = self._targets()
+            if isinstance(targets, str):
+                self._why_no_versions = targets
+                self._without_versions_until = time.monotonic() + _FIRST_DELAY
+            return targets
+
+    @contextmanager
+    def _attempt(self, plans: _Plans, request: Request) -> Iterator[None]:
+        """Show that packages are being prepared, and turn the packager's errors into ours."""
+        last = plans.failures.get(request)
+        if last is not None and time.monotonic() < last.expires:
+            raise type(last.error)(str(last.error))
+        try:
+            with self._preparation.stage(_PREPARING):
+                yield
+        except PackagerError as cause:
+            reason = str(cause).rstrip(".")
+            if isinstance(cause, PostponedError):
+                error: InterfaceError = NotReadyError(f"its packages cannot be prepared now: {reason}")
+                delay = min(2 * last.delay, _LONGEST_DELAY) if last else _FIRST_DELAY
+            else:  # the user of a notebook may install something, and submit again
+                error = InterfaceError(f"the task's environment cannot be used: {reason}")
+                delay = _FIRST_DELAY
+            plans.failures[request] = _Failure(error, delay, time.monotonic() + delay)
+            raise error from cause
 
     def _platforms(self, task: Task) -> set[str]:
-        with suppress(InterfaceError):  # its file of packages has been removed: the job stays as it is
-            if (code := task.bundle) is not None:
-                return set(self.plan(code, task.options).platforms)
-        return set()
+        """Return the platforms of a task's layers. Raises NotReadyError."""
+        if task.bundle is None:
+            return set()
+        try:
+            return set(self.plan(task.bundle, task.options).platforms)
+        except NotReadyError:
+            raise
+        except InterfaceError:  # its file of packages has been removed: the job stays as it is
+            return set()
 
 
-def _for_card(code: CodeBundle, options: Options) -> list[str]:
+def _has_provisional(plans: _Plans | None) -> bool:
+    return plans is not None and any(plan.is_provisional for plan in plans.finished.values())
+
+
+def _for_gpu(code: CodeBundle, options: Options) -> list[str]:
     """Return the packages that pymw_worker.gpu imports for a task, unless the user has stated all."""
     if not options.gpu or isinstance(options.environment, str):
         return []
-    needed = ["wgpu"] * (options.gpu == "webgpu") + ["pyopencl"] * (b"opencl_context" in code.data)
+    needed = []
+    if options.gpu == "webgpu":
+        needed.append("wgpu")
+    if "opencl_context" in code.mentions:
+        needed.append("pyopencl")
     named = {re.split(r"[^\w.-]", request.strip().lower())[0] for request in options.packages}
     return [name for name in needed if name not in named]
 
 
-def _hosts(code: CodeBundle) -> set[str]:
-    """Return the top-level names of the installed packages that a bundle names."""
-    names = {*code.required, *code.speaks_of}
-    return {module_origin.top_of(name) for name in names if module_origin.is_owned_by(name, Owner.INSTALLED)}
-
-
-def _plug_ins(code: CodeBundle) -> set[str]:
-    """Return the modules that a task may load as entry points."""
-    hosts = _hosts(code)
-    if not hosts and b"entry_points" not in code.data:
-        return set()
-    from pymw_packager.layers import installed
-
-    return installed.entry_modules(code.data, hosts)
-
-
-def _with_own(code: CodeBundle, modules: set[str]) -> CodeBundle:
-    """Return the bundle with those of these modules that are the user's own."""
-    own = list(filter(shipped_modules.can_travel, modules - code.modules))
-    return code.with_modules(own) if own else code
-
-
 def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
     """Return the bundle with the list of its layers, and the metadata of the user's editable projects."""
-    code = _with_own(code, _plug_ins(code))
+    code = task_imports.with_own_plug_ins(code)
     specs = [module_origin.spec_of(name) for name in code.modules if shipped_modules.can_travel(name)]
-    notes = {}
+    metadata = {}
     if files := [Path(spec.origin) for spec in specs if spec and spec.origin]:
-        from pymw_packager.layers import installed
+        from pymw_packager.layers import projects
 
-        notes = installed.metadata_of_projects(files)
-    if not notes and not plan.platforms:
+        metadata = projects.metadata_for(files)
+    if not metadata and not plan.platforms:
         return code
-    data = plan.added_to(code.data, notes)
+    data = plan.added_to(code.data, metadata)
     return replace(code, data=data, digest=bundle.read(data).digest)
-
-
-def installed_imports(code: CodeBundle) -> frozenset[str]:
-    """Return the installed modules that a task may import: also in functions, and in the user's modules."""
-    code = _with_own(code, plug_ins := _plug_ins(code))
-    box, names = bundle.read(code.data), {*code.required, *code.speaks_of, *plug_ins}
-    sources = [box.function()] if code.form == bundle.SOURCE else []
-    if not code.modules and not code.speaks_of:  # `pymw retry` has only the bytes: any name may be a module's
-        sources += [box.module(path) for path in box.modules() if path.endswith(".py")]
-        names |= {name[: length[0]].decode() for length, name in _TEXT.findall(box.function())}
-    imports = [one for source in sources for one in source_imports.of_text(source, "")]
-    if code.program:  # `speaks_of` has only the first name, which says little of a namespace package
-        imports += [one for one in code.program.imports if module_origin.top_of(one.module) in code.speaks_of]
-    for name in filter(shipped_modules.can_travel, code.modules):
-        imports += shipped_modules.imports_of(name)
-    for package in ("builtins", *_hosts(code)):  # statements that tasks repeat, as `register_heif_opener()`
-        imports += code.for_settings.get(package, ())
-    names.update(name for one in imports for name in (one.module, *one.taken()))
-    origins = filter(None, map(module_origin.origin_of, filter(None, names)))
-    return frozenset(origin.base for origin in origins if origin.owner is Owner.INSTALLED)

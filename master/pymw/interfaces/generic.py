@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sys
 import threading
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from os import PathLike
@@ -17,19 +18,23 @@ from typing import Any
 
 from pymw_packager import launcher_config, payload, worker_archive
 from pymw_packager.errors import PackagerError
+from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import of_this_computer
 from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.user_path import user_path
 from pymw_worker import names
 from pymw_worker.arguments import Live
 
+from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, ModuleMissing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
+from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
+from pymw.programs.code_bundle import CodeBundle
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
 from pymw.tasks import checks, ending
@@ -73,6 +78,11 @@ def _unpacked(app_version: Path, folder: Path) -> Path:
     return path
 
 
+def _has_layers(options: Options) -> bool:
+    """Return whether a task runs in layers; otherwise it has all packages of the worker's Python."""
+    return bool(options.environment or options.packages)
+
+
 class GenericInterface(Interface):
     """Runs each task in a new process, in the worker that volunteers run, under any Python."""
 
@@ -110,7 +120,11 @@ class GenericInterface(Interface):
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
         self._shared: set[Path] = set()  # files of bundles with large arguments
         self._started_tasks = 0
-        self._environments = environments.Environments(of_this_computer, lambda: "pymw-package")
+        self._environments = environments.Environments(
+            of_this_computer, lambda: "pymw-package", self.preparation, is_rehearsal=True
+        )
+        self._planning = threading.Lock()
+        self._held = HeldTasks(self._queue_again)
         self._lock = threading.Lock()
         self._idle = list(range(num_workers))
         self._cards = LocalCards(num_workers, self._python)
@@ -140,6 +154,14 @@ class GenericInterface(Interface):
         """Return the number of idle workers."""
         return max(0, len(self._idle) - max(0, len(self._waiting) - MAX_OVERTAKEN))
 
+    def check(self, task: Task) -> None:
+        """Raise InterfaceError if the task can never get its packages."""
+        if task.bundle is not None and _has_layers(task.options):
+            self._environments.check(task.bundle, task.options)
+
+    def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
+        return self._held.reasons(tasks)
+
     def get_available_workers(self) -> list[Any]:
         """Return the numbers of the idle workers."""
         with self._lock:
@@ -147,6 +169,7 @@ class GenericInterface(Interface):
 
     def start(self, tasks: list[Task]) -> None:
         """Hand each task to an idle worker, as soon as one has the graphics card that it needs."""
+        tasks = list(filter(self._has_packages, tasks))
         with self._lock:
             self._waiting += tasks
             waiting = sorted(self._waiting, key=lambda task: -task.options.priority)
@@ -176,6 +199,32 @@ class GenericInterface(Interface):
                 reason = f"the worker cannot be started with {self._python}: {error.strerror or error}"
                 self._ended(number, Ending(ending.REFUSED, error=InterfaceError(reason)))
 
+    def _queue_again(self, tasks: list[Task]) -> None:
+        """Queue the held tasks whose layers are ready now. Only the dispatcher's thread hands tasks over."""
+        ready = list(filter(self._has_packages, tasks))
+        with self._lock:
+            self._waiting += ready
+        self.listener.room_again()
+
+    def _has_packages(self, task: Task) -> bool:
+        """Make a task's layers, if it has any; otherwise hold it or end it, and return False."""
+        try:
+            if task.bundle is not None and _has_layers(task.options):
+                self._plan(task.bundle, task.options)
+        except environments.NotReadyError as error:
+            self._held.hold(task, str(error))
+            return False
+        except InterfaceError as error:
+            self._held.release(task)
+            self.listener.ended([(task, Ending(ending.REFUSED, error=error))])
+            return False
+        self._held.release(task)
+        return True
+
+    def _plan(self, bundle: CodeBundle, options: Options) -> Plan:
+        with self._planning:
+            return self._environments.plan(bundle, options)
+
     def no_task(self) -> bool:
         self.start([])
         return False
@@ -185,6 +234,7 @@ class GenericInterface(Interface):
 
     def cancel(self, task: Task) -> None:
         """Stop a task; its worker stays."""
+        self._held.release(task)
         with self._lock:
             self._waiting = [other for other in self._waiting if other is not task]
             number = self._worker_of(task)
@@ -195,6 +245,7 @@ class GenericInterface(Interface):
 
     def close(self) -> None:
         """End all workers and their tasks, and remove the temporary folder."""
+        self._held.close()
         with self._lock:
             residents = list(self._residents.values())
             self._residents.clear()
@@ -257,8 +308,8 @@ class GenericInterface(Interface):
         options = self._runtime_options(task, folder) if task.options.runtime else []
         if task.options.gpu:
             options.append(f"--card={self._cards.of(task.options)[number].line()}")
-        if task.options.environment or task.options.packages:
-            plan = self._environments.plan(task.bundle, task.options)
+        if _has_layers(task.options):
+            plan = self._plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
             options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
         bundle = folder / task.bundle.digest

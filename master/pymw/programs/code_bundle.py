@@ -101,6 +101,22 @@ class CodeBundle:
         """Return 32 bytes that are the same in every process that bundles the same script and files."""
         return self.key_of(self.data, self.identity, fingerprint.of_module)
 
+    @cached_property
+    def mentions(self) -> frozenset[str]:
+        """Return the names and short strings in the function's code, and in the modules that it imports."""
+        from pymw.programs.bundles import mentions  # noqa: PLC0415  only tasks with layers need it
+
+        words = (
+            mentions.of_program(self.program, self.function) if self.program else mentions.of_file(self.data)
+        )
+        code = bundle.read(self.data)
+        for path in code.modules():
+            module = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+            # A bundle from a run does not know which of its modules are imported.
+            if path.endswith(".py") and (module in self.modules or not self.modules):
+                words |= mentions.of_source(code.module(path))
+        return frozenset(words)
+
     def lasting_key(self) -> bytes | None:
         """Return a key that is equal under all versions of Python; None if the source is unknown."""
         if self.program is None:

@@ -6,6 +6,7 @@ import json
 
 from pymw_packager.warn_once import WarnOnce
 
+from pymw.interfaces import task_imports
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import earlier_keys
@@ -42,7 +43,30 @@ class FunctionKeys:
         if bundle.program is not None and bundle.entry not in self._compared:
             self._compared.add(bundle.entry)
             self._compare(bundle, key not in self._store.functions)
+        self._compare_packages(key, bundle, options)
         return key, source
+
+    def _compare_packages(self, key: bytes, bundle: CodeBundle, options: Options) -> None:
+        """Warn if a function's stored results are from other packages than this program has."""
+        now = task_imports.identities(bundle, options)
+        name = f"packages of {key.hex()}"
+        stored = self._store.setting(name)
+        if not stored:
+            if now:
+                self._store.set(name, json.dumps(now, separators=(",", ":")))
+            return
+        before = json.loads(stored)
+        changes = []
+        for package in sorted(before.keys() & now.keys()):
+            (old_version, old_digest), (version, digest) = before[package], now[package]
+            if version != old_version:
+                changes.append(f"{package} {old_version}, not {version}")
+            elif digest != old_digest:
+                changes.append(f"other files of {package} {version}".strip())
+        if changes:
+            self._warnings.warn(
+                f"using results from {'; '.join(changes)}: start a new run to compute them again"
+            )
 
     def _of_other_python(self, source: bytes | None, bundle: CodeBundle) -> bytes | None:
         key, python = (source and self._store.by_source(source)) or (None, bundle.python)

@@ -99,6 +99,10 @@ class RunDispatcher(Dispatcher):
     def kept_text(self, name: str) -> str:
         return self._store.setting(name)
 
+    @property
+    def may_have_values(self) -> bool:
+        return not self._store.empty
+
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         """Give a new task its key. Raises FunctionError if it cannot have one, or is too large to save."""
         super().identify(task, args, kwargs)

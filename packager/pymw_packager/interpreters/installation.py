@@ -105,11 +105,11 @@ class _Relocatable(SchemeDictionaryDestination):
                 content = START % self.interpreter.encode() + (b"" if rest.startswith(b"#") else b"\n") + rest
             stream = io.BytesIO(content)
         elif scheme == "scripts":
-            stream = io.BytesIO(_undated(stream.read(), first_line))
+            stream = io.BytesIO(undated(stream.read(), first_line))
         return super().write_to_fs(scheme, path, stream, is_executable)
 
 
-def _undated(command: bytes, first_line: bytes) -> bytes:
+def undated(command: bytes, first_line: bytes) -> bytes:
     """Return a command for Windows without the time when it was made, which would give it another hash.
 
     It consists of a launcher, the line that names its Python, and a zip with the script.

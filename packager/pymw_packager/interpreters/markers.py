@@ -3,11 +3,10 @@
 Requirements are read from command lines, files in pip's format, and the metadata of what is installed.
 """
 
+import copy
 import re
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack
-from importlib import metadata
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from packaging.markers import InvalidMarker, Marker, default_environment
@@ -16,8 +15,7 @@ from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
 
 from pymw_packager.files import read_text, sha256_of, straight_quotes
-from pymw_packager.interpreters import wheel_metadata
-from pymw_packager.names import PYMW
+from pymw_packager.interpreters import wheel_files
 
 SYSTEMS = {
     "windows": {"os_name": "nt", "sys_platform": "win32", "platform_system": "Windows"},
@@ -70,6 +68,9 @@ class Selection:
         settings: the files' lines that say where packages are, and which kinds of release are allowed.
         constraints: a line for each file of constraints.
         lines: the line that requests each of the `requirements`, with its hashes.
+        limits: the versions that the files of constraints allow.
+        fixed: the names of the `requirements` that mean certain files, by an address or by hashes.
+        unread: lines that only pip can follow or reject, such as `-r URL`.
     """
 
     def __init__(
@@ -86,6 +87,9 @@ class Selection:
         self.settings: list[str] = []
         self.constraints: list[str] = []
         self.lines: list[str] = []
+        self.limits: list[Requirement] = []
+        self.fixed: set[str] = set()
+        self.unread: list[str] = []
         self._environment = environment
         self._folder = folder
         self._built = built or {}
@@ -119,6 +123,10 @@ class Selection:
         if is_requested:
             self.requirements.append(requirement)
             self.lines.append(line)
+            if requirement.url or "--hash" in options:
+                self.fixed.add(canonicalize_name(requirement.name))
+        else:
+            self.limits.append(requirement)
         return line
 
     def _in_place(self, text: str, options: str, is_requested: bool) -> str:
@@ -128,6 +136,7 @@ class Selection:
             if condition and not Marker(condition[0]).evaluate(self._environment):
                 return ""
         except InvalidMarker:
+            self.unread.append(text)
             return text
         extras = EXTRAS.search(place)
         path = EXTRAS.sub("", place)
@@ -135,6 +144,9 @@ class Selection:
             return self._project(place, options, extras[0] if extras else "")
         if _is_wheel(path) and is_requested:
             self.requirements.append(Requirement(_name(path) + (extras[0] if extras else "")))
+            self.fixed.add(canonicalize_name(_name(path)))
+        else:
+            self.unread.append(text)
         return f"{place} {options}".rstrip()
 
     def _project(self, place: str, options: str, extras: str) -> str:
@@ -154,23 +166,25 @@ class Selection:
         """Write a copy of a file of requirements (``is_requested``) or constraints, and return its path."""
         if file in self._copies:
             return self._copies[file]
-        copy = self._copies[file] = self._folder / f"{len(self._copies)}-{file.name}"
+        target = self._copies[file] = self._folder / f"{len(self._copies)}-{file.name}"
         lines = [
             self._line(line, file.parent, is_requested)
             for line in _logical_lines(straight_quotes(read_text(file)))
         ]
-        copy.write_text("\n".join(lines) + "\n", encoding="utf-8")
+        target.write_text("\n".join(lines) + "\n", encoding="utf-8")
         if is_requested:
             self.settings += filter(SETTING.match, lines)
         else:
-            self.constraints.append(f"-c {shlex.quote(str(copy))}")
-        return copy
+            self.constraints.append(f"-c {shlex.quote(str(target))}")
+        return target
 
     def _line(self, line: str, folder: Path, is_requested: bool) -> str:
         if match := FILE_OPTION.fullmatch(line):
             (name,) = shlex.split(match["path"]) or [""]
             path = folder / name
             if not path.exists():
+                if match["option"] not in ("-f", "--find-links"):
+                    self.unread.append(line)
                 return line  # a URL, or a missing file, which pip reports
             if match["option"] not in ("-f", "--find-links"):
                 path = self._copy(path, is_requested and match["option"] in ("-r", "--requirement"))
@@ -232,18 +246,15 @@ def choose(
     Returns:
         The wheels without those that only this machine needs, and the requirements that they do not satisfy.
     """
-    here = {name: str(value) for name, value in default_environment().items()}
-    with ExitStack() as open_wheels:
-        distributions = [open_wheels.enter_context(wheel_metadata.opened(wheel)) for wheel in wheels]
-        packages = {str(canonicalize_name(package.name)): package for package in distributions}
-        needed, missing = _closure(packages, requirements, environment)
-        needed_here, _ = _closure(packages, requirements, here)
+    packages = {str(canonicalize_name(_name(wheel.name))): wheel_files.metadata_of(wheel) for wheel in wheels}
+    needed, missing = _closure(packages, requirements, environment)
+    needed_here, _ = _closure(packages, requirements, here())
     unneeded = needed_here - needed
     return [wheel for wheel in wheels if canonicalize_name(_name(wheel.name)) not in unneeded], missing
 
 
 def _closure(
-    packages: Mapping[str, metadata.Distribution],
+    packages: Mapping[str, wheel_files.Metadata],
     requirements: Sequence[Requirement],
     environment: dict[str, str],
 ) -> tuple[set[str], list[str]]:
@@ -259,21 +270,31 @@ def _closure(
         if package is None or not requirement.specifier.contains(package.version, prereleases=True):
             missing.append(str(requirement))
             continue
-        pending += _needs(package, ["", *requirement.extras], environment)
+        pending += applicable(package.requirements, requirement.extras, environment)
     return names, sorted(missing)
 
 
-def _needs(
-    package: metadata.Distribution, extras: Sequence[str], environment: dict[str, str]
-) -> Iterator[Requirement]:
-    """Yield the dependencies of a package and some of its extras on the platform."""
-    for text in package.requires or ():
-        try:
-            requirement = Requirement(text)
-        except InvalidRequirement:
-            continue  # in old packages; pip has already handled it
-        marker, requirement.marker = requirement.marker, None
-        if canonicalize_name(requirement.name) == PYMW:
-            continue
-        if marker is None or any(marker.evaluate({**environment, "extra": extra}) for extra in extras):
-            yield requirement
+def applicable(
+    dependencies: Iterable[Requirement], extras: Iterable[str], environment: Mapping[str, str]
+) -> list[Requirement]:
+    """Return the dependencies that a package with these extras has on a platform, without their markers."""
+    environments = [{**environment, "extra": extra} for extra in ("", *extras)]
+    needed = []
+    for dependency in dependencies:
+        if dependency.marker is None or any(_holds(dependency.marker, values) for values in environments):
+            unconditional = copy.copy(dependency)
+            unconditional.marker = None
+            needed.append(unconditional)
+    return needed
+
+
+def _holds(marker: Marker, environment: dict[str, str]) -> bool:
+    try:
+        return marker.evaluate(environment)
+    except ValueError:  # it compares the release of the system, which is unknown, with a version
+        return False
+
+
+def here() -> dict[str, str]:
+    """Return the values of markers for the running Python."""
+    return {name: str(value) for name, value in default_environment().items()} | {"extra": ""}

@@ -15,15 +15,14 @@ import shutil
 import sys
 import sysconfig
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-
-from packaging.utils import canonicalize_name, canonicalize_version
 
 from pymw_packager import downloads, subprocesses
 from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
+from pymw_packager.temporary_folder import work_folder
 
 # Options that we set ourselves, or that make no sense for the folder of another computer.
 OURS = frozenset(
@@ -82,25 +81,15 @@ NO_WHEEL = re.compile(
 # With a constraint on the package, pip reports a conflict instead.
 NOT_FOUND = re.compile(r"(?:No matching distribution found for|The user requested) (?P<name>\w[\w.-]*)")
 BACKTRACKING = "pip is looking at multiple versions of"
-# A file that an index lists. An address with a password, which pip shows as user:****@, does not match.
-LISTED = re.compile(
-    r"Found link \S+ \(from (?P<page>[^@\s]+?)(/|/index.html)?\).*, version: (?P<version>\S+)"
-)
 
 
-def run(
-    arguments: Sequence[str],
-    problem: str,
-    variables: Mapping[str, str] | None = None,
-    public: set[tuple[str, str]] | None = None,
-) -> bool:
+def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | None = None) -> bool:
     """Run one of pip's commands, and return whether it has rejected the newest version of a package.
 
     Args:
         arguments: the command, such as ``install``, and its options.
         problem: the beginning of the error's sentence.
         variables: environment variables in addition to the user's.
-        public: gets the normalized name and version of each release that pip has seen in the main index.
 
     Raises:
         NoWheelError: the package index has no suitable wheel, and no sources that can be built.
@@ -114,27 +103,15 @@ def run(
     elif shutil.which("keyring"):
         environment.setdefault("PIP_KEYRING_PROVIDER", "subprocess")
     quiet = ["--quiet", "--no-input", "--disable-pip-version-check", "--retries", "2"]
-    with tempfile.TemporaryDirectory(prefix="pymw-pip-") as work:
-        log = Path(work, "log")
+    with error_context(Path(tempfile.gettempdir()), "written"), work_folder() as work:
+        log = work / "log"
         command = [*_pip(), *quiet, "--log", str(log), *arguments]
         try:
             subprocesses.run(command, FetchError, problem, environment=environment)
         except FetchError as error:
             raise _explained(error, _text(log)) from error
         text = _text(log)
-    if public is not None:
-        public.update(_public(text, environment))
     return BACKTRACKING in text
-
-
-def _public(text: str, environment: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield the releases in pip's log, except those from further indexes or behind passwords."""
-    others = f"{environment.get('PIP_EXTRA_INDEX_URL', '')} {environment.get('PIP_FIND_LINKS', '')}".split()
-    private = {address.rstrip("/") for address in others}
-    for page, version in {(match["page"], match["version"]) for match in LISTED.finditer(text)}:
-        index, _, name = page.rpartition("/")
-        if private.isdisjoint([page, index]):
-            yield canonicalize_name(name), canonicalize_version(version)
 
 
 def _text(log: Path) -> str:

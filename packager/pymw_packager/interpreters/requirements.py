@@ -5,10 +5,9 @@ the machine that it runs on; `markers` judges them by the target platform, and r
 left out by name. Those without a wheel are built here.
 """
 
-import re
 import tempfile
 import zipfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -20,12 +19,8 @@ from pymw_platforms import Platform
 
 from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, FormatError, NoWheelError
-from pymw_packager.interpreters import installation, library, markers, pip
+from pymw_packager.interpreters import installation, library, markers, pip, wheel_tags
 from pymw_packager.interpreters.runtime import Prefix, minor_of
-
-# Before PEP 600 the tags of the oldest C libraries had their own names.
-OLDEST_GLIBC = 5
-NAMED_GLIBC = {17: "manylinux2014", 12: "manylinux2010", 5: "manylinux1"}
 
 # Each round requests what the packages of the last one need only on the target platform; two are rare.
 # Without resolving, a round adds one level of dependencies.
@@ -84,15 +79,21 @@ def fetch(
     *,
     glibc: str | None = None,
     free_threaded: bool = False,
-    public: set[tuple[str, str]] | None = None,
+    may_build: Container[str] | None = None,
 ) -> list[Path]:
-    """Return the wheels of packages and of what they need, below `work`. See `install`, and `pip.run`."""
+    """Return the wheels of packages and of what they need, below `work`. See `install`.
+
+    Building runs a package's code on this computer. `may_build` has the names of the packages for which that
+    is allowed if the index has only their sources; None allows it for all.
+    """
     minor = minor_of(version)
     package_list = without_passwords(" ".join(without_constraints(pip_arguments)))
     progress(f"fetching {package_list} for {platform.name}")
     problem = f"pip has no {package_list} for Python {minor} on {platform.name}"
-    target = _Target(platform, version, _abi(minor, free_threaded), _tags(platform, glibc))
-    return _Order(target, pip_arguments, problem, work, public).wheels(progress)
+    target = _Target(
+        platform, version, wheel_tags.abi(minor, free_threaded), wheel_tags.accepted(platform, glibc)
+    )
+    return _Order(target, pip_arguments, problem, work, may_build).wheels(progress)
 
 
 def unpack(wheels: Sequence[Path], platform: Platform, prefix: Prefix) -> None:
@@ -132,9 +133,9 @@ class _Order:
         pip_arguments: Sequence[str],
         problem: str,
         work: Path,
-        public: set[tuple[str, str]] | None,
+        may_build: Container[str] | None,
     ) -> None:
-        self._public = public
+        self._may_build = may_build
         self._target = target
         self._platform = target.platform
         self._pip_arguments = list(pip_arguments)
@@ -198,7 +199,7 @@ class _Order:
             options = _options(self._tags, self._target.version, self._target.abi)
             command = ["download", "--no-deps", "--dest", str(folder), *options, "-r", str(wanted)]
             try:
-                pip.run(command, self._problem, self._variables, self._public)
+                pip.run(command, self._problem, self._variables)
             except NoWheelError as lacking:
                 self._build_from_index(lacking, selection, progress)
             else:
@@ -228,7 +229,8 @@ class _Order:
             for line in (*selection.lines, *self._dependencies)
             if canonicalize_name(Requirement(line.partition(" -")[0]).name) == name
         ]
-        if not lines or name in self._built:
+        is_allowed = self._may_build is None or name in self._may_build
+        if not lines or name in self._built or not is_allowed:
             raise lacking
         self._build(name, [*lines, *selection.constraints], selection, progress)
 
@@ -244,10 +246,10 @@ class _Order:
         progress(f"building {shown}")
         folder, wanted = self._folder(), self._file([*selection.settings, *lines])
         command = ["wheel", "--no-deps", "--wheel-dir", str(folder), "-r", str(wanted)]
-        pip.run(command, f"pip could not build {shown}", self._variables, self._public)
+        pip.run(command, f"pip could not build {shown}", self._variables)
         (wheel,) = folder.glob("*.whl")
         tags = sorted({tag.platform for tag in parse_wheel_filename(wheel.name)[3]} - {"any"})
-        own_abi = _abi(library.RUNNING, library.FREE_THREADED)
+        own_abi = wheel_tags.abi(library.RUNNING, library.FREE_THREADED)
         if tags and not (self._platform.is_this_host() and self._target.abi == own_abi):
             raise NoWheelError(
                 f"{self._problem}: {wheel.name.split('-')[0]} has compiled parts, and what is built here "
@@ -266,7 +268,7 @@ class _Order:
         for _ in range(MOST_ROUNDS):
             folder = self._folder()
             command = ["download", "--dest", str(folder), *options, *selection.arguments, *self._dependencies]
-            has_backtracked = pip.run(command, self._problem, self._variables, self._public)
+            has_backtracked = pip.run(command, self._problem, self._variables)
             fetched = sorted(folder.glob("*.whl"))
             wheels, missing = markers.choose(fetched, selection.requirements, self._environment)
             if not missing:
@@ -283,6 +285,26 @@ def _has_hash(line: str) -> bool:
     return "--hash" in line
 
 
+def download_release(lines: Sequence[str], tags: Sequence[str], version: str, abi: str, work: Path) -> Path:
+    """Download one wheel without its dependencies, with the user's indexes and logins.
+
+    Args:
+        lines: of a requirements file: its settings, and last the release.
+        tags, version, abi: describe the Python that the wheel must fit.
+        work: an empty folder.
+
+    Raises:
+        NoWheelError: no index has such a wheel.
+        FetchError: pip failed.
+    """
+    wanted = work / "wanted.txt"
+    wanted.write_text("\n".join(lines), encoding="utf-8")
+    command = ["download", "--no-deps", "--dest", str(work), *_options(tags, version, abi), "-r", str(wanted)]
+    pip.run(command, f"pip has no {lines[-1]} for {tags[0]}", {"PIP_CONSTRAINT": ""})
+    (wheel,) = work.glob("*.whl")
+    return wheel
+
+
 def download(pinned: Path, tag: str, minor: str, folder: Path) -> None:
     """Download the wheels that a file names, with their hashes, for one platform tag.
 
@@ -292,33 +314,9 @@ def download(pinned: Path, tag: str, minor: str, folder: Path) -> None:
     """
     arguments = ["--no-deps", "--require-hashes", "-r", str(pinned), "--dest", str(folder)]
     pip.run(
-        ["download", *arguments, *_options([tag], minor, _abi(minor))],
+        ["download", *arguments, *_options([tag], minor, wheel_tags.abi(minor))],
         f"pip could not fetch the wheel of Python {minor} for {tag}",
     )
-
-
-def _tags(platform: Platform, glibc: str | None) -> Sequence[str]:
-    """Return the tags of the wheels that run on a platform, best first."""
-    if glibc is None:
-        return platform.wheel_tags
-    architecture = re.sub(r"^manylinux_\d+_\d+_", "", platform.wheel_tags[0])
-    return _manylinux(architecture, int(glibc.split(".")[1]))
-
-
-def _manylinux(architecture: str, newest: int) -> list[str]:
-    """Return the tags of wheels for glibc 2.``newest`` and older, best first (PEP 600)."""
-    tags = []
-    for minor in range(newest, OLDEST_GLIBC - 1, -1):
-        tags.append(f"manylinux_2_{minor}_{architecture}")
-        if minor in NAMED_GLIBC:
-            tags.append(f"{NAMED_GLIBC[minor]}_{architecture}")
-    return tags
-
-
-def _abi(minor: str, free_threaded: bool = False) -> str:
-    """Return the tag of a CPython's ABI. Without it pip takes that of the running Python's kind of build."""
-    flag = "t" if free_threaded else "m" if int(minor.split(".")[1]) < 8 else ""
-    return f"cp{minor.replace('.', '')}{flag}"
 
 
 def _options(tags: Sequence[str], version: str, abi: str) -> list[str]:

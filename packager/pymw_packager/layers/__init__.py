@@ -1,13 +1,21 @@
 """Makes the environment of a task into layers: archives that a computer downloads and unpacks once.
 
-    installed.py, stated.py   what the task wants: found in this Python, or read from a file
-    importers.py              which packages the program's libraries have loaded
-    conda_meta.py             which of this Python's packages conda has installed
-    targets.py                what the project's app versions already have
-    planner.py, plan.py       decide for each platform, and tell the user
-    making.py, archives.py    get the wheels as `pymw-package --package` does, and pack them
-    conda.py                  installs an environment of conda-forge instead
-    store.py                  keeps layers in the user's cache
+The installed environment is the lock file. Five rules follow from that:
+
+    1. A package is its files.                    distributions.py
+    2. Nothing is resolved again.                 choosing.py; resolving.py gets only what is not installed
+    3. Public is proved.                          releases.py, public_index.py; ../private_files.py
+    4. Complete, or not sent.                     planner.py
+    5. A stated file is followed whole.           stated/
+
+The way of a task through them:
+
+    needs.py, stated/     what the task wants (wanted.py), found in this Python or read from a file
+    targets.py            what the project's app versions already have
+    choosing.py           for each platform, where each package comes from
+    archives.py, xz.py    pack the packages; conda/ and pythons.py make the layer with a Python
+    planner.py, plan.py   which platforms get the task, and what the user is told
+    store.py, workshop.py keep layers in the user's cache
 
 `pymw_worker.layers` is the other end.
 """

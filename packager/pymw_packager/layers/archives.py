@@ -1,78 +1,119 @@
-"""Packs wheels, or a Python, into layers. Equal wheels give equal bytes, so that programs share layers.
+"""Packs packages, or a Python, into layers. Equal files give equal bytes, so that programs share layers.
 
 A layer is a tar archive of files, compressed with xz: every embedded Python can read that, while only the
-launcher has zstd, and `generic` runs without a launcher. With the filter for x86 code, xz's fastest setting
-is a little smaller than zstd's level 9, but takes three times as long.
+launcher has zstd, and `generic` runs without a launcher.
 """
 
-import lzma
+# A program that starts again finds its layers in the cache, and should not wait for what makes them.
+# ruff: noqa: PLC0415
+
 import re
 import shutil
 import tarfile
-import tempfile
-import zipfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw_platforms import Platform
 from pymw_worker.layers.importing import PACKAGES, PYTHON_VARIABLE
 
-from pymw_packager import cache
-from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import installation, requirements
+from pymw_packager import cache, hashing
+from pymw_packager.interpreters import wheel_files
 from pymw_packager.interpreters.runtime import Prefix, write
-from pymw_packager.layers import store
+from pymw_packager.layers import store, workshop, xz
+from pymw_packager.layers.distributions import STRAY_FOLDERS, is_compiled
+from pymw_packager.layers.package import Package
 from pymw_packager.layers.store import Layer
+from pymw_packager.progress import Progress
 
-FORMAT = "3"  # changes when layers would get other contents
-SMALL = 500_000  # bytes; smaller wheels share a layer, as a client downloads only two files in a second
-_DICTIONARY = 1 << 22
+FORMAT = "4"  # changes when layers would get other contents
+SMALL = 1_000_000  # bytes; smaller packages share a layer, as a client downloads only two files in a second
 # Folders below sys.prefix that are for people, compilers and notebooks.
 _UNUSED = ("include", "man", "share/man", "share/doc", "share/jupyter", "etc/jupyter")
-_DATA = re.compile(rf"[^/]+\.data/data/(?!({'|'.join(_UNUSED)})/).*[^/]$")
+_USED_DATA = re.compile(rf"{re.escape(wheel_files.DATA)}(?!({'|'.join(_UNUSED)})/)")
 # Commands start the `python` at the root of their layer, or on Windows the first one in PATH.
 _PYTHON = f'#!/bin/sh\nexec "${PYTHON_VARIABLE}" "$@"\n'.encode()
 _IN_LAYER, _IN_PATH = b"#!<launcher_dir>\\..\\python.exe", b"#!python.exe"
+# How a script, an ELF program and the kinds of Mach-O programs begin.
+_PROGRAMS = (b"#!", b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xce\xfa\xed\xfe", b"\xca\xfe\xba\xbe")
 
 
-def of_wheels(wheels: Sequence[Path], platform: Platform, say: Callable[[str], None]) -> Iterator[Layer]:
-    """Yield the layers with these wheels, from the cache or made now. Raises PackagerError."""
-    for group in _groups(wheels):
-        key = cache.digest([FORMAT, platform.name, *map(sha256_of, group)])
-        known = store.recall(key)
-        if known and Layer(*known).use():
-            yield Layer(*known)
-            continue
-        say(f"packing {', '.join(wheel.name.partition('-')[0] for wheel in group)} for {platform.name}")
-        with tempfile.TemporaryDirectory(prefix="pymw-layer-") as work:
-            _install(group, platform, Path(work))
-            layer = pack(Path(work), platform)
-        store.remember(key, layer)
-        yield layer
+class Link(NamedTuple):
+    """A symbolic link in a layer: conda's libraries have several names."""
+
+    target: str
 
 
-def _groups(wheels: Sequence[Path]) -> list[list[Path]]:
-    """Divide wheels into layers. Those that share a folder stay together: they need each other's files."""
-    groups: list[tuple[set[str], list[Path]]] = []
-    for wheel in sorted(wheels, key=lambda wheel: wheel.name):
-        with zipfile.ZipFile(wheel) as archive:
-            names = archive.namelist()
-        tops = {name.partition("/")[0].lower() for name in names} - {"tests", "docs"}
-        if any(map(_DATA.match, names)):  # only one layer can be the task's sys.prefix
-            tops.add("/")
-        members = [wheel]
-        for group in [group for group in groups if not tops.isdisjoint(group[0])]:
-            groups.remove(group)
-            tops, members = tops | group[0], group[1] + members
-        groups.append((tops, members))
-    small = [members for _, members in groups if sum(wheel.stat().st_size for wheel in members) < SMALL]
-    large = [members for _, members in groups if members not in small]
-    return large + ([[wheel for members in small for wheel in members]] if small else [])
+Members = Mapping[str, Path | bytes | Link]  # the content of a layer, by path with slashes
 
 
-def _install(wheels: Sequence[Path], platform: Platform, tree: Path) -> None:
+def of_packages(packages: Sequence[Package], platform: Platform, progress: Progress) -> list[Layer]:
+    """Return the layers with these packages, from the cache or made now. Raises PackagerError."""
+    layers = []
+    for group in _groups(packages):
+        # Only commands and the filter for machine code depend on the platform.
+        commands = platform.wheel_tags[0] if platform.system == "windows" else "posix"
+        for_x86 = is_x86(platform) and any(is_compiled(name) for package in group for name in package.sizes)
+        key = cache.digest([FORMAT, commands, str(for_x86), *(package.digest for package in group)])
+        layer, _ = workshop.made_once(key, partial(_of_group, group, platform, for_x86, progress))
+        layers.append(layer)
+    return layers
+
+
+def of_files(members: Mapping[str, bytes]) -> Layer:
+    """Return a layer with a few small files. Raises StorageError."""
+    key = cache.digest([FORMAT, ascii(sorted(members.items()))])
+    layer, _ = workshop.made_once(key, lambda work: (pack(members, work, False, "", Progress()), None))
+    return layer
+
+
+def is_x86(platform: Platform) -> bool:
+    """Return whether a platform's machine code is Intel's."""
+    return not platform.name.startswith(("arm", "aarch", "windows_arm"))
+
+
+def _groups(packages: Sequence[Package]) -> list[list[Package]]:
+    """Divide packages into layers. Those that share a folder stay together: they need each other's files."""
+    groups: list[tuple[set[str], list[Package]]] = []
+    for package in sorted(packages, key=lambda package: package.name):
+        folders = _folders(package)
+        members = [package]
+        for group in groups[:]:
+            other_folders, other_members = group
+            if not folders.isdisjoint(other_folders):
+                groups.remove(group)
+                folders |= other_folders
+                members = other_members + members
+        groups.append((folders, members))
+    large: list[list[Package]] = []
+    small: list[Package] = []
+    for _, members in groups:
+        if sum(sum(package.sizes.values()) for package in members) < SMALL:
+            small += members
+        else:
+            large.append(members)
+    return [*large, small] if small else large
+
+
+def _folders(package: Package) -> set[str]:
+    folders = {name.partition("/")[0].lower() for name in package.sizes} - STRAY_FOLDERS - {".data"}
+    if any(map(_USED_DATA.match, package.sizes)):  # only one layer can be the task's sys.prefix
+        folders.add(".data")
+    return folders
+
+
+def _of_group(
+    packages: Sequence[Package], platform: Platform, for_x86: bool, progress: Progress, work: Path
+) -> tuple[Layer, None]:
+    from pymw_packager.interpreters import installation
+
+    title = f"packing {', '.join(package.name for package in packages)} for {platform.name}"
+    progress.say(title)
+    tree = work / "t"
     prefix = Prefix(tree, tree / PACKAGES, tree / platform.python)
-    requirements.unpack(wheels, platform, prefix)
+    for package in sorted(packages, key=lambda package: not package.is_overwritten):
+        package.install(platform, prefix, work)
     for folder in _UNUSED:
         shutil.rmtree(tree / folder, ignore_errors=True)
     installation.trim(prefix.packages)
@@ -81,40 +122,52 @@ def _install(wheels: Sequence[Path], platform: Platform, tree: Path) -> None:
             command.write_bytes(command.read_bytes().replace(_IN_LAYER, _IN_PATH))
     elif prefix.scripts.is_dir():
         write(prefix.python, _PYTHON, executable=True)
+    return pack(members_of(tree), work, for_x86, title, progress), None
 
 
-def pack(tree: Path, platform: Platform) -> Layer:
-    """Make a layer of the files in a folder. Raises StorageError."""
-    filters = [{"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": _DICTIONARY}]
-    if not platform.name.startswith(("arm", "aarch", "windows_arm")):
-        filters.insert(0, {"id": lzma.FILTER_X86})
-    files = sorted(
-        (file.relative_to(tree).as_posix(), file)
-        for file in tree.rglob("*")
-        if file.is_file() or file.is_symlink()
-    )
-    with store.new_file() as path:
-        with (
-            lzma.open(path, "wb", check=lzma.CHECK_NONE, filters=filters) as stream,
-            tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as archive,
-        ):
-            for name, file in files:
-                info = tarfile.TarInfo(name)
-                if file.is_symlink():  # conda's libraries have several names
-                    info.type, info.linkname = tarfile.SYMTYPE, file.readlink().as_posix()
-                    archive.addfile(info)
-                    continue
-                info.size = file.stat().st_size
-                with file.open("rb") as content:
-                    # By the content: a Windows laptop has no execute bits.
-                    info.mode = 0o755 if _is_program(content.read(4)) else 0o644
-                    content.seek(0)
-                    archive.addfile(info, content)
-        return store.keep(path, sum(file.lstat().st_size for _, file in files))
+def members_of(tree: Path) -> dict[str, Path]:
+    """Return the files in a folder, for `pack`."""
+    return {file.relative_to(tree).as_posix(): file for file in tree.rglob("*") if file.is_file()}
 
 
-def _is_program(start: bytes) -> bool:
-    """Return whether a file that begins with these bytes is a script, or an ELF or Mach-O program."""
-    return start.startswith(
-        (b"#!", b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xce\xfa\xed\xfe", b"\xca\xfe\xba\xbe")
-    )
+def pack(members: Members, work: Path, for_x86: bool, title: str, progress: Progress) -> Layer:
+    """Make a layer, and put it into the cache. Raises OSError.
+
+    Args:
+        members: its content.
+        work: a `workshop.folder`.
+        for_x86: whether it has Intel's machine code.
+        title: of the progress bar.
+        progress: shows that bar.
+    """
+    sizes = {name: _size(content) for name, content in members.items()}
+    file = work / "layer.tar.xz"
+    with progress.bar(title, sum(sizes.values())) as advance:
+        xz.write(file, _tar(members, sizes), for_x86, advance)
+    return store.keep(file, sum(sizes.values()))
+
+
+def _size(content: Path | bytes | Link) -> int:
+    if isinstance(content, Path):
+        return content.stat().st_size
+    return 0 if isinstance(content, Link) else len(content)
+
+
+def _tar(members: Members, sizes: Mapping[str, int]) -> Iterator[bytes]:
+    """Yield the bytes of a tar archive without times and owners."""
+    for name, content in sorted(members.items()):
+        info = tarfile.TarInfo(name)
+        if isinstance(content, Link):
+            info.type = tarfile.SYMTYPE
+            info.linkname = content.target
+            yield info.tobuf(tarfile.PAX_FORMAT, "utf-8")
+            continue
+        pieces = hashing.pieces(content)
+        first = next(pieces, b"")
+        info.size = sizes[name]
+        info.mode = 0o755 if first.startswith(_PROGRAMS) else 0o644  # a Windows laptop has no execute bits
+        yield info.tobuf(tarfile.PAX_FORMAT, "utf-8")
+        yield first
+        yield from pieces
+        yield bytes(-info.size % tarfile.BLOCKSIZE)
+    yield bytes(2 * tarfile.BLOCKSIZE)

@@ -26,6 +26,7 @@ class Environment:
         layers: those with packages.
         versions: of the packages, by name.
         is_made: whether it is what the task wants; otherwise it is whatever the app version has.
+        private: the names of the packages in its layers that are not proved to be public.
     """
 
     minor: str
@@ -33,6 +34,7 @@ class Environment:
     layers: Sequence[Layer] = ()
     versions: Mapping[str, str] = field(default_factory=dict)
     is_made: bool = False
+    private: Sequence[str] = ()
 
     @property
     def all_layers(self) -> list[Layer]:
@@ -42,9 +44,15 @@ class Environment:
 
 @dataclass(frozen=True)
 class Plan:
-    """The environments by platform; other platforms get no tasks. If it is empty, tasks go without layers."""
+    """What the platforms get.
+
+    Attributes:
+        platforms: the environment of each; others get no tasks. If it is empty, tasks go without layers.
+        is_provisional: whether the network or the disk has kept a platform out for now.
+    """
 
     platforms: Mapping[str, Environment] = field(default_factory=dict)
+    is_provisional: bool = False
 
     @property
     def brings_python(self) -> bool:

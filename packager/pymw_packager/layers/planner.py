@@ -1,218 +1,274 @@
-"""Decides what each platform of a project gets for a task, and tells the user."""
+"""Decides which platforms of a project get a task: those whose environment is complete.
+
+    master.submit(fit, table)      # needs scipy; the index is down, or a platform has no wheel
+
+A task that is sent without scipy is sure to fail, on a volunteer's computer, hours later. So it waits if the
+obstacle can pass (PostponedError), and is refused at once if it cannot (IncompleteError).
+"""
 
 # A task that needs no layers should not wait for the modules that make them.
 # ruff: noqa: PLC0415
 
-import shlex
-import sys
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import replace
-from pathlib import Path
+from __future__ import annotations
 
-import pymw_platforms
+import errno
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
 from pymw_platforms import PlatformError
 from pymw_worker import bundle
 
-from pymw_packager.errors import FetchError, NoWheelError, PackagerError, StorageError
+from pymw_packager.errors import (
+    IncompleteError,
+    NetworkError,
+    PackagerError,
+    PostponedError,
+    StorageError,
+    UsageError,
+)
+from pymw_packager.layers import without_layers
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.targets import Target
-from pymw_packager.layers.wanted import Wanted
-from pymw_packager.progress import PlainProgress
+from pymw_packager.layers.wanted import Request, Wanted
+from pymw_packager.progress import PlainProgress, Progress
 from pymw_packager.warn_once import WarnOnce
 
+if TYPE_CHECKING:
+    from pymw_packager.layers.recipes import Recipe
+
 _OLDEST = (3, 8)  # Python that can unpack layers
+_SHORTAGES = (errno.ENOSPC, errno.EDQUOT, errno.ENOMEM, errno.EMFILE, errno.ENFILE, errno.EAGAIN)
+
+
+@dataclass
+class Draft:
+    """What is decided about each platform, by name, before anything large is packed.
+
+    Attributes:
+        as_it_is: the platforms whose tasks run in the app version, without layers.
+        recipes: those that get layers.
+        lacking: why a platform gets no tasks.
+        hindered: why it gets none for now.
+    """
+
+    as_it_is: dict[str, Environment] = field(default_factory=dict)
+    recipes: dict[str, Recipe] = field(default_factory=dict)
+    lacking: dict[str, str] = field(default_factory=dict)
+    hindered: dict[str, str] = field(default_factory=dict)
+
+    @contextmanager
+    def attempt(self, platform: str) -> Iterator[None]:
+        """Note a platform's error, which need not concern the others."""
+        try:
+            yield
+        except UsageError:
+            raise
+        except (PackagerError, PlatformError) as error:
+            reasons = self.hindered if _can_pass(error) else self.lacking
+            reasons[platform] = str(error).rstrip(".")
+            self.recipes.pop(platform, None)
+
+    def require_a_platform(self) -> None:
+        """Raise PostponedError or IncompleteError if no platform is left."""
+        if self.as_it_is or self.recipes:
+            return
+        if self.hindered:
+            raise PostponedError(next(iter(self.hindered.values())))
+        if self.lacking:
+            reasons = "; ".join(dict.fromkeys(self.lacking.values()))
+            raise IncompleteError(
+                f"{reasons}. If volunteers have the packages in their app version or their own Python, "
+                "set environment=False."
+            )
 
 
 class Planner:
-    """Makes the plans of one program, and prints each message once.
+    """Makes the plans of one program. Threads may share it.
 
     Args:
         here: the program's minor version of Python.
         remedy: returns the command that builds packages into app versions; it may ask the server.
         warnings: knows the messages that earlier plans have shown.
+        progress: shows the long steps.
+        is_rehearsal: whether the tasks run on this computer, as on the interface `generic`.
     """
 
-    def __init__(self, here: str, remedy: Callable[[], str], warnings: WarnOnce) -> None:
+    def __init__(
+        self,
+        here: str,
+        remedy: Callable[[], str],
+        warnings: WarnOnce,
+        progress: Progress | None = None,
+        is_rehearsal: bool = False,
+    ) -> None:
         self._here = here
         self._remedy = remedy
         self._warnings = warnings
-        self._build_options = ""
-        self.was_hindered = False  # by the network or the disk: a later plan may be better
+        self._progress = progress or Progress()
+        self._is_rehearsal = is_rehearsal
 
-    def plan(
-        self,
-        modules: Collection[str],
-        packages: Sequence[str],
-        environment: str | bool | None,
-        pythons: str,
-        targets: Sequence[Target],
-    ) -> Plan:
-        """Make the layers for a task; where that fails, warn.
+    def plan(self, request: Request, targets: Sequence[Target]) -> Plan:
+        """Return what each platform gets for a task: `draft`, and then `pack`."""
+        return self.pack(self.draft(request, targets))
+
+    def draft(self, request: Request, targets: Sequence[Target]) -> Draft:
+        """Choose the packages of each platform, and download what is not installed.
 
         Args:
-            modules: the installed ones that it may import.
-            packages, environment: its options. Without them, app versions that have no Python get no layers:
-                they were built to use what volunteers have installed.
-            pythons: the versions of Python that can run it, as in its code bundle.
+            request: of the task.
             targets: the app versions of the project's computers; none if they are unknown.
 
         Raises:
-            PackagerError: an option is wrong.
+            PostponedError: no platform is complete, but one may be later.
+            PackagerError: none can be, or an option is wrong.
         """
-        wanted, is_asked = _wanted(modules, packages, environment), bool(packages or environment)
-        platforms, lacking = {}, {}
-        self._build_options = self._options_to_build(wanted, self._minor(pythons), targets)
-        for name, file in sorted(wanted.edited.items()):
-            self._warnings.warn(
-                f"{file} has changed since {name} was installed, but tasks get the original. "
-                f'To send yours, set packages=["{name}"]'
-            )
+        wanted = _wanted(request)
+        minor = self._minor(request, wanted)
+        remedy = without_layers.Remedy(self._remedy, minor, targets)
+        draft = Draft()
         if not targets:
-            self._go_without(
-                wanted, Target("volunteers"), "the project has no app version yet, or does not describe it"
-            )
+            why = "the project does not describe its app versions"
+            self._warn(without_layers.warning(wanted, Target("volunteers"), why, remedy))
+        with_layers = []
         for target in targets:
-            try:
-                platforms[target.platform] = self._environment(wanted, pythons, target, is_asked)
-            except NoWheelError as error:
-                lacking[target.platform] = str(error).rstrip(".")
-        plan = Plan(platforms)
-        if plan.brings_python:  # the launcher then takes any Python, which only layers can make up for
-            fitting = {each.platform for each in targets if each.python and _accepts(pythons, each.minor)}
-            plan = Plan(
-                {name: each for name, each in platforms.items() if each.all_layers or name in fitting}
-            )
-        for target in targets:
-            if target.platform in lacking and not plan.platforms:
-                self._go_without(wanted, target, lacking[target.platform])
-            elif target.platform not in plan.platforms:
-                why = lacking.get(target.platform, f"its app version lacks Python {pythons}")
-                self._warnings.warn(f"{target.platform} gets no such tasks: {why}")
-        self._compare(plan)
-        if downloads := [_download(name, each) for name, each in plan.platforms.items() if each.all_layers]:
-            self._warnings.warn(f"each computer downloads once: {'; '.join(downloads)}", show=self._say)
-        return plan if lacking or any(each.is_made for each in plan.platforms.values()) else Plan()
+            why = _why_no_layers(request, target)
+            if wanted.is_empty and _has_python(target, request):
+                draft.as_it_is[target.platform] = Environment(target.minor, versions=target.packages)
+            elif not why:
+                with_layers.append(target)
+            elif request.is_explicit and (missing := without_layers.missing(wanted, target)):
+                draft.lacking[target.platform] = f"{why}, and it lacks {missing}{remedy.sentence(wanted)}"
+            else:
+                self._warn(without_layers.warning(wanted, target, why, remedy))
+                draft.as_it_is[target.platform] = Environment(target.minor or minor, versions=target.packages)
+        if with_layers:
+            self._add_recipes(draft, request, wanted, with_layers, minor)
+        self._require_python(draft, request, targets)
+        draft.require_a_platform()
+        return draft
 
-    def _compare(self, plan: Plan) -> None:
-        """Warn of packages whose version depends on the platform, as it may if nothing has fixed it."""
-        made = [each.versions for each in plan.platforms.values() if each.is_made]
-        for name in sorted({name for versions in made for name in versions}):
-            if len(found := sorted({versions[name] for versions in made if name in versions})) > 1:
-                self._warnings.warn(
-                    f"{name} is {' or '.join(found)}, depending on the platform: name one version"
-                )
+    def pack(self, draft: Draft) -> Plan:
+        """Make the layers of a draft, or find them in the cache. Raises as `draft`."""
+        draft = replace(
+            draft, recipes=dict(draft.recipes), lacking=dict(draft.lacking), hindered=dict(draft.hindered)
+        )
+        platforms = dict(draft.as_it_is)
+        for name, recipe in list(draft.recipes.items()):
+            with draft.attempt(name):
+                platforms[name] = recipe.environment(self._progress)
+        draft.require_a_platform()
+        for name, why in draft.lacking.items():
+            self._warn(f"{name} gets no such tasks: {why}")
+        for name, why in draft.hindered.items():
+            self._warn(f"{name} gets no such tasks for now, and PyMW keeps trying: {why}")
+        self._compare_platforms(platforms)
+        if downloads := [_download(name, each) for name, each in platforms.items() if each.all_layers]:
+            say = PlainProgress().say
+            self._warnings.warn(f"pymw: each computer downloads once: {'; '.join(downloads)}", show=say)
+        if not (draft.lacking or draft.hindered or any(each.is_made for each in platforms.values())):
+            return Plan()
+        return Plan(dict(sorted(platforms.items())), is_provisional=bool(draft.hindered))
 
-    def _environment(self, wanted: Wanted, pythons: str, target: Target, is_asked: bool) -> Environment:
-        """Return the environment of a platform. Raises NoWheelError if its tasks would be sure to fail."""
-        fits = bool(target.python) and _accepts(pythons, target.minor)
-        as_it_is = Environment(target.minor or self._here)
-        has_all = wanted.roots <= wanted.versions.keys() and wanted.key is not None
-        # The app version already has the program's versions, so its computers need no download.
-        if fits and (
-            (not wanted.arguments and not wanted.roots) or (has_all and not _differences(wanted, target))
-        ):
-            return replace(as_it_is, versions=target.packages)
-        if not target.takes_layers or (target.python and _numbers(target.minor) < _OLDEST):
-            self._go_without(wanted, target, "its server or its app version cannot send packages")
-        elif not target.python and not is_asked:
-            self._go_without(
-                wanted, target, "tasks use the volunteer's Python, unless you set environment=True"
-            )
-        else:
-            try:
-                return self._made(wanted, pythons, target, fits)
-            except (PackagerError, PlatformError) as error:
-                if not isinstance(error, NoWheelError):
-                    self.was_hindered |= isinstance(error, FetchError | StorageError)
-                if wanted.instead:
-                    self._warnings.warn(f"{str(error).rstrip('.')}; trying another way", show=self._say)
-                    return self._environment(wanted.instead(), pythons, target, is_asked)
-                if isinstance(error, NoWheelError) and not wanted.roots <= target.packages.keys():
-                    raise
-                self._go_without(wanted, target, str(error).rstrip("."), is_failure=True)
-        return as_it_is
+    def _add_recipes(
+        self, draft: Draft, request: Request, wanted: Wanted, targets: Sequence[Target], minor: str
+    ) -> None:
+        from pymw_packager.layers import recipes
+        from pymw_packager.layers.releases import Releases
 
-    def _made(self, wanted: Wanted, pythons: str, target: Target, fits: bool) -> Environment:
-        from pymw_packager.layers import making
+        with closing(Releases()) as releases:
+            writer = recipes.RecipeWriter(request, wanted, releases, self._progress, self._is_rehearsal)
+            for target in targets:
+                fits = _has_python(target, request) and _is_stated_python(wanted, target.minor)
+                with draft.attempt(target.platform):
+                    draft.recipes[target.platform] = writer.recipe(target, target.minor if fits else minor)
+        # An import that may never run is no reason to refuse a task. But if some platforms have its package,
+        # the task goes only to those.
+        complete = [name for name, recipe in draft.recipes.items() if not recipe.lacks_optional]
+        for name, recipe in list(draft.recipes.items()):
+            if recipe.lacks_optional and (complete or draft.hindered):
+                draft.lacking[name] = recipe.lacks_optional
+                del draft.recipes[name]
+        for recipe in draft.recipes.values():
+            for warning in recipe.warnings:
+                self._warn(warning)
 
-        platform = pymw_platforms.load(target.platform)
-        minor = target.minor if fits else self._minor(pythons)
-        python, version, built_in = making.Made(), target.python or minor, target.packages
-        if version == "{}.{}".format(*sys.version_info):  # pip would assume .0, which some packages refuse
-            version += f".{sys.version_info.micro}"
-        if wanted.conda or (target.python and (not fits or target.is_lean)):
-            python = making.python(wanted, platform, minor, self._say)
-            version, built_in = python.versions["python"], python.for_pip
-        made = making.Made()
-        if wanted.arguments:
-            made = making.packages(wanted, platform, version, built_in, self._say)
-        for name, why in {**wanted.withheld, **made.withheld}.items():
-            if built_in.get(name) != wanted.versions.get(name, ""):
-                has = f"tasks get the app version's {built_in[name]}" if name in built_in else "tasks lack it"
-                self._warnings.warn(
-                    f"{name} is not sent, because {why}, and volunteers can read what they get: {has}. "
-                    f'To send it, set packages=["{name}"]'
-                )
-        versions = {**python.versions, **built_in, **made.versions}
-        return Environment(minor, next(iter(python.layers), None), made.layers, versions, is_made=True)
-
-    def _go_without(self, wanted: Wanted, target: Target, why: str, is_failure: bool = False) -> None:
-        """Warn that a platform gets no layers, if its packages differ or making the layers has failed."""
-        differences = _differences(wanted, target)
-        if not differences and not is_failure:
+    def _require_python(self, draft: Draft, request: Request, targets: Sequence[Target]) -> None:
+        """If some platforms get a Python, the launcher takes any; the others must then have the right one."""
+        if not any(recipe.brings_python for recipe in draft.recipes.values()):
             return
-        text = f"no layers for {target.platform}: {why}"
-        if differences:
-            text += f". {'; '.join(differences)}"
-            if self._build_options:
-                text += f". To build them in: {self._remedy()} {self._build_options}"
-        self._warnings.warn(text)
+        for target in targets:
+            recipe = draft.recipes.get(target.platform)
+            has_layers = recipe is not None and recipe.has_layers
+            is_left = recipe is not None or target.platform in draft.as_it_is
+            if is_left and not has_layers and not _has_python(target, request):
+                draft.lacking[target.platform] = f"its app version lacks Python {request.pythons}"
+                draft.as_it_is.pop(target.platform, None)
+                draft.recipes.pop(target.platform, None)
 
-    def _options_to_build(self, wanted: Wanted, minor: str, targets: Sequence[Target]) -> str:
-        """Return the options of the command that builds the packages in; "" if it cannot."""
-        if wanted.conda and not wanted.instead:
-            return ""
-        # A new app version has only what its command names, and other programs need the present packages.
-        present = {name: number for target in targets for name, number in target.packages.items()}
-        requests = {name: f"{name}=={wanted.versions.get(name, number)}" for name, number in present.items()}
-        if wanted.file:
-            requests = {name: pin for name, pin in requests.items() if name not in wanted.roots}
-        requests |= wanted.to_build
-        words = ["--python-version", minor, *(["--requirement", wanted.file] if wanted.file else [])]
-        words += ["--package", *sorted(requests.values())] if requests else []
-        return shlex.join(words)
+    def _compare_platforms(self, platforms: dict[str, Environment]) -> None:
+        """Warn of packages whose version depends on the platform, as it may if nothing has fixed it."""
+        made = [each.versions for each in platforms.values() if each.is_made]
+        for name in sorted({name for versions in made for name in versions}):
+            found = sorted({versions[name] for versions in made if name in versions})
+            if len(found) > 1:
+                self._warn(f"{name} is {' or '.join(found)}, depending on the platform: name one version")
 
-    def _minor(self, pythons: str) -> str:
-        """Return the version of Python to send: the program's, or else the oldest that can run the task."""
-        return (
-            self._here if _accepts(pythons, self._here) else "{}.{}".format(*bundle.check_python(pythons)[0])
+    def _minor(self, request: Request, wanted: Wanted) -> str:
+        """Return the version of Python to send: the program's, or else the oldest that fits."""
+        oldest = "{}.{}".format(*bundle.check_python(request.pythons)[0])
+        newer = [f"3.{number}" for number in range(_OLDEST[1], 30)]
+        usable = [minor for minor in (self._here, oldest, *newer) if _accepts(request.pythons, minor)]
+        for minor in usable:
+            if _is_stated_python(wanted, minor):
+                return minor
+        if wanted.statement is None:
+            return oldest
+        raise UsageError(
+            f"{wanted.statement.file} asks for Python {wanted.statement.python}, but the task needs "
+            f"{request.pythons}: start the program with such a Python, or remove that line from the file."
         )
 
-    def _say(self, text: str) -> None:
-        PlainProgress().say(f"pymw: {text}")
+    def _warn(self, text: str) -> None:
+        if text:
+            self._warnings.warn(text)
 
 
-def _wanted(modules: Collection[str], packages: Sequence[str], environment: str | bool | None) -> Wanted:
-    if isinstance(environment, str):
-        from pymw_packager.layers import stated
-
-        return stated.read(Path(environment), packages)
-    if not modules and not packages:
+def _wanted(request: Request) -> Wanted:
+    if not request.has_packages:
         return Wanted()
-    from pymw_packager.layers import installed
+    from pymw_packager.layers import needs
 
-    return installed.find(modules, packages)
+    try:
+        return needs.find(request)
+    except PackagerError as error:
+        if _can_pass(error):
+            raise PostponedError(str(error)) from error
+        raise
 
 
-def _differences(wanted: Wanted, target: Target) -> list[str]:
-    """Return a phrase for each package that an app version lacks, or has in another version."""
-    absent = "missing" if target.python else "unknown"
-    return [
-        f"{name} is {wanted.versions.get(name, 'wanted')} here and {target.packages.get(name, absent)} there"
-        for name in sorted(wanted.roots | (wanted.versions.keys() & target.packages.keys()))
-        if name not in target.packages
-        or target.packages[name] != wanted.versions.get(name, target.packages[name])
-    ]
+def _can_pass(error: Exception) -> bool:
+    """Return whether waiting may help. A file that we may not read, or pip's complaint, needs the user."""
+    if isinstance(error, StorageError):
+        return not isinstance(error.__cause__, OSError) or error.__cause__.errno in _SHORTAGES
+    return isinstance(error, NetworkError)
+
+
+def _why_no_layers(request: Request, target: Target) -> str:
+    if not target.takes_layers or (target.python and _numbers(target.minor) < _OLDEST):
+        return "its server or its app version cannot send packages"
+    if not target.python and not request.is_explicit:
+        return "tasks use the volunteer's Python, unless you set environment=True"
+    return ""
+
+
+def _has_python(target: Target, request: Request) -> bool:
+    return bool(target.python) and _accepts(request.pythons, target.minor)
+
+
+def _is_stated_python(wanted: Wanted, minor: str) -> bool:
+    return wanted.statement is None or wanted.statement.accepts_python(minor)
 
 
 def _download(platform: str, environment: Environment) -> str:

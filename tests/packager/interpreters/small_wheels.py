@@ -30,6 +30,7 @@ def make(
     python: str = ">=3",
     tag: str = "py3-none-any",
     files: Mapping[str, str] | None = None,
+    about: Sequence[str] = (),
 ) -> Path:
     """Write a wheel of a project and return its path.
 
@@ -41,6 +42,7 @@ def make(
         python: the versions of Python that it supports.
         tag: of Python, ABI and platform.
         files: more than an empty package: path -> text.
+        about: more lines of its METADATA.
     """
     notes = f"{name}-{version}.dist-info"
     members = {
@@ -54,6 +56,7 @@ def make(
                 f"Version: {version}",
                 f"Requires-Python: {python}",
                 *(f"Requires-Dist: {need}" for need in needs),
+                *about,
             ]
         ),
         f"{notes}/WHEEL": f"Wheel-Version: 1.0\nGenerator: tests\nRoot-Is-Purelib: true\nTag: {tag}\n",

@@ -7,7 +7,7 @@ import pymw_platforms
 import pytest
 from pymw_packager import interpreters
 from pymw_packager.errors import FetchError
-from pymw_packager.interpreters import Runtime, requirements
+from pymw_packager.interpreters import Runtime, wheel_tags
 
 from tests.bench.chroot import Chroot
 from tests.bench.soak import SOAKING
@@ -74,7 +74,7 @@ def test_a_package_without_wheels_for_the_platform_is_one_sentence(tmp_path: Pat
 
 def test_wheels_for_linux_may_ask_for_no_newer_c_library_than_travels() -> None:
     platform = pymw_platforms.load("x86_64-pc-linux-gnu")
-    tags = requirements._tags(platform, "2.19")
+    tags = wheel_tags.accepted(platform, "2.19")
     assert tags[:4] == [
         "manylinux_2_19_x86_64",
         "manylinux_2_18_x86_64",

@@ -158,6 +158,9 @@ class Packer(Interface):
         reasons = {task: in_line if job is None else of_jobs.get(job) for task, job in jobs.items()}
         return {task: reason for task, reason in reasons.items() if reason is not None}
 
+    def check(self, task: Task) -> None:
+        self._interface.check(task)
+
     def records(self, task: Task) -> bytes:
         """Return the task's reports; nothing for a call that shares a job."""
         return self._interface.records(task)

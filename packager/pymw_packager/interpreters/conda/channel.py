@@ -1,26 +1,21 @@
 """Fetches pinned files of conda-forge, from the mirror that the user has set for conda, mamba or pixi."""
 
 import os
-import ssl
 import sys
-import tempfile
-import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
-from urllib.parse import urlsplit
-
-import httpx
 
 from pymw_packager import cache, downloads, tools
+from pymw_packager.downloader import Downloader
 from pymw_packager.errors import FetchError, FormatError
 from pymw_packager.files import error_context, read_text
+from pymw_packager.threads import in_parallel
 
 NAME = "conda-forge"
 PINS = Path(__file__).with_name("pins.txt")
 KIND = "conda"  # the cache's folder
-SILENCE = 60.0  # seconds without a byte after which a download fails
-LARGEST = 200_000_000  # bytes; no pinned file has a quarter of it
 
 Say = Callable[[str], None]
 
@@ -58,56 +53,60 @@ def pinned(platform: str) -> dict[str, list[Pin]]:
     return dict(sorted(pins.items()))
 
 
-def fetch(pins: list[Pin], say: Say) -> list[Path]:
+def fetch(pins: Sequence[Pin], say: Say) -> list[Path]:
     """Return the files, from the cache or downloaded.
 
     Raises:
         FetchError: one cannot be downloaded, or has another hash.
+        StorageError: the cache cannot be written.
     """
     if missing := [pin for pin in pins if not cache.find(KIND, pin.file, pin.sha256)]:
-        settings = conda_settings()
-        sources = addresses(settings, say)
         say(f"fetching {len(missing)} packages from {NAME}")
-        try:
-            http = httpx.Client(verify=_trust(settings), follow_redirects=True, timeout=SILENCE)
-        except (ImportError, ValueError, httpx.InvalidURL) as error:  # a proxy that httpx cannot use
-            raise downloads.failed(sources[0], str(error).rstrip("."), downloads.FOR_CONDA) from error
-        with http:
-            for pin in missing:
-                _fetch(http, sources, pin)
+        with Mirror(say) as mirror:
+            in_parallel(mirror.keep, missing)
     return [cache.folder(KIND) / pin.sha256 / pin.file for pin in pins]
 
 
-def _fetch(http: httpx.Client, sources: list[str], pin: Pin) -> None:
-    """Put a file into the cache, from the first address that has it."""
-    with tempfile.TemporaryDirectory(prefix="pymw-conda-") as work, error_context(Path(work), "written"):
-        file = Path(work, pin.file)
-        for source in sources:
-            try:
-                with file.open("wb") as stream:
-                    for piece in _pieces(http, f"{source}/{pin.path}"):
-                        if stream.tell() + stream.write(piece) > LARGEST:
-                            raise FetchError("it is far too large")
-                cache.keep(file, KIND, pin.sha256)
+class Mirror:
+    """The channel at the user's addresses, with the user's certificates and logins. Use it in `with`.
+
+    All downloads from conda-forge go through it, also the lists of packages for the solver.
+    """
+
+    def __init__(self, say: Say) -> None:
+        settings = conda_settings()
+        self.addresses = addresses(settings, say)
+        verify = os.environ.get("CONDA_SSL_VERIFY", settings.get("ssl_verify"))
+        self._downloader = Downloader(
+            downloads.FOR_CONDA,
+            self.addresses[0],
+            certificates=[str(verify)],
+            verifies=str(verify).lower() not in ("false", "no", "0", "<false>"),
+            uses_netrc=True,
+        )
+
+    def __enter__(self) -> "Mirror":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._downloader.close()
+
+    def save(self, path: str, file: Path, sha256: str = "") -> None:
+        """Download a file of the channel from the first address that has it. Raises FetchError."""
+        *others, last = self.addresses
+        for address in others:
+            with suppress(FetchError):
+                self._downloader.save(f"{address}/{path}", file, sha256)
                 return
-            except (httpx.HTTPError, httpx.InvalidURL) as error:
-                reason = f"{type(error).__name__}: {error}"
-            except FetchError as error:
-                reason = str(error).removesuffix("; try again.")
-    raise downloads.failed(f"{source}/{pin.path}", reason, downloads.FOR_CONDA)
+        self._downloader.save(f"{last}/{path}", file, sha256)
 
-
-def _pieces(http: httpx.Client, url: str) -> Iterator[bytes]:
-    if url.startswith("file:"):  # a mirror on a disk, for computers without a network
-        file = Path(urllib.request.url2pathname(urlsplit(url).path))
-        if not file.is_file():
-            raise FetchError("it has no such file")
-        yield file.read_bytes()
-        return
-    with http.stream("GET", url) as response:
-        if not response.is_success:
-            raise FetchError(f"it answered with status {response.status_code}")
-        yield from response.iter_bytes()
+    def keep(self, pin: Pin) -> None:
+        """Download a file into the cache. Raises FetchError, StorageError."""
+        with error_context(cache.root(), "written"), cache.new_file(cache.folder(KIND)) as file:
+            self.save(pin.path, file, pin.sha256)
+            place = cache.folder(KIND) / pin.sha256
+            place.mkdir(exist_ok=True)
+            file.replace(place / pin.file)
 
 
 def addresses(settings: dict[str, Any], say: Say) -> list[str]:
@@ -151,16 +150,3 @@ def conda_settings() -> dict[str, Any]:
     if alias := os.environ.get("CONDA_CHANNEL_ALIAS") or os.environ.get("MAMBA_CHANNEL_ALIAS"):
         return {"channel_alias": alias, "ssl_verify": settings.get("ssl_verify")}
     return settings
-
-
-def _trust(settings: dict[str, Any]) -> ssl.SSLContext:
-    """Return the certificates that httpx trusts, with the system's and those of conda's settings."""
-    context = httpx.create_ssl_context()
-    context.load_default_certs()
-    for file in (
-        settings.get("ssl_verify"),
-        *map(os.environ.get, ("CONDA_SSL_VERIFY", "REQUESTS_CA_BUNDLE")),
-    ):
-        if isinstance(file, str) and Path(file).is_file():
-            context.load_verify_locations(file)
-    return context

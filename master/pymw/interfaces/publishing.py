@@ -1,0 +1,89 @@
+"""Finishes a code bundle for volunteers, who can read all of it, and tells the user what that is.
+
+    pip install -e .        # lab/ has __init__.py, but also credentials.json and patients.csv
+
+A task that imports `lab` gets its whole folder, except what pymw_packager.private_files keeps back.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from pathlib import PurePosixPath
+
+from pymw_packager import private_files
+from pymw_packager.layers.plan import Plan
+from pymw_packager.progress import PlainProgress
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker import bundle, container
+
+from pymw.programs.code_bundle import CodeBundle
+from pymw.tasks.options import Options
+
+_FILES = "files/"
+_SHOWN = 6  # names in a line
+
+
+def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBundle:
+    """Return the bundle without secrets and unused tables, and warn of each. Files in `files=` stay."""
+    box = container.read(code.data, bundle.KIND)
+    named = {PurePosixPath(name.replace("\\", "/")).name for pair in options.files for name in pair}
+    reasons: dict[str, str] = {}
+    tables = []
+    for member in box.members:
+        name = member.partition("/")[2]
+        if not name or name.endswith(".py") or PurePosixPath(name).name in named:
+            continue
+        if private_files.is_secret(name, box.read(member)):
+            reasons[member] = private_files.SECRET
+        elif member.startswith(bundle.MODULES) and private_files.is_table(name):
+            tables.append(member)
+    if tables:
+        sources = (box.read(member) for member in box.members if member.endswith(".py"))
+        strings = private_files.strings_in(sources) | code.mentions
+        for member in tables:
+            if not private_files.is_named(member.partition("/")[2], strings):
+                reasons[member] = private_files.UNUSED_TABLE
+    if not reasons:
+        return code
+    warnings.warn(private_files.warning({member.partition("/")[2]: why for member, why in reasons.items()}))
+    members = {member: box.read(member) for member in box.members if member not in reasons}
+    data = bytes(container.pack(bundle.KIND, box.facts, members))
+    return replace(code, data=data, digest=bundle.read(data).digest)
+
+
+def announce(code: CodeBundle, plan: Plan, warnings: WarnOnce) -> None:
+    """List once what volunteers can read of a task, if that is more than its function and public packages."""
+    members = container.read(code.data, bundle.KIND).members
+    modules = [name.removeprefix(bundle.MODULES) for name in members if name.startswith(bundle.MODULES)]
+    modules = [name for name in modules if not name.startswith("pymw_")]
+    files = [name.removeprefix(_FILES) for name in members if name.startswith(_FILES)]
+    files += [file.name for file in code.large]
+    packages = sorted({name for each in plan.platforms.values() for name in each.private})
+    kinds = {
+        "your modules": list(_by_folder(name for name in modules if _is_code(name))),
+        "data in their folders": [name for name in sorted(modules) if not _is_code(name)],
+        "files": list(_by_folder(files)),
+        "your projects and named packages": packages,
+    }
+    lines = [f"  {kind}: {_shortened(names)}" for kind, names in kinds.items() if names]
+    if lines:
+        heading = f"pymw: volunteers can read {code.entry} with its variables and arguments, and also"
+        warnings.warn("\n".join([heading, *lines]), topic=tuple(lines), show=PlainProgress().say)
+
+
+def _is_code(name: str) -> bool:
+    return name.endswith((".py", ".pyi", ".so", ".pyd", "/py.typed")) or ".dist-info/" in name
+
+
+def _by_folder(names: Iterable[str]) -> Iterator[str]:
+    """Yield each top-level file, and each top-level folder with its number of files."""
+    counts = Counter("".join(name.partition("/")[:2]) for name in names)
+    for top, count in sorted(counts.items()):
+        yield f"{top} ({count} {'file' if count == 1 else 'files'})" if top.endswith("/") else top
+
+
+def _shortened(names: list[str]) -> str:
+    text = ", ".join(names[:_SHOWN])
+    return f"{text} and {len(names) - _SHOWN} more" if len(names) > _SHOWN else text

@@ -1,0 +1,192 @@
+"""Finds the distributions that provide a task's imports, and the plug-ins that these may load."""
+
+import re
+import sys
+from collections.abc import Collection, Iterable, Mapping, Set
+from dataclasses import replace
+from pathlib import Path
+
+from packaging.requirements import InvalidRequirement, Requirement
+from packaging.utils import canonicalize_name
+
+from pymw_packager.errors import UsageError
+from pymw_packager.layers import distributions, importers
+from pymw_packager.layers.conda import records
+from pymw_packager.layers.distributions import Distribution
+from pymw_packager.layers.wanted import Request, Wanted
+from pymw_packager.names import PYMW
+
+Installed = Mapping[str, Distribution]
+
+# Bytes of an undeclared plug-in and its dependencies. Larger ones mostly serve the screen, as Qt does.
+_MOST_GUESSED = 10_000_000
+# Extras for a package's developers: that pytest is loaded does not make it a plug-in of scipy.
+_FOR_DEVELOPERS = re.compile(r"test|dev|doc|lint|typ|build|bench|example|check|cover|all|complete|full")
+_EXTRA = re.compile(r"""extra\s*==\s*["']([^"']+)""")
+_FILE_SUFFIXES = (".txt", ".in", ".toml", ".lock", ".yml", ".yaml")
+
+
+def find(request: Request) -> Wanted:
+    """Return the packages of a task. Raises PackagerError if an option or a stated file is wrong."""
+    installed = distributions.installed()
+    named = {name_of(requirement): requirement for requirement in map(_parsed, request.packages)}
+    imported = providers(installed, request.modules)
+    optional = providers(installed, request.optional_modules) - imported
+    if isinstance(request.environment, str):
+        from pymw_packager.layers import stated  # noqa: PLC0415  slow to import
+
+        statement = stated.read(Path(request.environment))
+        conda = statement.conda and records.with_installed_versions(statement.conda, installed)
+        return Wanted(installed, named, _sorted(imported), statement=statement, conda=conda)
+    roots = [*named.values(), *map(Requirement, imported | optional)]
+    plug_ins, guessed = _loaded_by_libraries(installed, roots)
+    return Wanted(installed, named, _sorted(imported), _sorted(optional | plug_ins), _sorted(guessed))
+
+
+def with_conda(wanted: Wanted) -> Wanted | None:
+    """Return the same packages, but from conda-forge if conda has installed them; None if it has not."""
+    if wanted.statement is not None:
+        return None
+    roots = {*wanted.imported, *wanted.optional, *wanted.guessed}
+    names = closure(wanted.installed, [*wanted.named.values(), *map(Requirement, roots)])
+    # A version that differs from the program's is pip's business, and so are the user's own changes.
+    names -= {name for name, one in wanted.named.items() if not is_satisfied(one, wanted.installed.get(name))}
+    programs = [
+        name for name, one in wanted.named.items() if name not in wanted.installed and not one.specifier
+    ]
+    found = records.request_for([wanted.installed[name] for name in sorted(names)], roots, programs)
+    if found is None:
+        return None
+    conda, of_conda = found
+    return replace(wanted, conda=conda, of_conda=frozenset(of_conda))
+
+
+def name_of(requirement: Requirement) -> str:
+    """Return the normalized name of a requirement."""
+    return str(canonicalize_name(requirement.name))
+
+
+def is_satisfied(requirement: Requirement, distribution: Distribution | None) -> bool:
+    """Return whether an installed distribution is what a user's requirement asks for."""
+    if distribution is None or requirement.url:
+        return False
+    return not requirement.specifier or requirement.specifier.contains(distribution.version, prereleases=True)
+
+
+def _parsed(text: str) -> Requirement:
+    # ruamel.yaml and zc.lock are names of packages, so a suffix alone does not prove a file.
+    if text.lower().endswith(_FILE_SUFFIXES) and (Path(text).is_file() or text.lower().endswith(".txt")):
+        raise UsageError(f"packages holds the file {text}: write environment={text!r} instead.")
+    try:
+        return Requirement(text)
+    except InvalidRequirement as error:
+        raise UsageError(
+            f'packages holds {text!r}: write a name such as "netCDF4" or "numba==0.61".'
+        ) from error
+
+
+def _sorted(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(sorted(names))
+
+
+def providers(installed: dict[str, Distribution], modules: Collection[str]) -> set[str]:
+    """Return the names of the distributions with these modules. One is added for a module without any."""
+    candidates = [one for one in installed.values() if not one.is_editable and one.name != PYMW]
+    names = set[str]()
+    for module in sorted(modules):
+        found = [one for one in candidates if one.provides(module)]
+        if len(found) > 1:  # as opencv-python and opencv-python-headless: the program has the later one
+            all_names = {one.name for one in found}
+            found = [one for one in found if all_names.isdisjoint(one.overwritten_by)] or found
+        if not found and (copied := distributions.without_metadata(module)):
+            found = [installed.setdefault(copied.name, copied)]
+        names.update(one.name for one in found)
+    return names
+
+
+def closure(installed: Installed, requirements: Iterable[Requirement]) -> set[str]:
+    """Return the names of the installed ones among requirements and their dependencies on any platform."""
+    pending = list(requirements)
+    seen = set[tuple[str, str]]()
+    while pending:
+        requirement = pending.pop()
+        name = name_of(requirement)
+        if name not in installed:
+            continue
+        for extra in ["", *map(canonicalize_name, requirement.extras)]:
+            if (name, extra) not in seen:
+                seen.add((name, extra))
+                pending += [one for one in installed[name].requirements if extra in _extras_of(one)]
+    return {name for name, _ in seen}
+
+
+def _extras_of(dependency: Requirement) -> list[str]:
+    """Return the extras that bring a dependency; [""] if it needs none."""
+    extras = _EXTRA.findall(str(dependency.marker))
+    return [str(canonicalize_name(extra)) for extra in extras] or [""]
+
+
+def _loaded_by_libraries(installed: Installed, roots: list[Requirement]) -> tuple[set[str], set[str]]:
+    """Return the declared plug-ins that the program has loaded, and the small packages that none declares."""
+    # PyMW's own dependencies are loaded in every program.
+    ignored = closure(installed, [Requirement(PYMW)]) | {
+        one.name for one in installed.values() if one.is_editable
+    }
+    plug_ins, guessed = set[str](), set[str]()
+    while True:
+        hosts = closure(installed, [*roots, *map(Requirement, plug_ins | guessed)])
+        others = [one for one in installed.values() if one.name not in hosts | ignored]
+        if declared := _declared(installed, hosts, others):
+            (guessed if guessed else plug_ins).update(declared)  # the plug-in of a guess is a guess
+        elif undeclared := _undeclared(installed, hosts, others):
+            guessed |= undeclared
+        else:
+            return plug_ins, guessed
+
+
+def _declared(installed: Installed, hosts: Set[str], others: Iterable[Distribution]) -> set[str]:
+    """Return the loaded `others` that are optional dependencies of hosts, or have entry points for them."""
+    optional = {
+        name_of(dependency)
+        for host in hosts
+        for dependency in installed[host].requirements
+        if not all(map(_FOR_DEVELOPERS.match, _extras_of(dependency)))
+    }
+    tops = {top for host in hosts for top in installed[host].tops}
+    names = set[str]()
+    for other in others:
+        groups = re.findall(r"^\[(\w+)", other.read("entry_points.txt"), re.MULTILINE)
+        is_plug_in = other.name in optional or any(tops & owners_of_group(group) for group in groups)
+        if is_plug_in and not other.tops.isdisjoint(sys.modules):
+            names.add(other.name)
+    return names
+
+
+def _undeclared(installed: Installed, hosts: Set[str], others: Iterable[Distribution]) -> set[str]:
+    """Return the small ones among `others` that hosts have imported."""
+    tops = {top for host in hosts for top in installed[host].tops}
+    loaded = importers.loaded_by(tops) - tops - sys.stdlib_module_names - {"__main__"}
+    names = set[str]()
+    for other in others:
+        if any(map(other.provides, loaded)):
+            added = closure(installed, [Requirement(other.name)]) - hosts
+            if sum(installed[name].recorded_size for name in added) <= _MOST_GUESSED:
+                names.add(other.name)
+    return names
+
+
+def owners_of_group(group: str) -> set[str]:
+    """Return the packages that a group of entry points may belong to: `xarray` for `xarray.backends`."""
+    first = group.partition(".")[0]
+    return {first, first.partition("_")[0]}
+
+
+def identities(modules: Collection[str], packages: Iterable[str]) -> dict[str, list[str]]:
+    """Return the version and digest of each distribution that modules and named packages need, by name.
+
+    Raises PackagerError.
+    """
+    installed = distributions.installed()
+    roots = [*map(_parsed, packages), *map(Requirement, providers(installed, modules))]
+    needed = [installed[name] for name in sorted(closure(installed, roots))]
+    return {one.name: [one.version, one.digest] for one in needed if not one.is_editable}

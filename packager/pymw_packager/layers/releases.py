@@ -1,0 +1,230 @@
+"""Finds out whether an index has the very release that is installed, and gets its wheels for other platforms.
+
+    pip install --index-url https://me:secret@lab.example/simple fitter     # the lab's fitter 1.0
+
+pip keeps no trace of that index, and a stranger may have published another `fitter 1.0`. So names and
+versions prove nothing here. Only equal files do.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import zipfile
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from enum import Enum
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from packaging.tags import Tag
+
+from pymw_packager import cache
+from pymw_packager.errors import NoWheelError
+from pymw_packager.interpreters import wheel_files, wheel_tags
+from pymw_packager.layers import store, workshop
+from pymw_packager.layers.distributions import Distribution, is_compiled
+from pymw_packager.layers.task_python import TaskPython
+
+if TYPE_CHECKING:
+    from pymw_packager.layers.public_index import IndexFile, PublicIndex
+
+# A program that starts again finds all answers in the cache, and should not wait for httpx to be imported.
+# ruff: noqa: PLC0415
+
+
+class Proof(Enum):
+    """How an installed distribution relates to the public release with its name and version."""
+
+    SAME = "the index gives the same files to anyone"
+    REBUILT = "a distributor has built it from that release, with some changes"
+    NONE = "the index has no such release, or one with other files"
+
+
+class Releases:
+    """Compares distributions with indexes. Threads may share it. Its methods raise PackagerError."""
+
+    def __init__(self) -> None:
+        self._proofs: dict[str, Proof] = {}  # by the distribution's digest
+
+    @cached_property
+    def index(self) -> PublicIndex:
+        """The main index of pip."""
+        from pymw_packager.layers.public_index import PublicIndex
+
+        return PublicIndex()
+
+    def close(self) -> None:
+        """Close the connections."""
+        if "index" in vars(self):
+            self.index.close()
+
+    def proof(self, distribution: Distribution) -> Proof:
+        """Return what the main index proves about a distribution. A success is remembered."""
+        if distribution.digest not in self._proofs:
+            key = cache.digest(["proof", distribution.digest, pip_variables()])
+            remembered = store.recall(key)
+            proof = Proof[remembered] if remembered else self._compare(distribution)
+            if not remembered and proof is not Proof.NONE:
+                store.remember(key, proof.name)
+            self._proofs[distribution.digest] = proof
+        return self._proofs[distribution.digest]
+
+    def _compare(self, distribution: Distribution) -> Proof:
+        files = self.index.release(distribution.name, distribution.version)
+        wheels = [file for file in files if file.tags]
+        same_tags = [file for file in wheels if not file.tags.isdisjoint(distribution.tags)]
+        if any(_has_all_files(distribution, self.index.hashes(file)) for file in same_tags):
+            return Proof.SAME
+        if distribution.is_rebuilt and wheels:
+            # Modules in wheels for Windows may have other line ends.
+            wheel = min(wheels, key=lambda file: "-win" in file.name)
+            hashes = self.index.hashes(wheel)
+            if distribution.is_pure and _has_all_files(distribution, hashes):
+                return Proof.SAME
+            return Proof.REBUILT if _has_most_modules(distribution, hashes) else Proof.NONE
+        if not same_tags:  # pip has built it here
+            sources = [file for file in files if not file.tags]
+            if any(_is_built_from(distribution, self.index.hashes(file)) for file in sources):
+                return Proof.SAME
+        return Proof.NONE
+
+    def is_public_wheel(self, wheel: Path) -> bool:
+        """Return whether the main index gives a wheel of the cache to anyone."""
+        sha256 = wheel.parent.name
+        key = cache.digest(["public", sha256, pip_variables()])
+        if store.recall(key):
+            return True
+        name, version = _name_and_version(wheel)
+        for file in self.index.release(name, version):
+            # A listed hash is not enough: an index may list a file, and send it only after a login.
+            if file.name != wheel.name or not self.index.hashes(file):
+                continue
+            if (file.sha256 or self.index.download(file).parent.name) == sha256:
+                store.remember(key, True)
+                return True
+        return False
+
+    def public_wheel(self, distribution: Distribution, python: TaskPython) -> Path:
+        """Return the wheel of a proved release for a Python. Raises NoWheelError if it has none."""
+
+        def download() -> Path:
+            files = self.index.release(distribution.name, distribution.version)
+            best = _best(files, python.all_ranks)
+            if best is None:
+                raise _no_wheel(distribution, python)
+            return self.index.download(best)
+
+        return _remembered(distribution, python, (), download)
+
+    def private_wheel(self, distribution: Distribution, python: TaskPython, settings: Sequence[str]) -> Path:
+        """Return the wheel of a release from any of pip's indexes. Raises NoWheelError if none has it.
+
+        Args:
+            settings: the lines of a stated file that name indexes.
+        """
+        from pymw_packager.interpreters import library, requirements
+
+        lines = [*settings, f"{distribution.name}=={distribution.version}"]
+
+        def download() -> Path:
+            if distribution.origin or not distribution.tags:  # no index has built it
+                raise _no_wheel(distribution, python)
+            own_tags = sorted(tag.platform for tag in distribution.tags)
+            own_abi = wheel_tags.abi(library.RUNNING, library.FREE_THREADED)
+            with workshop.folder() as work, suppress(NoWheelError):
+                (work / "own").mkdir()
+                own = requirements.download_release(lines, own_tags, library.RUNNING, own_abi, work / "own")
+                with zipfile.ZipFile(own) as archive:
+                    is_same = _has_all_files(distribution, wheel_files.hashes(archive))
+                if is_same:
+                    abi = wheel_tags.abi(python.minor)
+                    wheel = requirements.download_release(lines, python.all_tags, python.version, abi, work)
+                    # pip takes each wheel from any index that has one, so this one may be a stranger's.
+                    if _has_same_modules(distribution, wheel):
+                        return workshop.keep_wheel(wheel)
+            raise _no_wheel(distribution, python)
+
+        return _remembered(distribution, python, settings, download)
+
+
+def pip_variables() -> str:
+    """Return the variables that configure pip, for keys: with another index, a name may mean other files."""
+    return ascii(sorted(item for item in os.environ.items() if item[0].startswith("PIP_")))
+
+
+def _remembered(
+    distribution: Distribution, python: TaskPython, settings: Sequence[str], download: Callable[[], Path]
+) -> Path:
+    key = cache.digest(["wheel", distribution.digest, python.minor, *python.all_tags, *settings])
+    note = store.recall(key)
+    wheel = workshop.kept_wheel(note) if note else None
+    if wheel is None:
+        wheel = download()
+        store.remember(key, workshop.note_of(wheel))
+    return wheel
+
+
+def _no_wheel(distribution: Distribution, python: TaskPython) -> NoWheelError:
+    error = NoWheelError(
+        f"{distribution.name} {distribution.version} is compiled, and no index has a wheel of the installed "
+        f"release for Python {python.minor} on {python.platform.name}."
+    )
+    error.package = distribution.name
+    return error
+
+
+def _name_and_version(wheel: Path) -> tuple[str, str]:
+    name, version, *_ = wheel.name.split("-")
+    return name.lower().replace("_", "-").replace(".", "-"), version
+
+
+def _best(files: Sequence[IndexFile], ranks: Mapping[Tag, int]) -> IndexFile | None:
+    fitting = [(ranks[tag], file) for file in files for tag in file.tags if tag in ranks]
+    return min(fitting, key=lambda pair: pair[0])[1] if fitting else None
+
+
+def _has_all_files(distribution: Distribution, hashes: Mapping[str, str]) -> bool:
+    """Return whether a wheel has each installed file, with the same content."""
+    for name, file in distribution.files.items():
+        if name.startswith(wheel_files.SCRIPTS):  # installers rewrite their first line
+            continue
+        if hashes.get(name) != file.sha256:
+            return False
+    return bool(hashes) or not distribution.files
+
+
+def _has_most_modules(distribution: Distribution, hashes: Mapping[str, str]) -> bool:
+    """Return whether most of a wheel's modules are installed. Debian patches some, and moves others."""
+    installed = {file.sha256 for file in distribution.files.values()}
+    empty = hashlib.sha256().hexdigest()
+    modules = [
+        sha256
+        for name, sha256 in hashes.items()
+        if name.endswith(".py") and sha256 != empty and "/tests/" not in name
+    ]
+    return 2 * sum(sha256 in installed for sha256 in modules) > len(modules)
+
+
+def _is_built_from(distribution: Distribution, sources: Mapping[str, str]) -> bool:
+    """Return whether an archive of sources has each installed file that a compiler has not made."""
+    if any(tag.platform.startswith(("manylinux", "musllinux")) for tag in distribution.tags):
+        return False  # pip does not build such wheels
+    plain = {
+        file.sha256
+        for name, file in distribution.files.items()
+        if file.size and not is_compiled(name) and not name.startswith(wheel_files.SCRIPTS)
+    }
+    return bool(plain) and plain <= set(sources.values())
+
+
+def _has_same_modules(distribution: Distribution, wheel: Path) -> bool:
+    """Return whether a wheel for another platform has most of the installed modules, line ends aside."""
+    modules = {name: file for name, file in distribution.files.items() if name.endswith(".py") and file.size}
+    equal = 0
+    with zipfile.ZipFile(wheel) as archive:
+        for member in archive.namelist():
+            if file := modules.get(wheel_files.installed_name(member)):
+                equal += archive.read(member).splitlines() == Path(file.path).read_bytes().splitlines()
+    return not modules or 2 * equal > len(modules)

@@ -1,0 +1,248 @@
+"""Decides where one platform gets one installed distribution from, if volunteers may have it at all.
+
+pure Python                        as installed, for all platforms
+compiled, for this platform        as installed, if its wheel was made for any such computer
+compiled, otherwise                the wheel of the same release; or as installed, if it runs there
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from packaging.specifiers import InvalidSpecifier, SpecifierSet
+from packaging.utils import parse_wheel_filename
+
+from pymw_packager.errors import FormatError, NetworkError, NoWheelError
+from pymw_packager.executables import elf, macho
+from pymw_packager.interpreters import wheel_tags
+from pymw_packager.layers.distributions import Distribution, is_compiled
+from pymw_packager.layers.package import Package
+from pymw_packager.layers.releases import Proof, Releases
+from pymw_packager.layers.task_python import TaskPython
+from pymw_packager.layers.wanted import Wanted
+
+MARKED = "it is marked as private or proprietary"
+NOT_PUBLIC = "pip's main index does not give the same release to anyone"
+
+# What every wheel for Linux may expect of the system, and so what our Pythons bring.
+_MANYLINUX = re.compile(r"(lib(c|m|dl|rt|pthread|util|resolv|z|gcc_s|stdc\+\+|gomp)\.so|ld-).*")
+_GLIBC_SYMBOL = re.compile(rb"\0GLIBC_2\.(\d+)")
+_USUAL_GLIBC = "2.28"
+
+
+class WithheldError(Exception):
+    """Volunteers may get a package only if the user names it. The message says why."""
+
+
+@dataclass(frozen=True)
+class Destination:
+    """The platform that packages are chosen for.
+
+    Attributes:
+        python: that runs its tasks.
+        built_in: the versions of the packages that this Python already has, by name.
+        is_rehearsal: whether tasks run on this computer, so that nothing is published.
+    """
+
+    python: TaskPython
+    built_in: Mapping[str, str] = field(default_factory=dict)
+    is_rehearsal: bool = False
+
+
+@dataclass(frozen=True)
+class Source:
+    """How a platform gets a distribution.
+
+    Attributes:
+        version: that its tasks will have.
+        package: None if the app version has it.
+        warning: how it differs from the program's; "" if it does not.
+    """
+
+    version: str
+    package: Package | None = None
+    warning: str = ""
+
+
+class Sources:
+    """Finds the sources for one platform. Threads may share it.
+
+    Args:
+        settings: the lines of a stated file that name indexes.
+    """
+
+    def __init__(
+        self, wanted: Wanted, destination: Destination, releases: Releases, settings: Sequence[str]
+    ) -> None:
+        self._wanted = wanted
+        self._destination = destination
+        self._python = destination.python
+        self._releases = releases
+        self._settings = settings
+
+    def of(self, distribution: Distribution) -> Source:
+        """Return the source of a distribution.
+
+        Raises:
+            WithheldError: it is private, and the user has not named it.
+            NoWheelError: it does not exist for the platform.
+            PackagerError: the index does not answer, or the disk is full.
+        """
+        name, version = distribution.name, distribution.version
+        built_in = self._destination.built_in.get(name)
+        # An app version knows only names and versions. They mean the same files if the release is public.
+        if built_in == version and self._is_probably_public(distribution):
+            return Source(version)
+        try:
+            return self._travelling(distribution)
+        except (WithheldError, NoWheelError) as error:
+            if built_in is None:
+                raise
+            reason = str(error).rstrip(".")
+            warning = f"tasks get the app version's {name} {built_in}, not the program's {version}: {reason}"
+            if isinstance(error, WithheldError):
+                warning += f'. To send yours, add "{name}" to packages='
+            return Source(built_in, warning=warning)
+
+    def is_named(self, name: str) -> bool:
+        """Return whether the user has allowed a package to travel. A stated file allows all that it needs."""
+        return name in self._wanted.named or self._wanted.statement is not None
+
+    def is_public(self, distribution: Distribution) -> bool:
+        """Return whether the main index gives a distribution's release to anyone. Raises PackagerError."""
+        return not distribution.is_own_project and self._releases.proof(distribution) is not Proof.NONE
+
+    def _is_probably_public(self, distribution: Distribution) -> bool:
+        try:
+            return self.is_public(distribution)
+        except NetworkError:  # built-in packages have never needed the network
+            return not distribution.origin and not distribution.edited
+
+    def _travelling(self, distribution: Distribution) -> Source:
+        is_allowed = self._is_allowed(distribution)
+        self._require_python(distribution)
+        if distribution.is_pure or self._runs_on_any_such_computer(distribution):
+            if is_allowed:  # then no index is asked, unless the filter would take files of a public package
+                return self._as_installed(distribution)
+            if self._proof(distribution) is Proof.SAME:
+                return Source(distribution.version, self._package(distribution, distribution, is_public=True))
+        proof = self._proof(distribution, is_allowed)
+        try:
+            return self._from_index(distribution, proof)
+        except NoWheelError:
+            if (is_allowed or proof is Proof.SAME) and self._runs_with_our_python(distribution):
+                return self._as_installed(distribution)
+            raise
+
+    def _is_allowed(self, distribution: Distribution) -> bool:
+        """Return whether a distribution may travel without a proof. Raises WithheldError if it is marked."""
+        if self.is_named(distribution.name) or distribution.is_editable:
+            return True
+        if distribution.metadata.is_marked_private:
+            raise WithheldError(MARKED)
+        return distribution.is_own_project
+
+    def _proof(self, distribution: Distribution, is_allowed: bool = False) -> Proof:
+        """Return the index's proof. Raises WithheldError if there is none, and the package needs one."""
+        if distribution.is_own_project:
+            return Proof.NONE
+        try:
+            proof = self._releases.proof(distribution)
+        except NetworkError:
+            if not self._destination.is_rehearsal:
+                raise
+            return Proof.SAME  # nothing is published, so a laptop without a network can rehearse
+        if proof is Proof.NONE and not is_allowed:
+            edited = distribution.edited
+            raise WithheldError(f"{edited[0]} has changed since it was installed" if edited else NOT_PUBLIC)
+        return proof
+
+    def _as_installed(self, distribution: Distribution) -> Source:
+        package = self._package(distribution, distribution, is_public=False)
+        if package.kept_back and self._is_proved(distribution):  # as the test keys of a library
+            package = self._package(distribution, distribution, is_public=True)
+        return Source(distribution.version, package)
+
+    def _is_proved(self, distribution: Distribution) -> bool:
+        try:
+            return not distribution.is_own_project and self._releases.proof(distribution) is Proof.SAME
+        except NetworkError:
+            return False
+
+    def _from_index(self, distribution: Distribution, proof: Proof) -> Source:
+        name, version = distribution.name, distribution.version
+        if proof is Proof.NONE:
+            wheel = self._releases.private_wheel(distribution, self._python, self._settings)
+        else:
+            wheel = self._releases.public_wheel(distribution, self._python)
+        warnings = []
+        if proof is Proof.REBUILT:
+            warnings.append(f"{name} {version} was built for this computer, so tasks get the index's build")
+        tags = parse_wheel_filename(wheel.name)[3]
+        if tags.isdisjoint(self._python.ranks):
+            macos = min(wheel_tags.macos_of(tag.platform) for tag in tags)[0]
+            warnings.append(f"{name} {version} needs macOS {macos}, so its tasks fail on older Macs")
+        return Source(
+            version, self._package(distribution, wheel, proof is not Proof.NONE), "; ".join(warnings)
+        )
+
+    def _package(self, distribution: Distribution, source: Distribution | Path, is_public: bool) -> Package:
+        return Package(distribution.name, source, is_public, bool(distribution.overwritten_by))
+
+    def _require_python(self, distribution: Distribution) -> None:
+        supported = distribution.metadata.requires_python
+        if self._has_our_version():  # it works here, whatever it says
+            return
+        try:
+            fits = SpecifierSet(supported).contains(self._python.version)
+        except InvalidSpecifier:
+            return
+        if not fits:
+            release = f"{distribution.name} {distribution.version}"
+            raise NoWheelError(f"{release} needs Python {supported}, not {self._python.minor}.")
+
+    def _has_our_version(self) -> bool:
+        return self._python.minor == "{}.{}".format(*sys.version_info)
+
+    def _is_like_this_computer(self) -> bool:
+        return self._python.platform.is_this_host() and self._has_our_version()
+
+    def _runs_on_any_such_computer(self, distribution: Distribution) -> bool:
+        if self._destination.is_rehearsal and self._is_like_this_computer():
+            return not distribution.is_rebuilt or self._runs_with_our_python(distribution)
+        return not distribution.is_rebuilt and not distribution.tags.isdisjoint(self._python.ranks)
+
+    def _runs_with_our_python(self, distribution: Distribution) -> bool:
+        """Return whether what was compiled here needs no library that only this computer has."""
+        if not self._is_like_this_computer():
+            return False
+        if self._destination.is_rehearsal:
+            return True
+        own = {name.rpartition("/")[2] for name in distribution.files}
+        for name, file in distribution.files.items():
+            if is_compiled(name) and not self._finds_libraries(Path(file.path), own):
+                return False
+        return True
+
+    def _finds_libraries(self, file: Path, own: set[str]) -> bool:
+        system = self._python.platform.system
+        if system == "windows":  # a compiler there links only to Windows' libraries unless it is told more
+            return True
+        content = file.read_bytes()
+        try:
+            if system == "macos":
+                return all(
+                    name.startswith(("/usr/lib/", "/System/", "@"))
+                    for name in macho.needed(content, file.name)
+                )
+            needed = elf.links(content, file.name).needed
+        except FormatError:  # a library for another system, which is never loaded here
+            return True
+        newest = max(map(int, _GLIBC_SYMBOL.findall(content)), default=0)
+        if newest > int((self._python.glibc or _USUAL_GLIBC).split(".")[1]):
+            return False
+        return all(name in own or _MANYLINUX.fullmatch(name) for name in needed)

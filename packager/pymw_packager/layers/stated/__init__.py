@@ -1,0 +1,172 @@
+"""Reads the files in which users state an environment, for `environment=` and `--requirement`.
+
+Each kind of file becomes a Statement, in which pip's packages are a requirements file. Only
+`interpreters.markers.Selection` reads that. A part that PyMW cannot follow is refused by its name.
+"""
+
+# Each program has at most one kind of file.
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+import re
+import shlex
+import sys
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from urllib.parse import unquote
+
+from pymw_packager import cache
+from pymw_packager.errors import FormatError, UsageError
+from pymw_packager.files import read_text
+from pymw_packager.layers import store
+from pymw_packager.layers.stated.statement import Statement
+
+if TYPE_CHECKING:
+    from pymw_packager.layers.stated.conda_files import CondaFile
+
+# The specification's own expression (PEP 723).
+_SCRIPT = re.compile(r"(?m)^# /// script$\s(?P<content>(^#(| .*)$\s)+)^# ///$")
+# No requirements file has such lines: those of TOML, JSON, YAML and conda's lists.
+_FOREIGN = re.compile(r"^([\[{@]|\w[\w.-]*(:\s| ?=[^=]))", re.MULTILINE)
+# Inside conda, `pip freeze` prints the folder in which each package was built.
+_AT_A_PATH = re.compile(r"^(?P<name>[\w.-]+) @ file://(/(?=\w:))?(?P<path>[^\s#;]+)", re.MULTILINE)
+_WRONG_STRUCTURE = (KeyError, TypeError, AttributeError, IndexError)
+
+
+def read(file: Path) -> Statement:
+    """Return what a file of any supported kind states.
+
+    Raises:
+        UsageError: it does not exist.
+        FormatError: it cannot be understood, or not be followed.
+        StorageError: the cache cannot be written.
+    """
+    if not file.is_file():
+        raise UsageError(f"the file {file} does not exist.")
+    text = read_text(file)
+    name = file.name.lower()
+    try:
+        if name.endswith((".yml", ".yaml", "pixi.lock")):
+            return _of_yaml(text, file)
+        if name.endswith(".py"):
+            return _of_script(text, file)
+        if name.endswith((".toml", "uv.lock", ".py.lock", "poetry.lock")):
+            return _of_toml(_toml(text, file), file)
+    except _WRONG_STRUCTURE as error:
+        raise _unknown(file) from error
+    return _of_requirements(text, file)
+
+
+def as_requirements(file: Path) -> Path:
+    """Return a requirements file that says the same as a file without conda's packages. Raises as `read`."""
+    statement = read(file)
+    if statement.conda or statement.variables:
+        raise FormatError(f"{file} is for conda, whose packages only travel with tasks: set environment=.")
+    return statement.requirements or _written([], file)
+
+
+def _unknown(file: Path) -> FormatError:
+    return FormatError(
+        f"{file} does not state packages in a way that PyMW reads: name a requirements file, pyproject.toml, "
+        "pylock.toml, uv.lock, poetry.lock, pixi.toml, pixi.lock, an environment.yml with a list of "
+        "dependencies, or a script with a `# /// script` block."
+    )
+
+
+def _of_requirements(text: str, file: Path) -> Statement:
+    if _FOREIGN.search(text):
+        raise _unknown(file)
+    for match in _AT_A_PATH.finditer(text):
+        if not Path(unquote(match["path"])).exists():
+            raise FormatError(
+                f"{file} takes {match['name']} from {match['path']}, which does not exist. `pip freeze` "
+                "writes such lines inside conda: use `pip list --format=freeze`, or leave out environment=."
+            )
+    return Statement(file, file.absolute())
+
+
+def _toml(text: str, file: Path) -> dict[str, Any]:
+    if sys.version_info >= (3, 11):
+        import tomllib
+    else:
+        import tomli as tomllib
+    try:
+        return dict(tomllib.loads(text))
+    except tomllib.TOMLDecodeError as error:
+        raise FormatError(f"{file} has invalid TOML: {error}.") from error
+
+
+def _of_script(text: str, file: Path) -> Statement:
+    block = _SCRIPT.search(text)
+    if block is None:
+        raise _unknown(file)
+    content = _toml("\n".join(line[2:] for line in block["content"].splitlines()), file)
+    return _for_pip(file, content.get("dependencies", ()), content.get("requires-python", ""))
+
+
+def _of_toml(content: Mapping[str, Any], file: Path) -> Statement:
+    from pymw_packager.layers.stated import conda_files, locks, poetry
+
+    name, folder = file.name.lower(), file.absolute().parent
+    python = content.get("requires-python", "")
+    if name.endswith("poetry.lock"):
+        return _for_pip(file, poetry.of_lock(content, file), "")
+    if name.endswith(".lock"):
+        return _for_pip(file, locks.of_uv(content, folder), python)
+    if "lock-version" in content:
+        return _for_pip(file, locks.of_pylock(content, folder), python)
+    if "workspace" in content or "channels" in content.get("project", {}):
+        return _for_conda(file, conda_files.of_pixi(content, (), file))
+    return _of_pyproject(content, file)
+
+
+def _of_pyproject(content: Mapping[str, Any], file: Path) -> Statement:
+    from pymw_packager.layers.stated import conda_files, poetry
+
+    tools = content.get("tool", {})
+    project = content.get("project", {})
+    if "poetry" in tools and "dependencies" not in project:
+        return _for_pip(file, poetry.of_project(tools["poetry"], file), poetry.python_of(tools["poetry"]))
+    lines = list(content["project"].get("dependencies", ()))
+    if "dependencies" in project.get("dynamic", ()):
+        files = tools["setuptools"]["dynamic"]["dependencies"]["file"]
+        names = [files] if isinstance(files, str) else files
+        lines = [f"-r {shlex.quote(str(file.absolute().parent / name))}" for name in names]
+    if "pixi" in tools:
+        return _for_conda(file, conda_files.of_pixi(tools["pixi"], lines, file))
+    return _for_pip(file, lines, project.get("requires-python", ""))
+
+
+def _of_yaml(text: str, file: Path) -> Statement:
+    from pymw_packager import tools
+    from pymw_packager.layers.stated import conda_files
+
+    yaml = tools.load("pyyaml", "yaml")
+    try:
+        content = yaml.load(text, yaml.BaseLoader)  # all values stay strings: 3.10 is not 3.1
+    except yaml.YAMLError as error:
+        raise _unknown(file) from error
+    if file.name.lower().endswith(".lock"):
+        return _for_conda(file, conda_files.of_pixi_lock(content, file))
+    if not isinstance(content["dependencies"], list):
+        raise _unknown(file)
+    return _for_conda(file, conda_files.of_environment(content, file))
+
+
+def _for_pip(file: Path, lines: Iterable[str], python: str) -> Statement:
+    return Statement(file, _written(lines, file), python=str(python))
+
+
+def _for_conda(file: Path, content: CondaFile) -> Statement:
+    requirements = _written(content.lines, file)
+    return Statement(file, requirements, content.conda, content.python, content.variables, content.warnings)
+
+
+def _written(lines: Iterable[str], original: Path) -> Path:
+    """Return a requirements file with these lines, whose name tells the user where they are from."""
+    text = "".join(f"{line}\n" for line in dict.fromkeys(lines))
+    with store.new_file() as new:
+        new.write_text(text, encoding="utf-8")
+        return new.replace(store.folder() / f"{original.name}.{cache.digest([text])[:16]}.txt")

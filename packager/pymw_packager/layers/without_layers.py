@@ -1,0 +1,102 @@
+"""Tells the user what tasks lack on a platform that gets no layers, and how to build it in."""
+
+import shlex
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from pymw_packager.downloads import without_passwords
+from pymw_packager.layers.targets import Target
+from pymw_packager.layers.wanted import Wanted
+
+
+@dataclass(frozen=True)
+class Remedy:
+    """The command that builds packages into a project's app versions.
+
+    Attributes:
+        command: returns its beginning, such as ``pymw_setup --upgrade``; it may ask the server.
+        minor: the version of Python to build.
+        targets: the present app versions.
+    """
+
+    command: Callable[[], str]
+    minor: str
+    targets: Sequence[Target]
+
+    def sentence(self, wanted: Wanted) -> str:
+        """Return the sentence with the whole command, after a full stop; "" if none would help."""
+        if wanted.conda:
+            return ""
+        own = _versions(wanted)
+        # A new app version has only what its command names, and other programs need the present packages.
+        present = {name: version for target in self.targets for name, version in target.packages.items()}
+        requests = {name: f"{name}=={own.get(name) or version}" for name, version in present.items()}
+        words = ["--python-version", self.minor]
+        if wanted.statement:
+            words += ["--requirement", str(wanted.statement.file)]
+            requests = {name: request for name, request in requests.items() if name not in own}
+        else:
+            requests |= {name: _request(wanted, name) for name in (*wanted.imported, *wanted.optional)}
+        for name, requirement in wanted.named.items():
+            is_plain = name in wanted.installed and not (requirement.specifier or requirement.extras)
+            requests[name] = _request(wanted, name) if is_plain else str(requirement)
+        if requests:
+            words += ["--package", *sorted(requests.values())]
+        return without_passwords(f". To build them in: {self.command()} {shlex.join(words)}")
+
+
+def warning(wanted: Wanted, target: Target, why: str, remedy: Remedy) -> str:
+    """Return the warning for a platform without layers; "" if its app version has the program's packages."""
+    absent = "missing" if target.python else "unknown"
+    differences = []
+    for name, version in _versions(wanted, target).items():
+        there = target.packages.get(name)
+        if there is None or version not in ("", there):
+            differences.append(f"{name} is {version or 'wanted'} here and {there or absent} there")
+        elif not wanted.statement and name in wanted.installed and (edited := wanted.installed[name].edited):
+            differences.append(f"{edited[0]} has changed here since {name} was installed")
+    if wanted.conda:
+        differences.append("conda's packages are missing there")
+    if not differences:
+        return ""
+    return f"no layers for {target.platform}: {why}. {'; '.join(differences)}{remedy.sentence(wanted)}"
+
+
+def missing(wanted: Wanted, target: Target) -> str:
+    """Return the packages that an app version with a Python lacks, and that the task needs; "" for none."""
+    if not target.python:  # volunteers may have anything
+        return ""
+    return ", ".join(name for name in wanted.imported if name not in target.packages)
+
+
+def _versions(wanted: Wanted, target: Target | None = None) -> dict[str, str]:
+    """Return the version that the task wants of its own packages, and of their dependencies in a target.
+
+    It is "" where any version will do.
+    """
+    if wanted.is_empty:
+        return {}
+    from packaging.requirements import Requirement  # noqa: PLC0415  slow to import
+
+    from pymw_packager.interpreters import markers  # noqa: PLC0415
+    from pymw_packager.layers import needs  # noqa: PLC0415
+    from pymw_packager.layers.stated.statement import Asked  # noqa: PLC0415
+
+    roots = Asked.of(wanted.statement, wanted.named.values(), markers.here()).requirements
+    if wanted.statement is None:
+        roots = [*map(Requirement, (*wanted.imported, *wanted.optional)), *roots]
+    dependencies = needs.closure(wanted.installed, roots)
+    if target is not None:
+        dependencies &= target.packages.keys()
+    versions = {name: wanted.installed[name].version for name in dependencies}
+    for root in roots:
+        name = needs.name_of(root)
+        pins = [specifier.version for specifier in root.specifier if specifier.operator == "=="]
+        is_installed = needs.is_satisfied(root, wanted.installed.get(name))
+        versions[name] = wanted.installed[name].version if is_installed else "".join(pins[:1])
+    return dict(sorted(versions.items()))
+
+
+def _request(wanted: Wanted, name: str) -> str:
+    distribution = wanted.installed[name]
+    return f"{name} @ {distribution.address}" if distribution.address else f"{name}=={distribution.version}"

@@ -1,0 +1,204 @@
+"""Layers of conda's packages, from a mirror that the test serves."""
+
+import hashlib
+import io
+import json
+import socket
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+from pymw.tasks.options import HERE
+from pymw_packager import cache, downloader
+from pymw_packager.errors import IncompleteError, PostponedError
+from pymw_packager.layers.targets import Target
+from pymw_worker.layers import relocation
+
+from tests.layers.index import install
+from tests.layers.planning import LINUX, MAC, WINDOWS, files_for, plan
+
+pytestmark = pytest.mark.usefixtures("index", "site")
+
+BUILT_IN = "/build" + "_placehold" * 25
+SUBDIRS = {
+    LINUX.platform: "linux-64",
+    "aarch64-unknown-linux-gnu": "linux-aarch64",
+    WINDOWS.platform: "win-64",
+    "x86_64-apple-darwin": "osx-64",
+    MAC.platform: "osx-arm64",
+}
+
+
+class Channel:
+    """A mirror of conda-forge in a folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.records = {subdir: {} for subdir in ("noarch", *SUBDIRS.values())}
+
+    def add(self, subdir, name, version, files, links=None, depends=(), build="0"):
+        """Publish a package, and return its record."""
+        placeholders = [
+            {"_path": path, "prefix_placeholder": BUILT_IN, "file_mode": "binary" if "\0" in text else "text"}
+            for path, text in files.items()
+            if BUILT_IN in text
+        ]
+        info = {"info/paths.json": json.dumps({"paths": placeholders})}
+        if subdir == "noarch":
+            info["info/link.json"] = json.dumps({"noarch": {"entry_points": [f"run = {name}:main"]}})
+        path = self.folder / subdir / f"{name}-{version}-{build}.tar.bz2"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with tarfile.open(path, "w:bz2") as archive:
+            for member, text in {**files, **info}.items():
+                entry = tarfile.TarInfo(member)
+                entry.size = len(text)
+                archive.addfile(entry, io.BytesIO(text.encode()))
+            for member, target in (links or {}).items():
+                entry = tarfile.TarInfo(member)
+                entry.type, entry.linkname = tarfile.SYMTYPE, target
+                archive.addfile(entry)
+        record = {"name": name, "version": version, "build": build, "build_number": 0, "subdir": subdir}
+        record |= {"depends": list(depends), "sha256": hashlib.sha256(path.read_bytes()).hexdigest()}
+        self.records[subdir][path.name] = record
+        for each, packages in self.records.items():
+            (self.folder / each).mkdir(exist_ok=True)
+            (self.folder / each / "repodata.json").write_text(json.dumps({"packages": packages}))
+        return {**record, "fn": path.name, "channel": "conda-forge", "files": list(files)}
+
+
+def pure(version):
+    notes = f"site-packages/fitter-{version}.dist-info/METADATA"
+    return {"site-packages/fitter/__init__.py": f"VERSION = {version!r}\n", notes: f"Version: {version}\n"}
+
+
+@pytest.fixture
+def channel(tmp_path, server, monkeypatch):
+    """Has a Python, a program and two versions of a pure package. It needs the login in .netrc."""
+    monkeypatch.setattr(cache, "folder", in_folder(tmp_path, cache.folder))
+    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", f"{server.url}/private")
+    (tmp_path / "netrc").write_text("machine 127.0.0.1 login me password secret\n")
+    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
+    made = Channel(tmp_path / "private/conda-forge")
+    for subdir in SUBDIRS.values():
+        made.add(subdir, "python", f"{HERE}.1", {f"bin/python{HERE}": "", "include/Python.h": ""})
+        files = {
+            "lib/libdock.so.1": f"\0{BUILT_IN}/share\0",
+            "etc/dock": f"{BUILT_IN}/share",
+            "E": "1",
+            "e": "2",
+        }
+        made.add(subdir, "dock", "1.0", files, {"lib/libdock.so": "libdock.so.1"})
+    for version in ("1.0", "2.0"):
+        made.add("noarch", "fitter", version, pure(version), depends=["python"])
+    return made
+
+
+def in_folder(folder, usual):
+    """Keep conda's archives in the test's folder, but tools in the usual cache."""
+    (folder / "archives").mkdir()
+    return lambda kind: folder / "archives" if kind == "conda" else usual(kind)
+
+
+def stated(folder, text, name="environment.yml"):
+    (folder / name).write_text(text)
+    return folder / name
+
+
+def test_each_usual_platform_gets_conda_s_files_without_links_or_tools_on_this_computer(
+    channel, tmp_path, monkeypatch
+):
+    file = stated(tmp_path, "dependencies: [dock, fitter]\nvariables: {MODE: 3.10}\n")
+    monkeypatch.delattr("os.symlink")
+    targets = [Target(name, LINUX.python, takes_layers=True) for name in SUBDIRS]
+    made = plan(*targets, imports=[], file=file)
+    for target in targets:
+        files = files_for(made, target)
+        site = "Lib/site-packages" if target == WINDOWS else f"lib/python{HERE}/site-packages"
+        assert files[f"{site}/fitter/__init__.py"] == b"VERSION = '2.0'\n"
+        assert (files["lib/libdock.so"], files["E"], files["e"]) == (b"libdock.so.1", b"1", b"2")
+        assert files["etc/dock"] == f"{relocation.PLACEHOLDER}/share".encode()
+        assert b"'MODE': '3.10'" in files["lib/pymw_variables.pth"]
+        assert b"from fitter import main" in files["Scripts/run.exe" if target == WINDOWS else "bin/run"]
+        assert "include/Python.h" not in files
+    files = files_for(made, MAC)
+    assert files["lib/libdock.so.1"].rstrip(b"\0") == f"\0{relocation.PLACEHOLDER}/share".encode()
+    assert len(files["lib/libdock.so.1"]) == len(f"\0{BUILT_IN}/share\0")
+    assert files[relocation.LIST] == b"etc/dock\nlib/libdock.so.1"
+
+
+def test_an_open_version_is_the_program_s_and_another_one_gets_a_warning(
+    channel, index, site, tmp_path, caplog
+):
+    install(site, index.add("fitter", "1.0"))
+    index.add("added", needs=["fitter"])  # pip must not look for it
+    file = stated(tmp_path, "channels: [bioconda]\ndependencies: [fitter, pip, pip: [added]]\n")
+    versions = plan(LINUX, file=file).platforms[LINUX.platform].versions
+    assert (versions["fitter"], versions["added"]) == ("1.0", "1.0")
+    assert caplog.messages == [
+        f"{file} names the channel bioconda, but tasks get all packages from conda-forge"
+    ]
+    plan(LINUX, file=stated(tmp_path, "dependencies: [fitter>1]\n"))
+    assert "fitter is 1.0 here, but" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("text", "remedy"),
+    [
+        ("dependencies: [dock=1.0=h123_0]", "conda env export --from-history"),
+        ("channels: [bioconda]\ndependencies: [bwa]", "names the channel bioconda"),
+    ],
+)
+def test_a_file_without_a_solution_gets_the_cause(channel, tmp_path, text, remedy):
+    with pytest.raises(IncompleteError, match=remedy):
+        plan(LINUX, imports=[], file=stated(tmp_path, text))
+
+
+def test_this_platform_gets_the_very_builds_that_conda_has_installed_and_an_edit_is_noticed(
+    channel, site, tmp_path, server, monkeypatch
+):
+    python = channel.add("linux-64", "python", f"{HERE}.0", {"bin/python": "old"})
+    record = channel.add("noarch", "fitter", "1.0", pure("1.0"), depends=["python"], build="mine")
+    for path, text in pure("1.0").items():
+        (site / path.partition("/")[2]).parent.mkdir(exist_ok=True)
+        (site / path.partition("/")[2]).write_text(text)
+    sha256 = hashlib.sha256((site / "fitter/__init__.py").read_bytes()).hexdigest()
+    record["paths_data"] = {"paths": [{"_path": "site-packages/fitter/__init__.py", "sha256": sha256}]}
+    (tmp_path / "conda-meta").mkdir()
+    for each in (python, record):
+        (tmp_path / f"conda-meta/{each['name']}.json").write_text(json.dumps(each))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    assert files_for(plan(LINUX), LINUX)["bin/python"] == b"old"
+    assert {path.rpartition("/")[2] for path, _ in server.requests} == {python["fn"], record["fn"]}
+    versions = plan(WINDOWS, packages=[]).platforms[WINDOWS.platform].versions
+    assert (versions["fitter"], versions["python"]) == ("1.0", f"{HERE}.1")
+    (site / "fitter/__init__.py").write_text("mended")
+    assert files_for(plan(LINUX, packages=["fitter"]), LINUX)["lib/fitter/__init__.py"] == b"mended"
+
+
+def test_pixi_s_lock_file_names_the_archives_of_each_platform(channel, tmp_path, caplog):
+    records = [
+        channel.records["linux-64"][f"python-{HERE}.1-0.tar.bz2"],
+        channel.records["noarch"]["fitter-1.0-0.tar.bz2"],
+    ]
+    urls = [
+        f"https://conda.example/conda-forge/{each['subdir']}/{each['name']}-{each['version']}-0.tar.bz2"
+        for each in records
+    ]
+    lock = {
+        "environments": {"default": {"packages": {"linux-64": [{"conda": url} for url in urls]}}},
+        "packages": [
+            {"conda": url, "sha256": each["sha256"]} for url, each in zip(urls, records, strict=True)
+        ],
+    }
+    made = plan(LINUX, WINDOWS, imports=[], file=stated(tmp_path, json.dumps(lock), "pixi.lock"))
+    assert {name: each.versions["fitter"] for name, each in made.platforms.items()} == {LINUX.platform: "1.0"}
+    assert "pixi workspace platform add" in caplog.text
+
+
+def test_a_silent_mirror_postpones(channel, tmp_path, monkeypatch):
+    monkeypatch.setattr(downloader, "SILENCE", 0.1)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        monkeypatch.setenv("CONDA_CHANNEL_ALIAS", f"http://127.0.0.1:{silent.getsockname()[1]}")
+        with pytest.raises(PostponedError, match="the server does not answer"):
+            plan(LINUX, imports=[], file=stated(tmp_path, "dependencies: [dock]"))

@@ -1,0 +1,68 @@
+"""What volunteers can read of a code bundle."""
+
+import sys
+
+import pytest
+from pymw.interfaces import environments, publishing
+from pymw.programs import code_bundle
+from pymw.tasks.options import Options
+from pymw_packager import private_files
+from pymw_packager.layers.plan import Plan
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker import bundle, container
+
+from tests.layers.index import came_from, install
+
+PROJECT = {
+    "studylab/__init__.py": "def fit():\n    return open('units.csv'), 'tables/{}.tsv'\n",
+    "studylab/units.csv": "",
+    "studylab/tables/mass.tsv": "",
+    "studylab/settings.json": "",
+    "studylab/patients.csv": "PRIVATE",
+    "studylab/credentials.json": "PRIVATE",
+    "studylab/id_rsa": "PRIVATE",
+    "inputs/.env": "PRIVATE",
+    "inputs/cases.csv": "",
+}
+
+
+def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
+    index, site, tmp_path, monkeypatch, caplog, capsys
+):
+    for name, text in PROJECT.items():
+        (tmp_path / "project" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "project" / name).write_text(text)
+    install(site, index.add("study", needs=["core @ git+https://PRIVATE@git.example/core"]))
+    came_from(site, "study", url=(tmp_path / "project").as_uri(), dir_info={"editable": True})
+    monkeypatch.syspath_prepend(tmp_path / "project")
+    monkeypatch.chdir(tmp_path / "project")
+    import studylab
+
+    try:
+        code = environments.completed(code_bundle.pickled(studylab.fit, files=["inputs"]), Plan())
+    finally:
+        del sys.modules["studylab"]
+    public = publishing.filtered(code, Options(files=["inputs"]), WarnOnce())
+    assert b"git.example" in public.data and b"PRIVATE" not in public.data
+    assert "studylab/patients.csv (it is a table that the code does not name)" in caplog.text
+    publishing.announce(public, Plan(), WarnOnce())
+    assert capsys.readouterr().err.splitlines()[2:] == [
+        "  data in their folders: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
+        "  files: inputs/ (1 file)",
+    ]
+    named = publishing.filtered(code, Options(files=["studylab/patients.csv"]), WarnOnce())
+    assert "modules/studylab/patients.csv" in container.read(named.data, bundle.KIND).members
+
+
+@pytest.mark.parametrize(
+    ("name", "is_secret"),
+    [
+        *((name, True) for name in ("a/.env.local", "a/ID_ED25519", "client_secret_1.json", "a/.git/config")),
+        *(
+            (name, False)
+            for name in ("a/secrets.py", "id_rsa.pub", "tokenizer.json", "secretion.csv", "a/environ.txt")
+        ),
+    ],
+)
+def test_secrets_are_known_by_their_names(name, is_secret):
+    assert private_files.is_secret(name, b"") == is_secret

@@ -29,7 +29,8 @@ from pymw_packager.layers.wanted import Request
 store.folder = lambda: pathlib.Path("layers").absolute()
 here = "{}.{}".format(*sys.version_info)
 targets = [Target(name, sys.version.split()[0], takes_layers=True) for name in sys.argv[1:]]
-plan = Planner(here, lambda: "", WarnOnce()).plan(Request(here, frozenset(["numpy", "scipy", "pandas"])), targets)
+request = Request(here, frozenset(["numpy", "scipy", "pandas"]))
+plan = Planner(here, lambda: "", WarnOnce()).plan(request, targets)
 print(sum(layer.size for layer in plan.users))
 if len(targets) == 1:
     pathlib.Path(sys.argv[1]).write_bytes(plan.added_to(pathlib.Path("plain").read_bytes(), {}))

@@ -6,10 +6,12 @@ The tests share it, and run in this order: the first ones while `serve` still bu
 import re
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
 
+import numpy
 import pymw
 import pytest
 from pymw.boinc.embedded.layout import Layout
@@ -18,6 +20,8 @@ from pymw.boinc.embedded.records import database
 from pymw_packager import launcher_config, usual
 from pymw_packager.client_process import free_port
 
+from tests.bench.soak import rounds
+from tests.docs.blocks import ROOT, blocks_of
 from tests.embedded.conftest import Lab
 from tests.embedded.server import Server, wait_for
 
@@ -53,6 +57,39 @@ def built(readme: Lab) -> Lab:
     return readme
 
 
+@pytest.fixture(scope="module")
+def programs(readme: Lab) -> Iterator[list[subprocess.Popen[str]]]:
+    """The README's program, started at once, and again when only the first app version is built."""
+    (text,) = [block.text for block in blocks_of(ROOT / "README.md") if 'project="lab"' in block.text]
+    folder = readme.project.folder.parent
+    (folder / "program.py").write_text(text, encoding="utf-8")
+    started = []
+    with ExitStack() as ending:
+
+        def start() -> None:
+            command, pipe = [sys.executable, "program.py"], subprocess.PIPE
+            program = ending.enter_context(
+                subprocess.Popen(command, cwd=folder, stdout=pipe, stderr=pipe, text=True)
+            )
+            ending.callback(program.kill)
+            started.append(program)
+
+        start()
+        for _ in range(rounds(0, 8)):  # at more moments of the build
+            time.sleep(4)
+            start()
+        wait_for(lambda: readme.project.counts().app_versions, SOON, "an app version", readme.tell)
+        start()
+        yield started
+
+
+def test_programs_are_told_that_the_server_is_building(readme: Lab) -> None:
+    reason = readme.project.delay()
+    is_built = readme.project.counts().app_versions > 0  # on a very busy machine
+    assert is_built or reason == f"the server is building the app version for {LINUX}"
+
+
+@pytest.mark.usefixtures("programs")
 def test_volunteers_are_taken_as_soon_as_the_first_app_version_is_built(readme: Lab) -> None:
     wait_for(lambda: readme.project.counts().app_versions, SOON, "an app version", readme.tell)
     apps, log = Layout(readme.project.folder).apps, readme.server.log.read_text()
@@ -61,6 +98,18 @@ def test_volunteers_are_taken_as_soon_as_the_first_app_version_is_built(readme: 
     assert f"building the app version for {LINUX} (1 of" in log
     assert "compiling the library" in log
     assert LINUX not in usual.missing(apps, has_versions=True)
+
+
+def test_the_readme_s_program_succeeds_whenever_it_is_started(
+    programs: list[subprocess.Popen[str]], built: Lab
+) -> None:
+    expected = sum(numpy.random.default_rng(seed).normal() for seed in range(20))
+    with built.explaining():
+        for program in programs:
+            printed, complaints = program.communicate(timeout=rounds(1, 3) * SOON)
+            assert program.returncode == 0, complaints
+            assert float(printed) == pytest.approx(expected)
+            assert "pymw-package" not in complaints
 
 
 def mistyped():  # type: ignore[no-untyped-def]
@@ -107,7 +156,7 @@ def test_after_three_idle_weeks_the_volunteer_holds_only_the_app_version(built: 
         # The client's clock cannot be set, but all that it remembers of a file's age can.
         state = client.folder / "client_state.xml"
         expiry = re.compile(r"(?<=<sticky_expire_time>)[0-9]+")
-        state.write_text(expiry.sub(lambda time: str(int(time[0]) - THREE_WEEKS), state.read_text()))
+        state.write_text(expiry.sub(lambda moment: str(int(moment[0]) - THREE_WEEKS), state.read_text()))
         client.start()
         wait_for(lambda: not others(), 200, "an empty folder", lambda: str(others()))
         wait_for(lambda: "name:" not in client.tasks(), 200, "the end of the tidying task", client.tasks)

@@ -48,7 +48,7 @@ def test_a_corrected_project_gets_a_new_layer_although_its_version_is_the_same(
     monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")
     for text in ("wrong", "right"):
         install(site, own.add("fitter", "0.1.dev0", files={"fitter/model.py": text}))
-        came_from(site, "fitter", url="file:///home/me/fitter", dir_info={})
+        came_from(site, "fitter", url="file:///Users/me/fitter", dir_info={})
         made = plan(LINUX, WINDOWS, MAC)
         assert {files_for(made, each)["lib/fitter/model.py"] for each in (LINUX, WINDOWS, MAC)} == {
             text.encode()
@@ -86,8 +86,8 @@ def test_scripts_and_data_of_an_installed_package_travel(own, site, tmp_path):
     install(site, own.add("fitter", files=entry))
     outside = {
         "share/table.txt": "1",
-        "bin/fit": "#!/home/me/python",
-        "bin/old": "#!/home/me/bin/python3\nrun()",
+        "bin/fit": "#!/Users/me/python",
+        "bin/old": "#!/Users/me/bin/python3\nrun()",
     }
     for name, text in outside.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -97,12 +97,16 @@ def test_scripts_and_data_of_an_installed_package_travel(own, site, tmp_path):
     made = plan(LINUX, WINDOWS, packages=["fitter"])
     files = files_for(made, LINUX)
     assert files["share/table.txt"] == b"1" and files["bin/old"].endswith(b"run()")
-    assert b"from fitter import main" in files["bin/fit"] and b"/home/me" not in b"".join(files.values())
+    assert b"from fitter import main" in files["bin/fit"] and b"/Users/me" not in b"".join(files.values())
     assert b"../share/table.txt" in files["lib/fitter-1.0.dist-info/RECORD"]
     assert "Scripts/fit.exe" in files_for(made, WINDOWS)
 
 
 # Nothing is resolved again.
+
+
+def test_pip_names_its_default_index_whatever_is_configured(index):
+    assert re.fullmatch(r"https://pypi\.\w+/simple", pip.default_index())
 
 
 def test_each_platform_gets_its_own_wheels_or_no_tasks_and_the_next_start_needs_no_index(
@@ -243,7 +247,7 @@ def test_what_needs_a_login_or_another_index_travels_only_if_it_is_named(
 def test_a_mark_keeps_back_a_public_package_and_an_installed_project(index, site, line, is_sent, is_own):
     install(site, index.add("fitter", about=[line]))
     if is_own:
-        came_from(site, "fitter", url="file:///home/me/vendor", dir_info={})
+        came_from(site, "fitter", url="file:///Users/me/vendor", dir_info={})
     if is_sent:
         assert packages_for(plan(LINUX), LINUX) == {"fitter-1.0"}
     else:

@@ -63,7 +63,7 @@ class World:
                 self._publish(self.lab, name, "1.0+lab" if kind == "local version" else "1.0", "SECRET"),
             )
             if kind == "own project":
-                came_from(self.site, name, url="file:///home/me/project", dir_info={})
+                came_from(self.site, name, url="file:///Users/me/project", dir_info={})
 
     def needed(self, roots):
         names = set(roots)

@@ -80,6 +80,7 @@ NO_WHEEL = re.compile(
 )
 # With a constraint on the package, pip reports a conflict instead.
 NOT_FOUND = re.compile(r"(?:No matching distribution found for|The user requested) (?P<name>\w[\w.-]*)")
+DEFAULT_INDEX = re.compile(r"--index-url <url>.*?(?P<address>https://[\w./-]*\w)")  # in pip's help
 BACKTRACKING = "pip is looking at multiple versions of"
 
 
@@ -178,6 +179,19 @@ def settings() -> dict[str, str]:
         for section, name, value in found
         if section == chosen_section and name.lower().replace("_", "-") not in OURS
     }
+
+
+@functools.cache
+def default_index() -> str:
+    """Return the URL of the index that pip uses if no setting names one. Raises as `settings`."""
+    environment = {name: value for name, value in os.environ.items() if not _option(name)}
+    environment |= {"PIP_CONFIG_FILE": os.devnull, "COLUMNS": "1000", "NO_COLOR": "1"}
+    problem = "pip does not name its index; set the variable PIP_INDEX_URL"
+    text = subprocesses.run([*_pip(), "install", "--help"], FetchError, problem, environment=environment)
+    found = DEFAULT_INDEX.search(text)
+    if found is None:
+        raise FetchError(f"{problem}.")
+    return found["address"]
 
 
 @functools.cache

@@ -30,7 +30,6 @@ from pymw_packager.errors import FetchError, NetworkError
 from pymw_packager.interpreters import pip, wheel_files
 from pymw_packager.layers import workshop
 
-_PYPI = "https://pypi.org/simple"
 _ACCEPT = {"Accept": "application/vnd.pypi.simple.v1+json, text/html;q=0.1"}
 _LINK = re.compile(r"""<a\s[^>]*?href\s*=\s*["']?([^"'\s>]+)""", re.IGNORECASE)
 _LOGIN = re.compile(r"(?<=://)[^/]*@")
@@ -93,7 +92,7 @@ class PublicIndex:
         with self._lock:
             if self._downloader is None:
                 settings = pip.settings()
-                address = _LOGIN.sub("", settings.get("PIP_INDEX_URL", _PYPI)).rstrip("/")
+                address = _LOGIN.sub("", settings.get("PIP_INDEX_URL") or pip.default_index()).rstrip("/")
                 if "://" not in address:
                     address = Path(address).expanduser().absolute().as_uri()
                 has_index = settings.get("PIP_NO_INDEX", "0").lower() in ("0", "false", "no", "off")

@@ -256,7 +256,7 @@ def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None
         ("pylock.toml", "[[", "invalid TOML"),
         ("environment.yml", "dependencies: [bioconda::bwa]\n", "only conda-forge"),
         ("environment.yml", "dependencies: [bwa]\npost-install: x\n", "the key post-install"),
-        ("frozen.txt", "numpy @ file:///home/conda/feedstock_root/work\n", "pip list --format=freeze"),
+        ("frozen.txt", "numpy @ file:///Users/runner/feedstock_root/work\n", "pip list --format=freeze"),
         ("pixi.toml", 'workspace = {}\nactivation.scripts = ["a.sh"]', "needs a shell"),
         ("pyproject.toml", 'tool.poetry.dependencies.six = "^1 || ^2"', "name poetry.lock"),
         ("environment.yml", "dependencies: 3\n", "does not state packages"),

@@ -22,6 +22,7 @@ PRINTED = "pymw_printed"
 SCRATCH = "pymw_scratch"
 SANDBOX = "pymw_sandbox"
 CARD = "pymw_card"
+LACKS = "pymw_lacks"
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"
 

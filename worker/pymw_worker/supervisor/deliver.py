@@ -4,7 +4,7 @@ import os
 import sys
 import time
 
-from pymw_worker import durable, log, names, outcome, outputs, reports
+from pymw_worker import durable, lacks, log, names, outcome, outputs, reports
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import FormatError, Unloadable
 from pymw_worker.stderr import say, say_unloadable, write
@@ -90,6 +90,9 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     facts = _facts(workspace, run)
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
+    lacking = lacks.read(workspace.path(names.LACKS))
+    if lacking:
+        facts[lacks.FACT] = lacking
     if os.path.exists(workspace.path(names.CARD)):
         from pymw_worker.gpu import cards
 
@@ -119,6 +122,9 @@ def explain(workspace, delivered, run):
         for title, text in (("stderr", to_text(run.stderr[0])), ("traceback", _traceback(workspace))):
             if text.strip():
                 write("--- the task's %s ---\n%s\n" % (title, text[-MAX_QUOTED // 2 :].rstrip()))
+        lacking = lacks.read(workspace.path(names.LACKS))
+        if lacking:
+            write("%s%s\n" % (lacks.LINE, lacking))
     if delivered.status == outcome.VALUE:
         say("the task returned a value")
     elif delivered.status == outcome.EXCEPTION:

@@ -21,6 +21,7 @@ _FILES = (
     names.PRINTED,
     names.SANDBOX,
     names.CARD,
+    names.LACKS,
     names.CHECKPOINT,
     names.STATE,
 )
@@ -187,6 +188,7 @@ class Workspace(object):
             self.state.cpu = self.state.elapsed = 0.0
             remove(self.task_folder)
             remove(self._slot.path(names.REPORTS))
+            remove(self._slot.path(names.LACKS))
             self._remove_all(_NAMED_CHECKPOINT)
             self._empty_outbox()
         for name in (

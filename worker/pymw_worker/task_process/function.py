@@ -7,7 +7,7 @@ import types
 
 from pymw_worker import arguments, bundle, durable, names, paths, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
-from pymw_worker.task_process import in_wasi, leaving
+from pymw_worker.task_process import in_wasi, leaving, lookups
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
@@ -36,6 +36,8 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     sys.path.insert(1, folder)
     in_wasi.look_again()
     _forget(preloaded, folder)
+    _offer_programs(code, folder)
+    lookups.begin()
     path = write_main(folder, "pymw_worker.task_process.function", bundle_path, arguments_path)
     main = sys.modules["__main__"] = Main(lambda: path)
     loader = Loader(main.__dict__)
@@ -79,8 +81,28 @@ def _forget(preloaded, folder):
             sys.modules.pop(name, None)
 
 
+def _offer_programs(code, folder):
+    """Let the task start a program that was sent in `files=` by its bare name, as Windows does by itself.
+
+    The task's folder itself must not be in PATH: a server can put unsigned files there.
+    """
+    executables = code.file_facts.get(bundle.EXECUTABLE, "").split("\n")
+    programs = [name for name in executables if name and "/" not in name]
+    if not programs or os.name == "nt" or in_wasi.HERE or names.SLOT_VARIABLE not in os.environ:
+        return
+    links = os.path.join(os.environ[names.SLOT_VARIABLE], names.SCRATCH, "pymw_programs")
+    try:
+        os.mkdir(links)
+        for name in programs:
+            os.symlink(paths.below(folder, name), paths.below(links, name))
+    except EnvironmentError:  # a disk without links; "./name" still works
+        return
+    os.environ["PATH"] = os.environ.get("PATH", os.defpath) + os.pathsep + links
+
+
 def load_names(bundle_path, arguments_path, namespace):
     """Load function and arguments again, into __main__ of another process of the task."""
+    lookups.begin()
     load_names_of(bundle.read(bundle_path), arguments.read(arguments_path).pickle, namespace)
 
 

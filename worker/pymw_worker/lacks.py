@@ -1,0 +1,62 @@
+"""Writes and reads the list of the modules and programs that a task has looked for in vain.
+
+The task appends a line to a file in the slot for each, at once: it may crash later, or be one of several
+processes. The supervisor puts the last ones into the log's fact `lacks`, and into a failed job's stderr.
+
+    module:scipy program:mafft
+"""
+
+import os
+import re
+
+from pymw_worker import durable, text
+
+MODULE, PROGRAM = "module", "program"
+FACT = "lacks"
+LINE = "pymw lacks: "  # begins a line of the worker's stderr
+MAX_ENTRIES = 50
+MAX_NAME = 100  # characters
+
+_MAX_LINE = 1500  # characters; the master reads only the end of a failed job's stderr
+_MAX_FILE = 1 << 20  # bytes
+# Never a path: a name has no slash, colon or tilde, and does not begin with a dot.
+_NAMES = {
+    MODULE: re.compile(r"[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z0-9_]+)*\Z"),
+    PROGRAM: re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*\Z"),
+}
+
+
+def is_valid(kind, name):
+    """Return whether a text can be the name of a module or of a program."""
+    return kind in _NAMES and len(name) <= MAX_NAME and bool(_NAMES[kind].match(name))
+
+
+def append(path, kind, name):
+    """Add an entry to the file. Raises EnvironmentError."""
+    stream = open(path, "ab")
+    try:
+        stream.write(text.to_bytes("%s:%s\n" % (kind, name)))
+    finally:
+        stream.close()
+
+
+def parse(line):
+    """Return the last valid entries of any text, each once, as pairs of kind and name."""
+    entries = []
+    for word in line[-_MAX_FILE:].split()[::-1]:
+        kind, _, name = word.partition(":")
+        if is_valid(kind, name) and (kind, name) not in entries:
+            entries.insert(0, (kind, name))
+        if len(entries) == MAX_ENTRIES:
+            break
+    return entries
+
+
+def read(path):
+    """Return the file's last entries as one line; "" if there is no such file."""
+    if not os.path.isfile(path):
+        return ""
+    words = ["%s:%s" % entry for entry in parse(text.to_text(durable.read_bytes(path, _MAX_FILE)))]
+    while len(" ".join(words)) > _MAX_LINE:
+        del words[0]
+    return " ".join(words)

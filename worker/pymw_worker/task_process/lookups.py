@@ -1,0 +1,186 @@
+"""Notes each module and program that the task looks for in vain (lacks.py has the format).
+
+    table.to_parquet("out.parquet")     # pandas catches the ImportError, and raises its own
+    if not shutil.which("mafft"):       # no exception at all
+        return None
+
+The exception often does not tell what was missing, so the lookups themselves are watched. None of them gets
+another result. Under Python 2, whose finders cannot come last, the master has only the exception's text.
+"""
+
+import os
+import re
+import sys
+
+from pymw_worker import lacks, names
+
+_MAX_NOTED = 1000  # in one process
+# Python's own modules try these: those of other systems, and Jython's.
+_OF_PYTHON = frozenset(getattr(sys, "stdlib_module_names", ())) | frozenset(["org"])
+_IMPORT_SYSTEM = "<frozen importlib._bootstrap"
+# The first word of each command in a line for the shell, after any assignments to variables.
+_COMMANDS = r"(?:\A|[|;&(`\n])\s*(?:\w+=\S*\s+)*([\w.+-]+)(?=\s|[|;&)`]|\Z)"
+
+_files = []  # the path of the list
+_noted = set()
+_asking = set()  # our finders that wait for the answer of later ones, each with the module's name
+
+
+def begin():
+    """Watch the lookups of this process from now on, if it is one of a task."""
+    slot = os.environ.get(names.SLOT_VARIABLE)
+    if _files or not slot or sys.version_info < (3, 4) or sys.platform == "wasi":
+        return
+    _files[:] = [os.path.join(slot, names.LACKS)]
+    sys.meta_path.insert(0, _FirstFinder())
+    sys.meta_path.append(_LastFinder())
+    for name, watch in _WATCHED.items():
+        if name in sys.modules:
+            watch(sys.modules[name])
+
+
+def _note(kind, name):
+    if (kind, name) in _noted or len(_noted) >= _MAX_NOTED or not lacks.is_valid(kind, name):
+        return
+    _noted.add((kind, name))
+    try:
+        lacks.append(_files[0], kind, name)
+    except EnvironmentError:  # the list is only a help, and must not fail the task
+        pass
+
+
+def _found_after(finder, name, path, target):
+    """Return the spec of a module from the finders after this one; None if they have none."""
+    finders = list(sys.meta_path)
+    if finder not in finders or (finder, name) in _asking:  # a later one may ask all the others in turn
+        return None
+    _asking.add((finder, name))
+    try:
+        for later in finders[finders.index(finder) + 1 :]:
+            if hasattr(later, "find_spec"):
+                spec = later.find_spec(name, path, target)
+                if spec is not None:
+                    return spec
+        return None
+    finally:
+        _asking.discard((finder, name))
+
+
+class _LastFinder(object):
+    """A finder on sys.meta_path that is asked only for modules which Python's own finders lack."""
+
+    def find_spec(self, name, path=None, target=None):
+        """Note a module, unless a finder has it that a library has appended since, as six does."""
+        spec = _found_after(self, name, path, target)
+        if spec is None and name.split(".")[0] not in _OF_PYTHON:
+            _note(lacks.MODULE, name)
+            _note(lacks.MODULE, _whole_name(name, sys._getframe(1)))
+        return spec
+
+
+def _whole_name(name, frame):
+    """Return "ruamel.yaml" if its import asks for "ruamel", a namespace that many packages may share."""
+    while frame is not None and frame.f_code.co_filename.startswith(_IMPORT_SYSTEM):
+        wanted = frame.f_locals.get("name")
+        if isinstance(wanted, str) and wanted.startswith(name + "."):
+            name = wanted
+        frame = frame.f_back
+    return name
+
+
+class _FirstFinder(object):
+    """A finder on sys.meta_path that waits for the modules which start programs: most tasks need neither."""
+
+    def find_spec(self, name, path=None, target=None):
+        """Return the spec of such a module, with a loader that watches it."""
+        if name not in _WATCHED:
+            return None
+        spec = _found_after(self, name, path, target)
+        if spec is not None and hasattr(spec.loader, "exec_module"):
+            spec.loader = _Loader(spec.loader)
+        return spec
+
+
+class _Loader(object):
+    """Stands in for the loader of one module. The real one may be shared, and must not be changed."""
+
+    def __init__(self, loader):
+        self._loader = loader
+
+    def __getattr__(self, name):
+        return getattr(self._loader, name)
+
+    def exec_module(self, module):
+        """Execute the module, which sees only its real loader, and watch it."""
+        module.__loader__ = module.__spec__.loader = self._loader
+        self._loader.exec_module(module)
+        _WATCHED[module.__name__](module)
+
+
+def _watch_which(shutil):
+    original = getattr(shutil, "which", None)
+    if original is None:  # the program's own module of that name
+        return
+
+    def which(cmd, *args, **kwargs):
+        path = original(cmd, *args, **kwargs)
+        if path is None:
+            _note(lacks.PROGRAM, str(cmd))
+        return path
+
+    shutil.which = _in_place_of(original, which)  # novm
+
+
+def _watch_popen(subprocess):
+    if not hasattr(subprocess, "Popen"):
+        return
+    original = subprocess.Popen.__init__
+
+    def start(self, args, *more, **options):
+        if options.get("shell"):  # the shell itself starts, and its complaint may be captured
+            for program in re.findall(_COMMANDS, _first_word(args)):
+                if not _is_in_path(program, options.get("env") or os.environ):
+                    _note(lacks.PROGRAM, program)
+        try:
+            original(self, args, *more, **options)
+        except FileNotFoundError:  # novm
+            program = _first_word(options.get("executable") or args)
+            if os.name == "nt" and isinstance(args, str):  # a whole command line
+                program = program.split(" ")[0]
+            if not _is_in_path(program, options.get("env") or os.environ):  # or its folder is missing
+                _note(lacks.PROGRAM, program)
+            raise
+
+    subprocess.Popen.__init__ = _in_place_of(original, start)
+
+
+def _first_word(args):
+    if isinstance(args, (list, tuple)) and args:
+        args = args[0]
+    if isinstance(args, bytes):  # novm
+        return args.decode("latin-1")
+    return str(args)
+
+
+def _is_in_path(program, variables):
+    suffixes = [""]
+    if os.name == "nt":
+        suffixes += os.environ.get("PATHEXT", ".EXE").split(os.pathsep)
+    for folder in os.get_exec_path(variables):  # novm
+        for suffix in suffixes:
+            # Not by os.stat, which places.py takes for the task's search for a data file.
+            if os.access(os.path.join(folder, program + suffix), os.X_OK):
+                return True
+    return False
+
+
+def _in_place_of(original, ours):
+    """Give our function the names by which pickle and `inspect` know the original."""
+    for name in ("__module__", "__name__", "__qualname__", "__doc__"):
+        if hasattr(original, name):
+            setattr(ours, name, getattr(original, name))
+    ours.__wrapped__ = original
+    return ours
+
+
+_WATCHED = {"shutil": _watch_which, "subprocess": _watch_popen}

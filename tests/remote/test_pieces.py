@@ -4,11 +4,19 @@ from __future__ import annotations
 
 import random
 import threading
-from collections.abc import Mapping, Sequence
+import tracemalloc
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import pytest
+from pymw.boinc.protocol import job_names
+from pymw.boinc.remote import contents
+from pymw.boinc.remote.account_key import AccountKey
+from pymw.boinc.remote.contents import Content
+from pymw.boinc.remote.http import HttpClient, Reply
+from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import Submission
 
 
@@ -21,10 +29,12 @@ class Php:
     def absent_files(self, names: Sequence[str], keep_until: float) -> list[str]:
         return [name for name in names if name not in self.files]
 
-    def upload_files(self, files: Mapping[str, bytes], keep_until: float) -> None:
-        sizes = list(map(len, files.values()))
+    def upload_files(self, files: Mapping[str, Content], keep_until: float) -> None:
+        sizes = list(map(contents.size, files.values()))
         assert max(sizes) <= 2 << 20 and sum(sizes) < 8 << 20 and len(sizes) <= 20
-        self.files.update(files)
+        for name, content in files.items():
+            with contents.opened(content) as file:
+                self.files[name] = file.read()
 
 
 def test_a_large_layer_is_uploaded_in_pieces_unless_the_project_has_it(tmp_path: Path) -> None:
@@ -35,7 +45,32 @@ def test_a_large_layer_is_uploaded_in_pieces_unless_the_project_has_it(tmp_path:
         submission = Submission(php, executor, threading.Event())
         pieces = submission.upload_in_pieces({"large": path, "small": b"x"})
         assert b"".join(php.files[name] for name in pieces["large"]) == content
+        assert all(name == job_names.remote_file("bundle", php.files[name]) for name in pieces["large"])
         assert php.files["small"] == b"x" and "small" not in pieces
         php.files = {"large": content}
         assert submission.upload_in_pieces({"large": path}) == {"large": pieces["large"]}
         assert php.files.keys() == {"large"}
+
+
+def test_a_layer_is_never_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    size, path = 9_000_001, tmp_path / "layer"
+    path.write_bytes(random.Random(1).randbytes(size))
+    sent = []
+
+    def send(_method: str, _path: str, body: Iterable[bytes], headers: Mapping[str, str]) -> Reply:
+        sent.append(sum(map(len, body)))
+        assert sent[-1] == int(headers["Content-Length"])
+        return Reply(200, "text/xml", b"<upload_files><success/></upload_files>")
+
+    with HttpClient("http://127.0.0.1:9/") as http, ThreadPoolExecutor(1) as executor:
+        rpc = Rpc(http, AccountKey("0" * 32), threading.Event(), 0.0)
+        monkeypatch.setattr(http, "ask", send)
+        monkeypatch.setattr(rpc, "absent_files", lambda names, _: names)
+        tracemalloc.start()
+        try:
+            Submission(rpc, executor, threading.Event()).upload_in_pieces({"layer": path})
+            _, peak = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+    assert size < sum(sent) < size + 10_000
+    assert peak < 1_500_000  # less than one piece

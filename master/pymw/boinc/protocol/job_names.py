@@ -39,7 +39,12 @@ def is_name(name: str) -> bool:
 
 def remote_file(kind: str, data: bytes | Path) -> str:
     """Return the name of a "bundle" or "arguments" file, which depends only on its content."""
-    return f"{REMOTE_PREFIX}{kind}_{hashing.sha256(data)[:32]}"
+    return remote_name(kind, hashing.sha256(data))
+
+
+def remote_name(kind: str, sha256: str) -> str:
+    """Return the same name, given the content's hash in hexadecimal digits."""
+    return f"{REMOTE_PREFIX}{kind}_{sha256[:32]}"
 
 
 # Names of plan classes: BOINC treats each as a separate app version, even with the same files.

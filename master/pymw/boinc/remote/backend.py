@@ -33,7 +33,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import account_key, rpc
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.collection import Collection, Unwritable
-from pymw.boinc.remote.http import Content, HttpClient, ReplyTooLarge
+from pymw.boinc.remote.http import HttpClient, ReplyTooLarge
 from pymw.boinc.remote.job_states import (
     CANCELLED,
     DONE,
@@ -100,7 +100,7 @@ class RemoteBackend(DescribedBackend):
         self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
-        self._bundles: dict[str, Content] = {}
+        self._bundles: dict[str, bytes | Path] = {}
         self._reported: list[FinishedJob] = []
         self._changes_since, self._last_sweep = 0.0, 0.0
         self._last_answer = self._last_change = time.monotonic()

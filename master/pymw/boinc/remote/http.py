@@ -10,15 +10,15 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from pathlib import Path
 from typing import IO, Any
 from urllib.parse import SplitResult, urlsplit
 
 import httpx
 
 from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.remote import contents
+from pymw.boinc.remote.contents import Content
 from pymw.errors import ProjectError
-from pymw.system.files import error_context
 
 log = logging.getLogger(__name__)
 
@@ -31,7 +31,6 @@ _LARGEST = 16 << 20  # bytes of a reply that is read into memory
 _MOVED = (301, 308)
 _PASSING = (408, 429, 502, 503, 504)  # statuses of a server that may recover
 
-Content = bytes | Path  # of an input file, or where it is
 _Body = bytes | Iterable[bytes] | None
 
 
@@ -97,11 +96,7 @@ class HttpClient:
         with ExitStack() as opened:
             parts: dict[str, Any] = {"request": (None, request.encode())}
             for number, (name, content) in enumerate(files.items()):
-                if isinstance(content, Path):
-                    with error_context(content, "read"):
-                        parts[f"file_{number}"] = name, opened.enter_context(content.open("rb"))
-                else:
-                    parts[f"file_{number}"] = name, content
+                parts[f"file_{number}"] = name, opened.enter_context(contents.opened(content))
             form = httpx.Request("POST", "", files=parts)
             headers = {key: form.headers[key] for key in ("Content-Type", "Content-Length")}
             assert isinstance(form.stream, httpx.SyncByteStream)

@@ -23,7 +23,8 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
-from pymw.boinc.remote.http import Content, HttpClient, Reply
+from pymw.boinc.remote.contents import Content
+from pymw.boinc.remote.http import HttpClient, Reply
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.tasks.counts import FunctionCounts, total

@@ -6,16 +6,16 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor
-from itertools import islice
+from pathlib import Path
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.remote.http import Content
+from pymw.boinc.remote import contents
+from pymw.boinc.remote.contents import Content, Piece
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError
-from pymw.system.files import error_context
 
 JOBS_IN_BATCH = 500  # in one BOINC batch: a request of 1 MB; PHP accepts 8 MB by default
 KEPT = 90 * 86_400.0  # seconds: the minimum time after which the project may expire a batch and remove files
@@ -26,7 +26,6 @@ _BUSY = 30.0  # seconds for which rejections may have this reason
 # PHP's default limits are 20 files in a request, 8 MB in total, and 2 MB for one file.
 _FILES, _NBYTES = 20, 7_000_000
 _PIECE = 2_000_000
-_PIECES_IN_MEMORY = 12
 _NAMES = 1000  # names of files in a request
 _LIMITS = ("upload_max_filesize", "can't parse request message", "doesn't agree with request")
 
@@ -39,7 +38,7 @@ class Submission:
         self._rpc = rpc
         self._executor = executor
         self._closing = closing
-        self._pieces: dict[str, tuple[str, ...]] = {}  # their names, by that of the whole file
+        self._pieces: dict[str, list[tuple[str, Piece]]] = {}  # with their names, by that of the whole file
 
     def upload(self, files: Mapping[str, Content]) -> None:
         """Upload the input files that the project lacks, and extend the lifetime of the others.
@@ -55,20 +54,19 @@ class Submission:
             for upload in uploads:
                 upload.cancel()
 
-    def upload_in_pieces(self, files: Mapping[str, Content]) -> dict[str, tuple[str, ...]]:
+    def upload_in_pieces(self, files: Mapping[str, bytes | Path]) -> dict[str, tuple[str, ...]]:
         """Upload files of any size, for pymw_assimilator to join; return the names of the large ones' pieces.
 
         Raises ProjectError.
         """
-        large = {name: data for name, data in files.items() if _size(data) > _PIECE}
+        paths = {name: data for name, data in files.items() if isinstance(data, Path)}
+        large = {name: path for name, path in paths.items() if contents.size(path) > _PIECE}
         self.upload({name: data for name, data in files.items() if name not in large})
         for name in large.keys() - self._pieces.keys():
-            self._pieces[name] = tuple(job_names.remote_file("bundle", piece) for piece in _cut(large[name]))
+            self._pieces[name] = [(_name_of(piece), piece) for piece in contents.cut(large[name], _PIECE)]
         for name in self._absent(list(large)):
-            pieces = zip(self._pieces[name], _cut(large[name]), strict=True)
-            while some := dict(islice(pieces, _PIECES_IN_MEMORY)):
-                self.upload(some)
-        return {name: self._pieces[name] for name in large}
+            self.upload(dict(self._pieces[name]))
+        return {name: tuple(piece_name for piece_name, _ in self._pieces[name]) for name in large}
 
     def submit(self, name: str, workunits: Sequence[Workunit], app: str) -> int:
         """Submit an application's workunits as a new batch, and return its id. Raises ProjectError."""
@@ -121,26 +119,15 @@ class Submission:
         except Rejected as error:
             if not any(limit in error.reason for limit in _LIMITS):
                 raise
+            largest = max(map(contents.size, files.values()))
             raise ProjectError(
-                f"{error}; the largest file has {max(map(_size, files.values()))} bytes: the project's "
+                f"{error}; the largest file has {largest} bytes: the project's "
                 "php.ini sets upload_max_filesize, post_max_size and max_file_uploads"
             ) from error
 
 
-def _cut(data: Content) -> Iterator[bytes]:
-    if isinstance(data, bytes):
-        yield from (data[start : start + _PIECE] for start in range(0, len(data), _PIECE))
-        return
-    with error_context(data, "read"), data.open("rb") as file:
-        while piece := file.read(_PIECE):
-            yield piece
-
-
-def _size(data: Content) -> int:
-    if isinstance(data, bytes):
-        return len(data)
-    with error_context(data, "read"):
-        return data.stat().st_size
+def _name_of(piece: Piece) -> str:
+    return job_names.remote_name("bundle", piece.sha256())
 
 
 def _keep_until() -> float:
@@ -152,10 +139,10 @@ def _groups(files: Mapping[str, Content]) -> Iterator[dict[str, Content]]:
     group: dict[str, Content] = {}
     size = 0
     for name, data in files.items():
-        if group and (len(group) == _FILES or size + _size(data) > _NBYTES):
+        if group and (len(group) == _FILES or size + contents.size(data) > _NBYTES):
             yield group
             group, size = {}, 0
         group[name] = data
-        size += _size(data)
+        size += contents.size(data)
     if group:
         yield group

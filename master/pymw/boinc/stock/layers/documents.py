@@ -105,7 +105,7 @@ class Layers:
             for data in hashing.pieces(self._home.in_download(piece)):
                 digest.update(data)
                 yield data
-        if layer.file != f"{job_names.REMOTE_PREFIX}bundle_{digest.hexdigest()[:32]}":
+        if layer.file != job_names.remote_name("bundle", digest.hexdigest()):
             raise ProjectError(f"the pieces of its layer {layer.file} are damaged")
 
 

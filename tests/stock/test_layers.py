@@ -24,8 +24,8 @@ from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import Input
 from pymw.boinc.protocol.layer_list import LayerList, ListedLayer
 from pymw.boinc.protocol.project_facts import Facts
-from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.boinc.stock import applications, feeder, plan_classes, scheduler, variants
+from pymw.boinc.protocol.waiting_reasons import SENT, Reason
+from pymw.boinc.stock import applications, computers, feeder, plan_classes, scheduler, variants
 from pymw.boinc.stock.assimilator.conventions import Log
 from pymw.boinc.stock.assimilator.upkeep import Upkeep
 from pymw.boinc.stock.backend import ServerBackend
@@ -154,6 +154,40 @@ def test_jobs_follow_the_computers_with_only_their_layers(
     attach(project, LINUX)
     assert look_after(project)
     assert bound(project) == [(f"pymw_on_{LINUX}", [LINUX])] * 2
+
+
+def test_a_32_bit_computer_stays_known_when_no_more_jobs_wait(project: StockProject) -> None:
+    attach(project, LINUX)
+    offered = LINUX, "i686-pc-linux-gnu"
+    assert [each.platforms for each in computers.active(project.database, offered)] == [(LINUX,)]
+    earlier = computers.active(project.database, offered, waiting_since=time.time() - 60)
+    assert [each.platforms for each in computers.active(project.database, offered, None, earlier)] == [
+        offered
+    ]
+
+
+def test_a_job_whose_other_computers_lack_its_layers_needs_other_computers(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    attach(project, LINUX)
+    submit(backend, "pymw_a", [LINUX])
+    look_after(project)
+    project.database.change(
+        "INSERT INTO result (name, workunitid, appid, server_state, outcome, hostid)"
+        " SELECT 'first', id, appid, 5, 1, (SELECT id FROM host) FROM workunit"
+    )
+    project.database.change("UPDATE result SET mod_time = NOW() - INTERVAL 40 SECOND")
+
+    def reason_by_url() -> Reason:
+        look_after(project)
+        return backend._explained({"pymw_a_0": SENT})["pymw_a_0"]
+
+    assert not reason_by_url().needs_other_computers
+    attach(project, WINDOWS)
+    assert reason_by_url().needs_other_computers
+    assert f"it can run on {LINUX}, and the others have {WINDOWS}" in reason_by_url().text
+    attach(project, LINUX)
+    assert not reason_by_url().needs_other_computers
 
 
 def test_layers_that_would_overflow_the_scheduler_are_refused(backend: ServerBackend) -> None:

@@ -10,7 +10,7 @@ import time
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 
-from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.protocol.waiting_reasons import SENT, Reason
 from pymw.terminal import in_a_line
 
 FILE = "pymw_status.json"
@@ -18,8 +18,8 @@ FORMAT = 1
 _STALE = 600.0  # seconds; generous, because the clocks of the program and the server may differ
 _LONGEST = 500  # characters of a sentence
 _NO_DAEMON = (
-    "the project's pymw_assimilator is not running, or was not restarted after an upgrade: restart the "
-    "project's daemons on its server, with bin/stop and then bin/start"
+    "the project's pymw_assimilator is not running, or was not restarted after an upgrade: run "
+    "`pymw_setup --restart` in the project's folder on its server"
 )
 
 
@@ -52,12 +52,16 @@ class Status:
             job, reason: its name, and the reason so far.
             is_expected: whether the project's setup includes an assimilator that publishes its status.
         """
-        if not reason.kind.endswith("queue"):
-            return reason
-        if self.time < time.time() - _STALE:
-            return Reason("stopped", _NO_DAEMON, True) if is_expected else reason
-        if job in self.stuck:
+        is_stale = self.time < time.time() - _STALE
+        is_queued = reason.kind.endswith("queue")
+        # The web RPCs report a job as in progress from its first result to its end, also between results.
+        may_be_queued = is_queued or reason == SENT
+        if job in self.stuck and may_be_queued and not is_stale:
             return Reason("rejected", f"no computer gets it: {self.stuck[job]}", True)
+        if not is_queued:
+            return reason
+        if is_stale:
+            return Reason("stopped", _NO_DAEMON, True) if is_expected else reason
         if self.problem:
             return Reason("scheduler", self.problem, True)
         return replace(reason, text=f"{reason.text}; besides, {self.note}") if self.note else reason

@@ -25,6 +25,7 @@ NATIVE = "native"
 # Kinds of reasons that other modules look for.
 BUILDING = "building"
 NEW = "new"
+_WITHOUT_COMPUTER = ("needs", "tried", "failed", "rejected")
 _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
@@ -55,6 +56,15 @@ class Reason:
     is_fixable: bool = False
     fraction: float | None = None
     is_running: bool | None = None
+
+    @property
+    def needs_other_computers(self) -> bool:
+        """Whether none of the known computers is computing the task, or is going to."""
+        return self.kind.removeprefix("agreement-") in _WITHOUT_COMPUTER and not self.is_running
+
+
+# All that a stock server tells a program by URL about a job that a computer has, or has had.
+SENT = Reason("computing", "a volunteer has it")
 
 
 @dataclass(frozen=True, slots=True)

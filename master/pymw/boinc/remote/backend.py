@@ -29,7 +29,7 @@ from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.protocol.waiting_reasons import SENT, Reason
 from pymw.boinc.remote import account_key, rpc
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.collection import Collection, Unwritable
@@ -230,7 +230,7 @@ class RemoteBackend(DescribedBackend):
                 self._reports_reasons = False
         known = {
             UNSENT: Reason("queue", "no computer has taken it yet"),
-            WORKING: Reason("computing", "a volunteer has it"),
+            WORKING: SENT,
         }
         states = {name: self._jobs.status(name) for name in names}
         reasons = {name: known[state] for name, state in states.items() if state in known}
@@ -400,7 +400,10 @@ def check_account(http: HttpClient, key: AccountKey) -> Facts:
 def _read_facts(http: HttpClient) -> Facts:
     reply = http.ask("GET", "pymw.json")
     if reply.status == 404:
-        raise ProjectError(f"{http.url} cannot run PyMW's tasks yet: run pymw_setup on its server")
+        raise ProjectError(
+            f"{http.url} cannot run PyMW's tasks yet: run `pymw_setup -p pymw_tasks --restart` in the "
+            "project's folder on its server"
+        )
     try:
         facts = project_facts.parse(reply.body)
         if reply.status != 200 or facts.app != APP:

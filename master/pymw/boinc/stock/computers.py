@@ -30,21 +30,35 @@ JOIN platform p ON p.id = v.platformid WHERE h.host_id IN %s"""
 
 @dataclass(frozen=True)
 class Computer:
-    """A computer that has asked the scheduler in the last day; `last_request` is a unix time."""
+    """A computer that has asked the scheduler in the last day.
+
+    Attributes:
+        last_request: a unix time.
+        platforms: those that it may have, the widest first. It runs at least the last one.
+        has_declined: whether it has ever asked while jobs with layers were waiting.
+    """
 
     id: int
     last_request: float
     processors: int
     platforms: tuple[str, ...]
+    has_declined: bool = False
 
 
-def active(database: Database, offered: Collection[str], waiting_since: float | None) -> list[Computer]:
+def active(
+    database: Database,
+    offered: Collection[str],
+    waiting_since: float | None = None,
+    earlier: Collection[Computer] = (),
+) -> list[Computer]:
     """Return the computers that have asked most recently. Raises ProjectError.
 
     Args:
         database: the project's.
         offered: the platforms that count.
         waiting_since: the unix time since which jobs with layers wait; None if none do.
+        earlier: the result of the last call. Its evidence stays: otherwise a platform would come and go with
+            the waiting jobs, and programs would never have its layers in time.
     """
     rows = database.rows(_ACTIVE)
     if not rows:
@@ -52,11 +66,14 @@ def active(database: Database, offered: Collection[str], waiting_since: float | 
     proven = defaultdict[int, set[str]](set)
     for host, platform in database.rows(_PROVEN, ([row[0] for row in rows],)):
         proven[host].add(platform)
+    declining = {each.id for each in earlier if each.has_declined}
     computers = []
     for host, last_request, processors, description in rows:
-        has_declined = waiting_since is not None and last_request > waiting_since + _GRACE
+        if waiting_since is not None and last_request > waiting_since + _GRACE:
+            declining.add(host)
+        has_declined = host in declining
         platforms = platforms_of(description, offered, proven[host], has_declined)
-        computers.append(Computer(host, last_request, max(1, processors), platforms))
+        computers.append(Computer(host, last_request, max(1, processors), platforms, has_declined))
     return computers
 
 

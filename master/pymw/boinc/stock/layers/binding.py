@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
@@ -28,10 +28,12 @@ from pymw.errors import ProjectError
 _RETRY = 30.0  # seconds until layers that cannot be read are tried again
 _ROWS = 500  # workunits whose XML is read at a time
 _EXPLAINED = 200  # jobs for which programs can learn why they wait
+_OVERDUE = 30  # seconds after which a computer that may repeat a job has probably taken it
 # The platform is that of the app version to which homogeneous redundancy has tied the workunit.
-_RESULTS = """
-SELECT w.id, w.appid, p.name, r.appid, r.server_state, r.hostid FROM workunit w FORCE INDEX (wu_assim)
-JOIN result r ON r.workunitid = w.id
+_RESULTS = f"""
+SELECT w.id, w.appid, p.name, r.appid, r.server_state, r.hostid,
+    r.mod_time < NOW() - INTERVAL {_OVERDUE} SECOND
+FROM workunit w FORCE INDEX (wu_assim) JOIN result r ON r.workunitid = w.id
 LEFT JOIN app_version v ON v.id = w.app_version_id LEFT JOIN platform p ON p.id = v.platformid
 WHERE w.appid IN %s AND w.assimilate_state = 0 AND w.error_mask = 0 ORDER BY w.id"""
 _CONSTANTS = """
@@ -64,6 +66,7 @@ class _Progress:
         unsent, running: numbers of results.
         tried: the computers that have had one.
         has_strays: whether an unsent result names another application.
+        is_recent: whether a result has changed in the last _OVERDUE seconds.
     """
 
     app: str
@@ -72,6 +75,7 @@ class _Progress:
     running: int = 0
     tried: set[int] = field(default_factory=set)
     has_strays: bool = False
+    is_recent: bool = False
 
 
 class Binding:
@@ -79,7 +83,7 @@ class Binding:
 
     Attributes:
         platforms: those that have computers, as of `count_computers`.
-        stuck: why a job can have no platform, by its name.
+        stuck: why no computer can get a job, by its name.
     """
 
     def __init__(self, home: ServerHome, database: Database) -> None:
@@ -89,7 +93,8 @@ class Binding:
         self._constants: dict[int, _Constants] = {}
         self._layers: dict[str, Layers] = {}  # by the name of the list
         self._failures: dict[str, tuple[float, str]] = {}  # by the same: when to try again, and the cause
-        self._computers: dict[str, list[Computer]] = {}  # by application
+        self._active: list[Computer] = []
+        self._computers: dict[str, list[Computer]] = {}  # the same, by application
         self._waiting_since: float | None = None
         self.platforms: tuple[str, ...] = ()
         self.stuck: dict[str, str] = {}
@@ -102,7 +107,10 @@ class Binding:
             app for app in offered if applications.is_platform_app(app) and app.partition(ON)[0] in offered
         ]
         platforms = {_platform(app) for app in apps}
-        active = computers.active(self._database, platforms, self._waiting_since) if apps else []
+        active = (
+            computers.active(self._database, platforms, self._waiting_since, self._active) if apps else []
+        )
+        self._active = active
         self._computers = {app: [each for each in active if _platform(app) in each.platforms] for app in apps}
         self.platforms = tuple(sorted({name for each in active for name in each.platforms}))
 
@@ -130,18 +138,17 @@ class Binding:
         if changed := strays + [job.id for job in moved]:
             self._database.change(_FOLLOW, (changed,))
         self._waiting_since = min((self._constants[job.id].created for job in jobs), default=None)
-        unattended = (job for job in jobs if not any(map(self._computers.get, job.apps)))
-        self.stuck = dict(map(self._explain, islice(unattended, _EXPLAINED)))
+        self.stuck = dict(islice(self._find_stuck(jobs, progress), _EXPLAINED))
         return any(job.app != HELD for job in moved)
 
     def _read_progress(self, ids: dict[str, int]) -> dict[int, _Progress]:
         """Return the state of each unfinished workunit, oldest first."""
         names = {id_: app for app, id_ in ids.items()}
         progress: dict[int, _Progress] = {}
-        for workunit, app, platform, results_app, stage, host in self._database.rows(
-            _RESULTS, (list(names),)
-        ):
+        rows = self._database.rows(_RESULTS, (list(names),))
+        for workunit, app, platform, results_app, stage, host, is_old in rows:
             state = progress.setdefault(workunit, _Progress(names[app], platform))
+            state.is_recent |= not is_old
             if stage == State.UNSENT:
                 state.unsent += 1
                 state.has_strays |= results_app != app
@@ -199,18 +206,46 @@ class Binding:
             document = layers.document_for(document.decode("latin-1"), _platform(app)).encode("latin-1")
         self._database.change(_MOVE, (ids[app or LAYERS_APP], document, workunit))
 
-    def _explain(self, job: WaitingJob) -> tuple[str, str]:
-        """Return the name of a job that can have no platform, and the cause."""
+    def _find_stuck(
+        self, jobs: Sequence[WaitingJob], progress: dict[int, _Progress]
+    ) -> Iterator[tuple[str, str]]:
+        """Yield the name of each job that no computer can get, and the cause."""
+        for job in jobs:
+            name, state = self._constants[job.id].name, progress[job.id]
+            if state.running:
+                continue
+            if not any(map(self._computers.get, job.apps)):
+                yield name, self._why_unattended(job)
+            elif job.tried and not state.is_recent and (cause := self._why_not_repeated(job)):
+                yield name, cause
+
+    def _why_not_repeated(self, job: WaitingJob) -> str:
+        """Return why the computers that have not had a job cannot get it; "" if one can."""
+        platforms = list(map(_platform, job.apps))
+        others = set[str]()
+        for computer in self._active:
+            if computer.platforms and computer.id not in job.tried:
+                if computer.platforms[-1] in platforms:
+                    return ""
+                others.add(computer.platforms[-1])
+        if not others:
+            return ""
+        return (
+            f"it needs another computer; it can run on {', '.join(platforms)}, and the others have "
+            f"{', '.join(sorted(others))}"
+        )
+
+    def _why_unattended(self, job: WaitingJob) -> str:
+        """Return why no computer has one of a job's platforms."""
         constants = self._constants[job.id]
         if constants.layer_list not in self._layers:
             # The cause may name the server's folders, and anybody can read the status.
-            cause = self._failures[constants.layer_list][1].replace(str(self._home.download_dir), "download")
-            return constants.name, cause
+            return self._failures[constants.layer_list][1].replace(str(self._home.download_dir), "download")
         platforms = ", ".join(map(_platform, job.apps))
         if self._computers.keys().isdisjoint(job.apps):
-            cause = f"the project has no application for layers on {platforms}: run `pymw_setup --upgrade`"
-            return constants.name, cause
-        return constants.name, f"it has packages for {platforms}, and no such computer has asked for a day"
+            remedy = "run `pymw_setup --restart` in its folder"
+            return f"the project has no application for layers on {platforms}: {remedy}"
+        return f"it has packages for {platforms}, and no such computer has asked for a day"
 
 
 def _platform(app: str) -> str:

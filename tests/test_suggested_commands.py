@@ -96,7 +96,6 @@ def test_the_real_parsers_accept_every_command_in_a_message():
     commands = {
         (path.name, "".join(groups))
         for path in sources
-        if "stock" not in path.parts[-3:]  # its checks name a TASK_DIR that they don't know
         for message in messages(path)
         for groups in COMMAND.findall(message)
     }

@@ -88,6 +88,12 @@ class FreshProject:
             text=True,
         )
 
+    def run_typed(self, line: str) -> None:
+        """Run a line as a user types it, in another folder than the project's."""
+        folders = self._programs, Path(sys.executable).parent, os.environ["PATH"]
+        environment = {**os.environ, "PATH": os.pathsep.join(map(str, folders))}
+        subprocess.run(line, shell=True, cwd=self._programs, env=environment, timeout=120, check=True)
+
     def faults(self, *arguments: object) -> list[str]:
         """Return the faults that --check reports."""
         output = self.setup("--check", *arguments, status=None)

@@ -334,7 +334,7 @@ def test_wrong_options_and_folders_give_one_sentence(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     assert one_pass("--app", "nothing") == 2
-    assert "the project has no application nothing: run pymw_setup" in capsys.readouterr().err
+    assert "the project has no application nothing: see `pymw_setup --check`" in capsys.readouterr().err
     monkeypatch.chdir(tmp_path)
     assert cli.main(["-p", "tasks"]) == 2
     sentence = (

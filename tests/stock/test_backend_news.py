@@ -179,7 +179,7 @@ def test_a_stock_project_is_known_by_its_config_xml(project: StockProject) -> No
     ("spoil", "words"),
     [
         (lambda project: (project.home.folder / "bin" / "create_work").unlink(), "create_work is missing"),
-        (lambda project: project.home.facts.unlink(), "run pymw_setup in this project first"),
+        (lambda project: project.home.facts.unlink(), "pymw_tasks` in this project first"),
         (lambda project: shutil.rmtree(project.task_dir), "tasks is not a folder that pymw_setup has made"),
         (lambda project: project.database.change("DELETE FROM app"), "has no application pymw"),
         (lambda project: (project.home.folder / "templates").rmdir(), "templates is missing"),
@@ -202,7 +202,7 @@ def test_stopped_daemons_are_named_as_the_reason_for_waiting(project: StockProje
     assert backend.status()["daemons"] == {"pymw_assimilator": False}
     (reason,) = backend.reasons(["job"]).values()
     assert reason.is_fixable and reason.text == (
-        f"pymw_assimilator does not run: no results come until bin/start in {project.home.folder}"
+        f"pymw_assimilator does not run: no results come until `{project.home.folder}/bin/start`"
     )
     validator = "<daemons><daemon><cmd>sample_trivial_validator --app pymw</cmd></daemon>"
     config.write_text(config.read_text().replace("<daemons>", validator))
@@ -230,7 +230,9 @@ def test_a_quorum_with_the_trivial_validator_is_refused(project: StockProject) -
         backend = ServerBackend(home)
         asked = job(backend, demand=Demand(target_nresults=2, min_quorum=2))
         if refused:
-            with pytest.raises(ProjectError, match=r"compares none: run pymw_setup --upgrade --quorum 2"):
+            with pytest.raises(
+                ProjectError, match=r"compares none: run `pymw_setup .* --quorum 2 --restart`"
+            ):
                 backend.submit([asked], BATCH)
         else:
             backend.submit([asked], BATCH)

@@ -58,7 +58,7 @@ def test_other_content_raises_value_error(data: bytes) -> None:
 
 
 def test_a_missing_file_says_what_to_do(tmp_path: Path) -> None:
-    with pytest.raises(ProjectError, match=r"there is no .*: run pymw_setup in this project first"):
+    with pytest.raises(ProjectError, match=r"there is no .*: run `pymw_setup -p .*` in this project first"):
         project_facts.read(tmp_path / "pymw.json")
     with pytest.raises(ProjectError, match="cannot be written: "):
         GOOD.write(tmp_path / "missing" / "pymw.json")

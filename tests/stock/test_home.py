@@ -83,7 +83,9 @@ def test_the_task_folder_is_what_the_assimilator_gets(
     if place:
         assert found.task_dir == Path(place)
     else:
-        with pytest.raises(ProjectError, match="has no pymw_assimilator: run pymw_setup -p TASK_DIR"):
+        with pytest.raises(
+            ProjectError, match=r"has no pymw_assimilator: run `pymw_setup .* -p .*/pymw_tasks`"
+        ):
             _ = found.task_dir
 
 

@@ -62,7 +62,9 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
         "pymw", (public,), 1, (), PYTHONS, output_files=True, targets=TARGETS, layer_apps=LAYER_APPS
     )
     assert stat.S_IMODE(fresh_project.home.facts.stat().st_mode) == 0o644
-    assert output.splitlines()[-1].startswith("done; start the daemons with bin/start")
+    assert output.splitlines()[-1].startswith(
+        f"done; start the daemons with `{fresh_project.folder}/bin/start`"
+    )
 
 
 def test_a_dry_run_names_each_step_and_changes_nothing(
@@ -246,8 +248,8 @@ def test_two_setups_exclude_each_other_and_one_restarts_the_daemons(
     pids = {path: path.read_text() for path in fresh_project.folder.glob("pid_*/*.pid")}
     assert {path.name for path in pids} >= {"pymw_assimilator.pid", "pymw_validator.pid", "feeder.pid"}
     output = fresh_project.setup("-p", tmp_path / "other")
-    assert "--restart, or run bin/stop" in output
-    assert "10 daemons run" in fresh_project.setup("-p", tmp_path / "tasks", "--restart")
+    assert f"`pymw_setup --project-home {fresh_project.folder} --restart`" in output
+    assert "10 daemons run" in fresh_project.setup("--restart")
     assert all(path.read_text() != old for path, old in pids.items())
 
 

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import http.server
+import re
 import shutil
 import subprocess
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from pymw.boinc.protocol import project_facts
+from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
 
 from tests.bench.mariadb import MariaDB
@@ -122,6 +126,29 @@ def test_a_fresh_project_has_all_faults(fresh_project: FreshProject) -> None:
         f"config.xml says <host>other</host>, but this computer is {fresh_project.host}"
         in fresh_project.faults()
     )
+
+
+def test_the_remedies_work_as_typed(project: FreshProject, tmp_path: Path) -> None:
+    shutil.rmtree(tmp_path / "tasks")
+    (project.folder / "download" / "pymw_1.00_windows_intelx86.exe").unlink()
+    facts = project_facts.read(project.home.facts)
+    replace(facts, min_quorum=2).write(project.home.facts)
+    project.database.change("UPDATE app SET deprecated = 1 WHERE name = 'pymw'")
+    remedies = re.findall(r"remedy: (pymw_setup .*)\)", project.setup("--check", status=1))
+    assert len(set(remedies)) == 3
+    for remedy in dict.fromkeys(remedies):
+        # Without a Python in the new versions, only to keep the test short.
+        project.run_typed(" ".join([remedy, *QUICK]) if "--upgrade" in remedy else remedy)
+    assert project.faults() == []
+
+
+def test_the_remedy_for_a_fresh_project_installs_pymw(fresh_project: FreshProject) -> None:
+    task_keys.create(task_keys.path_of())
+    report = fresh_project.setup("--check", status=1)
+    (remedy,) = re.findall(r"the database has no application pymw\n +\(remedy: (.*)\)", report)
+    fresh_project.run_typed(" ".join([remedy, *QUICK]))
+    assert fresh_project.home.task_dir == fresh_project.folder / "pymw_tasks"
+    assert fresh_project.versions()
 
 
 def test_harmless_critical_lines_of_the_file_deleter_are_not_faults(

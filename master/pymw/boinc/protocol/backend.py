@@ -349,6 +349,9 @@ class DescribedBackend(Backend):
     def cards(self) -> tuple[Sequence[str], int | None]:
         return self._facts.gpus, self._facts.gpu_memory
 
+    def packaging_command(self) -> str:
+        return " ".join((super().packaging_command(), *self._facts.trust_options))
+
     def pythons(self) -> Sequence[Pythons]:
         """Return the Pythons of the app versions that pymw_setup built."""
         return self._facts.pythons
@@ -411,7 +414,7 @@ class DescribedBackend(Backend):
         if not any(platform_app(app, name) in self._facts.layer_apps for name in job.platforms):
             raise ProjectError(
                 f"the task needs layers, but the project has no application for them on {job.platforms[0]}: "
-                "`pymw_setup --upgrade` on its server adds it, or says how to make room"
+                f"`{self.packaging_command()} --restart` on its server adds it, or says how to make room"
             )
         platforms = {}
         for name in job.platforms:
@@ -419,7 +422,7 @@ class DescribedBackend(Backend):
             if len(layers) > layer_list.MOST_LAYERS:
                 raise ProjectError(
                     f"the task has {len(layers)} layers, too many for BOINC's scheduler: build some of its "
-                    "packages in, for example with pymw_setup --upgrade --package numpy"
+                    f"packages in, for example with `{self.packaging_command()} --package numpy`"
                 )
             platforms[name] = tuple(
                 ListedLayer(layer.file, layer.logical_name, pieces.get(layer.file, ())) for layer in layers

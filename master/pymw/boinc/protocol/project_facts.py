@@ -148,6 +148,11 @@ class Facts:
                 del content[name]
         return json.dumps(content, indent=2) + "\n"
 
+    @property
+    def trust_options(self) -> tuple[str, ...]:
+        """The options with which `pymw_setup --upgrade` trusts the same tasks as now."""
+        return () if self.task_keys else ("--unsigned",)
+
     def write(self, path: Path) -> None:
         """Write the file. Raises ProjectError."""
         with files.error_context(path, "written"):
@@ -159,7 +164,9 @@ def read(path: Path) -> Facts:
     try:
         with files.error_context(path, "read"):
             if not path.exists():
-                raise ProjectError(f"there is no {path}: run pymw_setup in this project first")
+                raise ProjectError(
+                    f"there is no {path}: run `pymw_setup -p pymw_tasks` in this project first"
+                )
             return parse(path.read_bytes())
     except ValueError as error:
         raise ProjectError(f"{path} {error}: run pymw_setup --upgrade again") from error

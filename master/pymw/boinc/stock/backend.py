@@ -57,7 +57,8 @@ class ServerBackend(DescribedBackend):
         app = self._table.app(APP)
         if app is None:
             self._table.close()
-            raise ProjectError(f"the project {home.folder} has no application {APP}: run pymw_setup there")
+            command = home.setup_command("--restart")
+            raise ProjectError(f"the project {home.folder} has no application {APP}: run `{command}`")
         self._app = app
         self._staging = Staging(home, self._folder)
         self._bundles: dict[str, StagedFile] = {}
@@ -98,6 +99,9 @@ class ServerBackend(DescribedBackend):
             elif not tools.may_work_later(output) or time.monotonic() > end:
                 self._staging.created(batch, [job.name for job in missing])
                 raise ProjectError(f"BOINC's create_work made no workunit {missing[0].name}: {output}")
+
+    def packaging_command(self) -> str:
+        return self._home.setup_command("--upgrade", *self._facts.trust_options)
 
     def is_full(self) -> bool:
         """Return whether the database or TASK_DIR is unavailable."""
@@ -154,7 +158,8 @@ class ServerBackend(DescribedBackend):
         home = self._home.folder
         stopped = "" if home.exists() else waiting_reasons.no_folder(home)
         if not stopped and (programs := self._stopped_daemons()):
-            stopped = f"{', '.join(sorted(programs))} does not run: no results come until bin/start in {home}"
+            start = self._home.start_command
+            stopped = f"{', '.join(sorted(programs))} does not run: no results come until `{start}`"
         gpu, gpu_memory = self._facts.gpu, self._facts.gpu_memory or 0
         return self._explained(self._table.reasons(names, self._app, stopped, gpu, gpu_memory))
 
@@ -242,9 +247,10 @@ class ServerBackend(DescribedBackend):
         commands = [split_command(command) for command in self._home.daemons]
         validators = [Path(words[0]).name for words in commands if APP in words]
         if demand.min_quorum > 1 and TRIVIAL in validators:
+            command = self._home.setup_command("--quorum", demand.min_quorum, "--restart")
             raise ProjectError(
                 f"the task needs {demand.min_quorum} equal results, but the project's {TRIVIAL} "
-                f"compares none: run pymw_setup --upgrade --quorum {demand.min_quorum} on the server"
+                f"compares none: run `{command}` on the server"
             )
 
     def _daemons_run(self) -> dict[str, bool]:

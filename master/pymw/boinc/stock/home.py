@@ -20,10 +20,12 @@ from pymw_packager.user_path import user_path
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.errors import ProjectError
 from pymw.system import files
+from pymw.terminal import typed
 
 ASSIMILATOR = "pymw_assimilator"
 _WORD = re.compile(r"""(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+""", re.DOTALL)
 # -p DIR, -pDIR, --pymw DIR, --pymw=DIR, and a long option with one dash.
+SUGGESTED_TASK_DIR = "pymw_tasks"  # in the project's folder
 _TASK_DIR = re.compile(r"--?p(?:y|ym|ymw)?(?:=|$)|-p")
 _APP = re.compile(r"--?app(?:=|$)")
 
@@ -191,9 +193,25 @@ class ServerHome:
                 # Daemons are run there.
                 return self.folder / f"tmp_{self.host}" / user_path(path)
         raise ProjectError(
-            f"the project {self.folder} has no {ASSIMILATOR}: run pymw_setup -p TASK_DIR "
-            f"--project-home {self.folder}, on the server, first"
+            f"the project {self.folder} has no {ASSIMILATOR}: run `{self.setup_command()}` on the server"
         )
+
+    @property
+    def has_task_dir(self) -> bool:
+        """Return whether config.xml names a folder for results."""
+        return any(map(task_dir, filter(is_assimilator, self.daemons)))
+
+    @property
+    def start_command(self) -> str:
+        """Return the command that starts the daemons, from any folder."""
+        return typed(self.folder / "bin" / "start")
+
+    def setup_command(self, *options: object) -> str:
+        """Return a call of pymw_setup for this project that works as typed, from any folder."""
+        words = ["pymw_setup", "--project-home", self.folder, *options]
+        if not self.has_task_dir and "-p" not in options:
+            words += ["-p", self.folder / SUGGESTED_TASK_DIR]
+        return " ".join(map(typed, words))
 
     @property
     def feeds_all_apps(self) -> bool:

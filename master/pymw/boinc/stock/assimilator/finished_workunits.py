@@ -78,7 +78,7 @@ class FinishedWorkunits:
         rows = self._database.rows("SELECT id FROM app WHERE name = %s", (app,))
         if not rows:
             self._database.close()
-            raise ProjectError(f"the project has no application {app}: run pymw_setup")
+            raise ProjectError(f"the project has no application {app}: see `pymw_setup --check`")
         self._share = (modulus, remainder)
         self._app = app
         self._apps = [rows[0][0]]

@@ -26,7 +26,7 @@ from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
 from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling
-from pymw.boinc.stock.setup.findings import Finding, fault, ok
+from pymw.boinc.stock.setup.findings import Finding, fault, ok, repairable
 from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
 from pymw.boinc.stock.setup.steps import check_assimilator, read_xml
 from pymw.boinc.stock.task_folder import TaskFolder
@@ -98,6 +98,17 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         yield from _errors_as_faults(findings)
 
 
+def remedy(home: ServerHome, finding: Finding) -> str:
+    """Return what to do about a fault. A command in it works as typed, from any folder."""
+    if finding.options is None:
+        return finding.remedy
+    options = finding.options
+    if "--upgrade" in options:
+        with contextlib.suppress(ProjectError):
+            options += project_facts.read(home.facts).trust_options
+    return home.setup_command(*options)
+
+
 def _errors_as_faults(findings: Iterator[Finding]) -> Iterator[Finding]:
     """Report a failed check as a fault, so that the other checks follow."""
     try:
@@ -119,7 +130,7 @@ def _host(home: ServerHome) -> Iterator[Finding]:
             yield fault(f"there is no `{tool}` in PATH, which programs in bin/ need", "install it")
     for name in _STOP_FILES:
         if (home.folder / name).exists():
-            yield fault(f"the project is stopped: the file {name} exists", "bin/start")
+            yield fault(f"the project is stopped: the file {name} exists", home.start_command)
 
 
 def _daemons(home: ServerHome) -> Iterator[Finding]:
@@ -127,10 +138,11 @@ def _daemons(home: ServerHome) -> Iterator[Finding]:
     programs = {process.daemon.program for process in processes}
     for program in ("feeder", "transitioner", "file_deleter", ASSIMILATOR):
         if program not in programs:
-            yield fault(f"config.xml has no {program} for this computer", "pymw_setup -p TASK_DIR")
+            yield repairable(f"config.xml has no {program} for this computer", "--restart")
     if not any(process.daemon.validates() for process in processes):
-        yield fault(
-            f"config.xml has no validator of the application {APP}", "pymw_setup -p TASK_DIR --quorum 1"
+        quorum = project_facts.read(home.facts).min_quorum if home.facts.exists() else 1
+        yield repairable(
+            f"config.xml has no validator of the application {APP}", "--quorum", quorum, "--restart"
         )
     for process in processes:
         yield _daemon(home, process)
@@ -140,7 +152,7 @@ def _daemon(home: ServerHome, process: DaemonProcess) -> Finding:
     # bin/start writes there, whatever log_dir is: log_dir is for the web server.
     program, log = process.daemon.program, home.folder / f"log_{short_host()}" / process.daemon.log
     if process.pid is None:
-        return fault(f"{program} does not run", f"bin/start; {log} may say why")
+        return fault(f"{program} does not run", f"run `{home.start_command}`; {log} may say why")
     if complaint := _last_complaint(log):
         return fault(f"{program} runs, but reports: {complaint}", f"see {log}")
     return ok(f"{program} runs, process {process.pid}")
@@ -165,14 +177,14 @@ def _assimilator(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         check_assimilator(home.folder)
         folder = home.task_dir
     except ProjectError as error:
-        yield fault(str(error), "pymw_setup -p TASK_DIR")
+        yield repairable(str(error), "--restart")
         return
     if task_dir is not None and folder != task_dir.resolve():
-        yield fault(f"the assimilator's folder is {folder}, not {task_dir}", f"pymw_setup -p {task_dir}")
+        yield repairable(f"the assimilator's folder is {folder}, not {task_dir}", "-p", task_dir.resolve())
     try:
         TaskFolder(folder).check()
     except ProjectError as error:
-        yield fault(str(error), f"pymw_setup -p {folder}")
+        yield repairable(str(error))
         return
     if not os.access(folder, os.W_OK | os.X_OK):
         yield fault(f"this user may not write to the task folder {folder}", "change its mode or owner")
@@ -190,9 +202,10 @@ def _keys(home: ServerHome) -> Iterator[Finding]:
 
 def _variants(home: ServerHome) -> Iterator[Finding]:
     if variants.folders(home) or variants.are_offered(home):
-        yield fault(
+        yield repairable(
             f"PyMW 1.1.0's variants in {variants.FOLDER} can crash the scheduler, and are still in use",
-            "pymw_setup --upgrade --restart",
+            "--upgrade",
+            "--restart",
         )
 
 
@@ -212,12 +225,9 @@ def _feeder(home: ServerHome, database: Database) -> Iterator[Finding]:
 
 def _application(state: Installation) -> Iterator[Finding]:
     if not state.app:
-        yield fault(f"the database has no application {APP}", "pymw_setup -p TASK_DIR")
+        yield repairable(f"the database has no application {APP}", "--restart")
     elif state.deprecated:
-        yield fault(
-            f"the application {APP} is deprecated, so that volunteers get no tasks of it",
-            "pymw_setup -p TASK_DIR",
-        )
+        yield repairable(f"the application {APP} is deprecated, so that volunteers get no tasks of it")
     else:
         yield ok(f"the application {APP} is in the database")
 
@@ -225,7 +235,9 @@ def _application(state: Installation) -> Iterator[Finding]:
 def _versions(home: ServerHome, state: Installation) -> Iterator[Finding]:
     current = state.current()
     if not current:
-        yield fault("volunteers have no version of the application to download", "pymw_setup -p TASK_DIR")
+        yield repairable(
+            "volunteers have no version of the application to download", "--upgrade", "--restart"
+        )
     trusted = set(state.facts.task_keys) if state.facts else None
     for platform, version in sorted(current.items()):
         yield _version(home, platform, version, trusted)
@@ -249,7 +261,7 @@ def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted
     else:
         key_ids = ", ".join(sorted(task_keys.id_of(key) for key in keys))
         return ok(f"{name}; {'tasks signed with ' + key_ids if key_ids else 'UNSIGNED tasks'}")
-    return fault(problem, "pymw_setup --upgrade")
+    return repairable(problem, "--upgrade")
 
 
 def _cards(home: ServerHome, state: Installation) -> Iterator[Finding]:
@@ -258,11 +270,13 @@ def _cards(home: ServerHome, state: Installation) -> Iterator[Finding]:
         return
     app, entries = job_names.CARD_APP, daemons.daemons_of(read_xml(home.folder / "config.xml"))
     if state.deprecated or not state.current():
-        yield fault(f"the application {app} is deprecated or has no version", "pymw_setup --upgrade --gpu")
+        yield repairable(
+            f"the application {app} is deprecated or has no version", "--upgrade", "--gpu", state.gpu
+        )
     elif not any(each.validates(app) for each in entries) or not any(
         is_assimilator(each.command, [app]) for each in entries
     ):
-        yield fault(f"config.xml lacks a validator or an assimilator of {app}", "pymw_setup -p TASK_DIR")
+        yield repairable(f"config.xml lacks a validator or an assimilator of {app}", "--restart")
     else:
         yield ok(f"the application {app} gives tasks with gpu= a card for {state.gpu}")
 
@@ -276,7 +290,7 @@ def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:
         yield ok(f"{home.facts.name}: quorum {state.facts.min_quorum}{agreements}{runtime}")
     program = home.folder / "bin" / AGREE
     if any(AGREE in command for command in home.daemons) and not os.access(program, os.X_OK):
-        yield fault(f"there is no {program}, so that no results agree", "pymw_setup -p TASK_DIR --agreement")
+        yield repairable(f"there is no {program}, so that no results agree", "--agreement")
 
 
 def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
@@ -285,7 +299,7 @@ def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
     if not base:
         yield fault("config.xml has no <master_url>", "write the URL of html/user into it")
         return
-    checks = [_page(base), _configuration(urljoin(base, "get_project_config.php")), _download(home, state)]
+    checks = [_page(home), _configuration(urljoin(base, "get_project_config.php")), _download(home, state)]
     if state.facts:
         checks.append(_served_facts(urljoin(base, home.facts.name), state.facts))
     if folder_name(BROWSER, WASI) in state.current():
@@ -297,8 +311,9 @@ def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
             yield fault(str(error), _LOOK)
 
 
-def _page(url: str) -> Iterator[Finding]:
+def _page(home: ServerHome) -> Iterator[Finding]:
     """Check the page at the master URL, and the scheduler that it names."""
+    url = home.master_url
     text = _get(url)
     if php_error := _PHP_ERROR.search(text):
         yield fault(f"{url} shows an error of PHP: {php_error[0].strip()}", _LOOK)
@@ -308,7 +323,7 @@ def _page(url: str) -> Iterator[Finding]:
         return
     health = scheduler.probe_url(address[1])
     if health.error:
-        yield fault(health.error, "bin/start" if health.replies else _LOOK)
+        yield fault(health.error, home.start_command if health.replies else _LOOK)
     elif not health.replies:
         yield fault(f"{address[1]} cannot be reached", _LOOK)
     else:

@@ -74,7 +74,7 @@ def _parser() -> argparse.ArgumentParser:
         "--pymw",
         metavar="TASK_DIR",
         type=user_path,
-        help="folder for results; created if it does not exist",
+        help="folder for results; created if it does not exist (default: as before)",
     )
     add(
         "--project-home",
@@ -182,8 +182,8 @@ def _run(options: argparse.Namespace) -> int:
     home = preflight.find_project(options.project_home)
     if options.check:
         return _check(home, options.pymw)
-    if options.pymw is None and not options.upgrade:
-        raise ProjectError("name a folder for results with -p TASK_DIR; see pymw_setup --help")
+    if options.pymw is None and not home.has_task_dir:
+        raise ProjectError(f"name a folder for results with -p, for example `{home.setup_command()}`")
     preflight.check_folder(home)
     with contextlib.closing(Database(home.database)) as database, _locked(home):
         state = read_installation(home, database)
@@ -202,7 +202,7 @@ def _run(options: argparse.Namespace) -> int:
                 print(f"{number:2}. would do: {step.description}")
             return OK
         _run_steps(steps)
-    print(_what_next(home))
+    print(_what_next(ServerHome.open(home.folder)))
     return OK
 
 
@@ -216,7 +216,7 @@ def _check(home: ServerHome, task_dir: Path | None) -> int:
             print(f"  ok     {finding.text}", flush=True)
         else:
             status = FAULTY
-            print(f"  FAULT  {finding.text}\n         (remedy: {finding.remedy})", flush=True)
+            print(f"  FAULT  {finding.text}\n         (remedy: {check.remedy(home, finding)})", flush=True)
     return status
 
 
@@ -265,12 +265,10 @@ def _what_next(home: ServerHome) -> str:
         )
     started = [process.started for process in daemons.local_daemons(home) if process.pid]
     if any(time < (home.folder / "config.xml").stat().st_mtime for time in started):
-        return (
-            "done; daemons read config.xml when they start, so restart them: run the same command with\n"
-            "--restart, or run bin/stop, wait until all have ended, and run bin/start"
-        )
-    start = "" if started else "start the daemons with bin/start; "
-    return f"done; {start}`pymw_setup --check` checks everything"
+        restart = home.setup_command("--restart")
+        return f"done; daemons read config.xml when they start, so restart them with `{restart}`"
+    start = "" if started else f"start the daemons with `{home.start_command}`; "
+    return f"done; {start}`{home.setup_command('--check')}` checks everything"
 
 
 if __name__ == "__main__":

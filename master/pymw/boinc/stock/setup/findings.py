@@ -12,12 +12,14 @@ class Finding:
     Attributes:
         good: whether the part is correct.
         text: the finding.
-        remedy: what to do if it is not good.
+        remedy: what to do if it is not good, in words.
+        options: those with which pymw_setup repairs it; None if it cannot.
     """
 
     good: bool
     text: str
     remedy: str = ""
+    options: tuple[object, ...] | None = None
 
 
 def ok(text: str) -> Finding:
@@ -28,3 +30,8 @@ def ok(text: str) -> Finding:
 def fault(text: str, remedy: str) -> Finding:
     """Report a problem that prevents tasks from running."""
     return Finding(False, text, remedy)
+
+
+def repairable(text: str, *options: object) -> Finding:
+    """Report a problem that pymw_setup repairs with these options."""
+    return Finding(False, text, options=options)

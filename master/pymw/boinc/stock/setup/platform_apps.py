@@ -18,7 +18,7 @@ from pymw.boinc.stock import applications, computers, daemons
 from pymw.boinc.stock.applications import MOST_APPS, MOST_VERSIONS
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import APPS
-from pymw.boinc.stock.setup.findings import Finding, fault, ok
+from pymw.boinc.stock.setup.findings import Finding, fault, ok, repairable
 from pymw.boinc.stock.setup.project_files import FRIENDLY_NAMES
 from pymw.boinc.stock.xml_edit import XmlText
 
@@ -26,7 +26,7 @@ from pymw.boinc.stock.xml_edit import XmlText
 _COMMON = ("x86_64-pc-linux-gnu", "windows_x86_64", "arm64-apple-darwin", "aarch64-unknown-linux-gnu")
 NO_ROOM = (
     "deprecate applications that the project no longer needs, or build packages in with --package; then run "
-    "`pymw_setup --upgrade --restart`"
+    "`pymw_setup --restart` in the project's folder"
 )
 _CURRENT = """
 SELECT a.name, p.name, v.id, v.plan_class FROM app_version v JOIN app a ON a.id = v.appid
@@ -75,9 +75,7 @@ def choose(database: Database, platforms: Collection[str], apps: Collection[str]
         if app in apps and platform in platforms:
             current.setdefault((app, platform), {})[plan_class] = version
     candidates = [Candidate(*key, tuple(versions.values())) for key, versions in current.items()]
-    attended = Counter(
-        name for each in computers.active(database, platforms, None) for name in each.platforms
-    )
+    attended = Counter(name for each in computers.active(database, platforms) for name in each.platforms)
 
     def rank(candidate: Candidate) -> tuple[int, int, str]:
         commonness = (*_COMMON, candidate.platform).index(candidate.platform)
@@ -130,17 +128,16 @@ def check(
     offered = applications.offered(database)
     if not applications.fit_the_feeder(database):
         versions = len(applications.offered_versions(database))
-        yield fault(
+        # A setup withdraws PyMW's applications for the rarest platforms.
+        yield repairable(
             f"the project has {len(offered)} applications with {versions} versions, and the feeder exits "
             f"with more than {MOST_APPS} or {MOST_VERSIONS}",
-            "pymw_setup -p TASK_DIR --restart, which withdraws PyMW's for the rarest platforms",
+            "--restart",
         )
     entries = daemons.daemons_of(config)
     for name in (LAYERS_APP, *promised) if promised else ():
         if (name in offered) == (name == LAYERS_APP) or not any(each.validates(name) for each in entries):
-            yield fault(
-                f"the application {name} or its validator has changed", "pymw_setup -p TASK_DIR --restart"
-            )
+            yield repairable(f"the application {name} or its validator has changed", "--restart")
     if promised:
         yield ok(f"layers, by {', '.join(promised)}; {len(offered)} of {MOST_APPS} applications")
     elif has_targets and len(offered) >= MOST_APPS:

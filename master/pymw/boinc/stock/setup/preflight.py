@@ -22,6 +22,7 @@ from pymw.boinc.stock.setup.installation import Installation
 from pymw.boinc.stock.setup.plan import SIGNING_KEY, Plan
 from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
+from pymw.terminal import typed
 
 MODULE = "pymw.stock.assimilator"  # old_paths.py: scripts of projects name it, whatever moves
 _TOOLS = ("start", "stop", "xadd", "update_versions", "sign_executable")
@@ -110,7 +111,9 @@ def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
         _check_signing(home)
     elif not _is_signed(home, state, plan):
         runtime = f"--runtime {plan.runtime} " if plan.runtime else ""
-        build = f"pymw-package {runtime}--app-version {plan.version} --output {home.folder}/apps"
+        platforms = " ".join(f"--platform {platform.name}" for platform in plan.platforms)
+        output = typed(home.folder / "apps")
+        build = f"pymw-package {runtime}{platforms} --app-version {plan.version} --output {output}"
         raise ProjectError(
             f"{home.key_dir} has no {SIGNING_KEY} for update_versions to sign with: bring it for this "
             f"call, or build with `{build}`, "
@@ -192,7 +195,7 @@ def check_waiting_programs(home: ServerHome, task_dir: Path) -> None:
     except ProjectError as error:
         raise ProjectError(
             f"{error}, and programs may wait for results there: mount it; or if it is lost, first make it "
-            f"again with pymw_setup -p {old}"
+            f"again with `{home.setup_command()}`"
         ) from error
     if batches := TaskFolder(old).batches():
         raise ProjectError(

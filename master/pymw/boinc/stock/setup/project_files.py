@@ -14,9 +14,10 @@ from pymw_platforms import Platform
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.setup.findings import Finding, fault, ok
+from pymw.boinc.stock.setup.findings import Finding, fault, ok, repairable
 from pymw.boinc.stock.xml_edit import New, XmlText
 from pymw.system import files
+from pymw.terminal import typed
 
 FRIENDLY_NAMES = {APP: "PyMW", CARD_APP: "PyMW on graphics cards"}
 
@@ -103,14 +104,14 @@ def check_sharing(home: ServerHome) -> Iterator[Finding]:
     closed = [folder for folder in folders if folder.is_dir() and not _is_shared(folder, home)]
     if closed:
         tops = home.download_dir, home.folder / templates.FOLDER
-        places = " ".join(map(str, tops))
+        places = " ".join(map(typed, tops))
         yield fault(
             f"{len(closed)} folders, such as {closed[0]}, are closed to other users in the project's group: "
             "programs, the web server or the daemons may fail there",
             f"sudo chgrp -R {_group(home)} {places}; sudo find {places} -type d -exec chmod g+rwxs {{}} +",
         )
     elif not all(folder.is_dir() for folder in folders):
-        yield fault("some folders for input files do not exist yet", "pymw_setup -p TASK_DIR")
+        yield repairable("some folders for input files do not exist yet")
     else:
         yield ok(f"all users in the group {_group(home)} may submit")
 

@@ -16,7 +16,7 @@ from pymw.boinc.stock.applications import is_ours
 from pymw.boinc.stock.daemons import daemons_of
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import APPS, split_command
-from pymw.boinc.stock.setup.findings import Finding, fault, ok
+from pymw.boinc.stock.setup.findings import Finding, fault, ok, repairable
 from pymw.boinc.stock.xml_edit import New, Node, XmlText
 from pymw.errors import ProjectError
 
@@ -60,9 +60,10 @@ def check(config: XmlText, quorum: int) -> Iterator[Finding]:
     if settings:
         yield ok(f"{settings[0]}: the results of a task come from different computers")
     elif quorum > 1:
-        yield fault(
+        yield repairable(
             f"one computer may compute all {quorum} results of a task, and confirm its own error",
-            f"pymw_setup -p TASK_DIR --quorum {quorum}, which writes <{_PER_HOST}>1</{_PER_HOST}>",
+            "--quorum",
+            quorum,
         )
     if not _is_on(config, _RESEND):
         yield fault(
@@ -180,20 +181,21 @@ def write_kinds(database: Database, kinds: Kinds) -> None:
 def check_kinds(config: XmlText, kinds: Kinds) -> Iterator[Finding]:
     """Check that the feeder can run, and report which computers get tasks."""
     if kinds.everywhere and (kinds.ours or any(kinds.others)):
-        yield fault(
+        problem = (
             "the feeder exits, and no volunteer gets a task: homogeneous redundancy is set both in "
-            "config.xml and for an application",
-            "remove <homogeneous_redundancy> from config.xml"
-            if any(kinds.others)
-            else "pymw_setup -p TASK_DIR --restart",
+            "config.xml and for an application"
         )
+        if any(kinds.others):
+            yield fault(problem, "remove <homogeneous_redundancy> from config.xml")
+        else:
+            yield repairable(problem, "--restart")
     elif kinds.differ and not all(
         _takes_all(daemon.command) for daemon in daemons_of(config) if daemon.program == "feeder"
     ):
-        yield fault(
+        yield repairable(
             "the feeder exits, and no volunteer gets a task: applications differ in homogeneous redundancy, "
             f"and it has no {_ALL_APPS}",
-            "pymw_setup -p TASK_DIR --restart",
+            "--restart",
         )
     if kinds.everywhere or kinds.ours:
         yield ok(

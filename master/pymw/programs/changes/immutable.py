@@ -14,11 +14,12 @@ from __future__ import annotations
 import functools
 import re
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
+from operator import attrgetter
 from pathlib import PosixPath, PurePosixPath, PureWindowsPath, WindowsPath
 from types import (
     BuiltinFunctionType,
@@ -36,42 +37,103 @@ from typing import Any
 ATOMS = frozenset([type(None), bool, int, float, str, bytes])
 _WITHOUT_PARTS = ATOMS | {
     *(complex, range, type(...), type(NotImplemented), object, CodeType, Decimal, Fraction, re.Pattern),
-    *(date, datetime, time, timedelta, timezone),
+    *(date, timedelta, timezone),
     *(PosixPath, PurePosixPath, PureWindowsPath, WindowsPath),
     *(ClassMethodDescriptorType, GetSetDescriptorType, MemberDescriptorType),
     *(MethodDescriptorType, WrapperDescriptorType),
 }
-_CACHED_FUNCTION = type(functools.lru_cache(len))
+_COPIED_BY_WRAPS = (*functools.WRAPPER_ASSIGNMENTS, "__wrapped__")
+_SET_BY_DECORATOR = {
+    *_COPIED_BY_WRAPS,
+    *("cache_clear", "cache_parameters"),  # functools.cache
+    *("register", "dispatch", "registry", "_clear_cache"),  # functools.singledispatch
+}
 
 
 def parts(value: Any) -> Iterable[Any] | None:
-    """Return the parts of an immutable object; None if it is mutable, or if that is unknown.
+    """Return all that an object is made of, if using it does not change it; otherwise, or if unknown, None.
 
-    It does not change if its parts don't.
+    The object means the same for as long as it has these same parts, and they do not change. Only tuples and
+    frozensets are sure to keep theirs.
     """
     kind = type(value)
     if kind in _WITHOUT_PARTS:
         return ()
-    if kind is tuple or kind is frozenset:
-        return value  # type: ignore[no-any-return]
-    if kind is slice:
-        return value.start, value.stop, value.step
+    if parts_of := _PARTS_BY_TYPE.get(kind):
+        return parts_of(value)
     if issubclass(kind, Enum):
-        return tuple(attribute for name, attribute in vars(value).items() if name != "__objclass__")
-    if kind is MethodType:
-        return () if as_global_of_its_module(value) else (value.__func__, value.__self__)
-    if kind is BuiltinFunctionType:
-        is_function_of_module = isinstance(value.__self__, ModuleType | None)
-        return () if is_function_of_module or as_global_of_its_module(value) else (value.__self__,)
-    if kind is staticmethod or kind is classmethod or kind is _CACHED_FUNCTION:
-        return (value.__wrapped__,)
-    if kind is property:
-        return value.fget, value.fset, value.fdel
-    if kind is functools.cached_property:
-        return (value.func,)
-    if kind is functools.partial or kind is functools.partialmethod:
-        return value.func, value.args, *value.keywords.values()
-    return () if _is_of_numpy(kind) else None
+        return _attributes(value, left_out=("__objclass__",))
+    return _parts_of_numpy_object(value)
+
+
+def _attributes(obj: Any, left_out: Container[str] = ()) -> list[Any]:
+    """Return the names and values of an object's attributes."""
+    names_and_values: list[Any] = []
+    for name, value in vars(obj).copy().items():
+        if name not in left_out:
+            names_and_values += name, value
+    return names_and_values
+
+
+def added_attributes(wrapper: Any) -> dict[str, Any]:
+    """Return the attributes that the program has given a function of functools.cache or singledispatch."""
+    return {name: value for name, value in vars(wrapper).copy().items() if name not in _SET_BY_DECORATOR}
+
+
+def _parts_of_method(method: MethodType) -> Iterable[Any]:
+    return () if as_global_of_its_module(method) else (method.__func__, method.__self__)
+
+
+def _parts_of_built_in(function: BuiltinFunctionType) -> Iterable[Any]:
+    is_function_of_module = isinstance(function.__self__, ModuleType | None)
+    return () if is_function_of_module or as_global_of_its_module(function) else (function.__self__,)
+
+
+def _parts_of_partial(partial: Any) -> Iterable[Any]:
+    keywords = partial.keywords.copy()
+    attributes = _attributes(partial, left_out=("keywords", *_COPIED_BY_WRAPS))
+    return partial.func, partial.args, *keywords.keys(), *keywords.values(), *attributes
+
+
+def _parts_of_cached_function(function: Any) -> Iterable[Any]:
+    return function.__wrapped__, *_attributes(function, left_out=_SET_BY_DECORATOR)
+
+
+def _parts_of_time(moment: datetime | time) -> Iterable[Any]:
+    zone = moment.tzinfo
+    is_standard = zone is None or type(zone).__module__ in ("datetime", "zoneinfo")
+    return () if is_standard else (zone,)
+
+
+_PARTS_BY_TYPE: dict[type, Callable[[Any], Iterable[Any]]] = {
+    tuple: lambda elements: elements,
+    frozenset: lambda elements: elements,
+    slice: attrgetter("start", "stop", "step"),
+    datetime: _parts_of_time,
+    time: _parts_of_time,
+    MethodType: _parts_of_method,
+    BuiltinFunctionType: _parts_of_built_in,
+    staticmethod: lambda method: (method.__wrapped__,),
+    classmethod: lambda method: (method.__wrapped__,),
+    property: attrgetter("fget", "fset", "fdel"),
+    functools.cached_property: lambda descriptor: (descriptor.func,),
+    functools.partial: _parts_of_partial,
+    functools.partialmethod: _parts_of_partial,
+    type(functools.lru_cache(len)): _parts_of_cached_function,
+}
+
+
+def _parts_of_numpy_object(value: Any) -> Iterable[Any] | None:
+    """Return the parts of one of numpy's numbers, types or functions; None for other objects."""
+    numpy = sys.modules.get("numpy")
+    kind = type(value)
+    if numpy is None or not str(kind.__module__).startswith("numpy"):  # a subclass may have attributes
+        return None
+    if issubclass(kind, getattr(numpy, "dtype", ())):
+        names = value.base.names  # of a record's fields, which can be renamed
+        return () if names is None else (names, *(value.base[name] for name in names))
+    without_parts = tuple(getattr(numpy, name, ()) for name in ("number", "bool_", "ufunc"))
+    return () if issubclass(kind, without_parts) else None
 
 
 def walk(value: Any, parts: Callable[[Any], Iterable[Any] | None] = parts) -> Iterator[tuple[Any, bool]]:
@@ -104,10 +166,3 @@ def as_global_of_its_module(obj: Any) -> tuple[ModuleType, str] | None:
         if value is obj:
             return module, name
     return None
-
-
-def _is_of_numpy(kind: type) -> bool:
-    """Return whether it is the class of numpy's numbers, types or functions."""
-    numpy = sys.modules.get("numpy")
-    names = ("number", "bool_", "ufunc", "dtype")
-    return numpy is not None and issubclass(kind, tuple(getattr(numpy, name, ()) for name in names))

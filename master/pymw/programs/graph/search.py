@@ -99,15 +99,19 @@ class Search:
             return False
         if type(pickled.value) is PickledCall:  # a stand-in is sent
             return False
-        return watch.contents(value)
+        return watch.contents(variable, value)
 
     def add_part_of_definition(self, variable: Variable, value: Any, is_constant: bool) -> None:
-        """Add a value that is pickled inside its class or function. A constant one need not be watched."""
+        """Add a value that is pickled inside its class or function.
+
+        A constant one belongs to Python or a metaclass, and is not pickled again to look for changes.
+        """
         self.snapshot.variables.in_definitions.add(variable)
         if not is_constant:
             self.add_variable(variable, value)
         elif variable not in self.snapshot.variables.pickled:
             self._pickle(variable, value)
+            self.snapshot.watch.containers(value)
 
     def _pickle(self, variable: Variable, value: Any) -> PickledValue:
         pickled = self._cache.get(variable)

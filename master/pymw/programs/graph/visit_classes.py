@@ -71,6 +71,8 @@ def _visit_imported_attribute(search: Search, attribute: Attribute, record: impo
     elif is_reassigned or _is_ordinary(attribute):
         search.add_variable(attribute.variable, attribute.value)
         search.imported_variables.add(attribute.variable)
+    if not is_reassigned and record.has_containers(attribute.value):
+        search.snapshot.watch.containers(attribute.value)  # a change inside it counts as an assignment
 
 
 def _visit_attribute_by_value(search: Search, attribute: Attribute) -> None:

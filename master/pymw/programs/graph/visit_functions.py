@@ -16,7 +16,7 @@ from functools import partial
 from types import FunctionType, ModuleType
 from typing import Any
 
-from pymw.programs.changes import cache_clearing
+from pymw.programs.changes import cache_clearing, immutable
 from pymw.programs.graph.definitions import module_of_globals
 from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.names import IDENTIFIER
@@ -54,9 +54,17 @@ def _is_of_standard_library(function: FunctionType) -> bool:
     return top_of(str(function.__globals__.get("__name__"))) in sys.stdlib_module_names
 
 
+def _visit_added_attributes(search: Search, owner: Owner) -> None:
+    """Add the attributes that the program has given a decorated function, as `fibonacci.limit = 90`."""
+    search.snapshot.watch.namespace(vars(owner.obj))
+    for name, value in immutable.added_attributes(owner.obj).items():
+        search.add_variable(owner.variable(name), value)
+
+
 def _visit_single_dispatch(search: Search, owner: Owner) -> None:
     """Add the implementations that were registered. A function that is sent by value brings them along."""
     if not is_by_value(owner.module):
+        _visit_added_attributes(search, owner)
         registry = owner.obj.registry
         search.snapshot.watch.namespace(registry)
         search.add_variable(owner.variable("register()"), tuple(registry.items()))
@@ -65,6 +73,7 @@ def _visit_single_dispatch(search: Search, owner: Owner) -> None:
 def _visit_wrapper(search: Search, owner: Owner) -> None:
     if type(owner.obj) is CACHED_FUNCTION:
         _visit_cache(search, owner)
+        _visit_added_attributes(search, owner)
     for name in _WRAPPED:
         wrapped = getattr(owner.obj, name, None)
         if imported.is_code(wrapped):

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import ast
 import sys
+from abc import ABCMeta
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cached_property
@@ -21,6 +22,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from pymw.programs import syntax
+from pymw.programs.changes.bindings import Bindings
 from pymw.programs.own_modules.module_origin import is_own, root_folder
 from pymw.programs.own_modules.own_files import may_be_own
 
@@ -49,12 +51,15 @@ class ImportSnapshot:
         # Only ids, because a reference would keep large data alive that the program has dropped.
         self._attribute_ids: dict[int, dict[str, int]] = {}
         self._definitions: dict[int, _Definition] = {}  # by id
+        self._containers: dict[int, Bindings] = {}  # by id of an attribute's value, see _record_containers
         self._record(module, module.__name__)
 
     def _record(self, owner: Any, module_name: str) -> None:
         attributes = vars(owner).copy()
         self._attribute_ids[id(owner)] = {name: id(value) for name, value in attributes.items()}
-        for value in attributes.values():
+        for name, value in attributes.items():
+            if _is_left_to_import(owner, name, value):
+                self._record_containers(value)
             # Not isinstance: a proxy would load the object that it represents.
             is_own_class = issubclass(type(value), type) and value.__module__ == module_name
             is_function = type(value) is FunctionType
@@ -63,13 +68,27 @@ class ImportSnapshot:
             if (is_own_class or is_function) and id(value) not in self._attribute_ids:
                 self._record(value, module_name)
 
+    def _record_containers(self, value: Any) -> None:
+        """Note what is inside a value that is sent only if the program changes it, such as `__options__`."""
+        containers = Bindings()
+        containers.add_containers(value)
+        if containers:
+            containers.start()
+            self._containers[id(value)] = containers
+
+    def has_containers(self, value: Any) -> bool:
+        """Return whether `had` also looks at what is inside a value."""
+        return id(value) in self._containers
+
     def names(self, owner: Any) -> list[str]:
         """Return the names of the attributes that the module, or one of its classes or functions, had."""
         return list(self._attribute_ids.get(id(owner), ()))
 
     def had(self, owner: Any, name: str, value: Any) -> bool:
         """Return whether the module or one of its classes had this same object under a name."""
-        return self._attribute_ids.get(id(owner), {}).get(name) == id(value)
+        if self._attribute_ids.get(id(owner), {}).get(name) != id(value):
+            return False
+        return not self.has_containers(value) or self._containers[id(value)].are_unchanged()
 
     def makes(self, value: Any) -> bool:
         """Return whether each import of the module makes this function or class."""
@@ -97,6 +116,18 @@ class ImportSnapshot:
             elif not isinstance(node, ast.ClassDef | ast.expr):
                 waiting += ast.iter_child_nodes(node)
         return names
+
+
+def _is_left_to_import(owner: Any, name: str, value: Any) -> bool:
+    """Return whether an attribute is no ordinary variable, although the program may change its contents."""
+    if name.startswith("__") and name.endswith("__"):
+        return name not in ("__builtins__", "__path__", "__annotations__", "__warningregistry__")
+    if not isinstance(owner, type):
+        return False
+    metaclass = type(owner)
+    if metaclass in (type, ABCMeta) or is_own(metaclass.__module__):
+        return is_code(value)  # such as a partialmethod
+    return not name.startswith("_")  # the others are the books of a library's metaclass
 
 
 class _Snapshots:

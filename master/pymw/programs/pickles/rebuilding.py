@@ -25,6 +25,7 @@ from typing import Any
 
 from pymw_worker.task_process import program_state
 
+from pymw.programs.changes import immutable
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles import cloudpickle_layout, ctypes_objects, sent_helpers
@@ -53,7 +54,18 @@ def reduce_cached_function(function: Any) -> Any:
     """Return how to pickle a function with functools.cache or lru_cache, without its cached values."""
     options = function.cache_parameters()
     decorator = PickledCall(functools.lru_cache, options["maxsize"], options["typed"])
+    if attributes := _attributes_of_wrapper(function):
+        return decorator, (function.__wrapped__,), attributes
     return decorator, (function.__wrapped__,)
+
+
+def _attributes_of_wrapper(wrapper: Any) -> dict[str, Any]:
+    """Return the program's attributes of a decorated function, except those that the decorator copies."""
+    copied = getattr(wrapper.__wrapped__, "__dict__", {})
+    attributes = immutable.added_attributes(wrapper)
+    return {
+        name: value for name, value in attributes.items() if name not in copied or copied[name] is not value
+    }
 
 
 def reduce_object(obj: Any) -> Any:
@@ -124,7 +136,10 @@ def reduce_generated(definition: Any) -> Any:
     if is_single_dispatch(definition):
         registry = list(definition.registry.items())
         default = definition.__wrapped__
-        return with_state_setter(functools.singledispatch, (default,), registry, sent_helpers.register)
+        make: Any = functools.singledispatch
+        if attributes := _attributes_of_wrapper(definition):
+            make = functools.partial(sent_helpers.with_attributes, make, attributes)
+        return with_state_setter(make, (default,), registry, sent_helpers.register)
     if typing.is_typeddict(definition):
         typed_dict: Any = typing.TypedDict
         make = functools.partial(typed_dict, total=definition.__total__)

@@ -72,10 +72,25 @@ def _define_makers() -> Any:
     return find_or_make, set_attributes, make_class, make_alias, set_alias
 
 
+def _define_decorating() -> Any:
+    """Define the function that is sent to decorate another one."""
+
+    def with_attributes(decorator: Any, attributes: Any, function: Any) -> Any:
+        wrapper = decorator(function)
+        vars(wrapper).update(attributes)
+        return wrapper
+
+    return with_attributes
+
+
 # The keys also cover the name that their module had when they were released.
 _RELEASED_GLOBALS = {"__name__": "pymw.programs.rebuilding", "__package__": "pymw.programs"}
-ALL = [
-    *FunctionType(_define.__code__, _RELEASED_GLOBALS)(),
-    *FunctionType(_define_makers.__code__, _RELEASED_GLOBALS)(),
-]
-finish_slots, register, find_or_make, set_attributes, make_class, make_alias, set_alias = ALL
+
+
+def _as_released(define: Any) -> Any:
+    return FunctionType(define.__code__, _RELEASED_GLOBALS)()
+
+
+finish_slots, register = _as_released(_define)
+find_or_make, set_attributes, make_class, make_alias, set_alias = _as_released(_define_makers)
+with_attributes = _as_released(_define_decorating)

@@ -1,8 +1,8 @@
 """A program that changes its variables in many ways, and compares each task's value with its own.
 
-A case is three texts: definitions, an expression that a function returns, and a change. It runs once in a
-module that is sent by value, like __main__, and once in an imported one. After the change, the task must
-return what the program does, or PyMW must have warned.
+A case has definitions, an expression that a function returns, and changes. It runs once in a module that is
+sent by value, like __main__, and once in an imported one. After each change, the task must return what the
+program does, without a warning.
 """
 
 import importlib
@@ -81,7 +81,11 @@ CASES = [
         "K().f(1)",
         "vars(K)['f'].register(int, lambda self, x: 5)",
     ),
+    ("def f(*, x=1): return x", "f.__kwdefaults__", "f.__kwdefaults__ = None"),
     # The state of classes.
+    ("class A: n = 1\nclass B: n = 5\nclass K(A): pass\nclass L(K): pass", "L.n", "K.__bases__ = (B,)"),
+    ("def make():\n class K: pass\n return K\nK = make()", "K.__name__", "K.__name__ = 'Renamed'"),
+    ("class E(enum.Enum): A = types.SimpleNamespace(n=1)", "E.A.value.n", "E.A.value.n = 5"),
     ("class K: 'one'", "K.__doc__", "K.__doc__ = 'two'"),
     ("class K: pass", "K.__name__", "K.__name__ = 'Renamed'"),
     ("class K: __options__ = {'a': 1}", "K.__options__", "K.__options__['a'] = 5"),
@@ -109,6 +113,15 @@ CASES = [
     ("X = 0.0", "str(X)", "X = -0.0"),
     ("X = 1", "globals().get('X')", "del X"),
 ]
+# Changes that the program undoes: the worker must not keep what it was sent in between.
+UNDONE = [
+    ("def f(): 'one'", "f.__doc__", "old = f.__doc__; f.__doc__ = 'two'", "f.__doc__ = old"),
+    ("def f(x): return x", "f.__defaults__", "f.__defaults__ = (1,)", "f.__defaults__ = None"),
+    ("class K: pass", "K.__name__", "old = K.__name__; K.__name__ = 'Renamed'", "K.__name__ = old"),
+    ("class K: a: int", "K.__annotations__", "K.__annotations__['b'] = str", "del K.__annotations__['b']"),
+    ("class E(enum.Enum): A = [1]", "E.A.value", "E.A.value.append(2)", "E.A.value.pop()"),
+    ("class K: __options__ = [1]", "K.__options__", "K.__options__.append(2)", "K.__options__.pop()"),
+]
 
 
 def module_for(number, source, is_imported):
@@ -123,28 +136,27 @@ def module_for(number, source, is_imported):
 
 
 def problem_of(master, module, change):
-    """Return what is silently wrong in a case; None if nothing is."""
-    with warnings.catch_warnings(record=True) as warned:
-        warnings.simplefilter("always")
-        try:
-            before = repr(module.task())
-            master.submit(module.task).result(60)
-            exec(change, vars(module))
-            assert repr(module.task()) != before, "the case changes nothing"
-            value = master.submit(module.task).result(60)
-        except Exception as error:
-            return f"raises {error!r}"
-    if repr(value) != repr(module.task()) and not warned:
-        return f"returns {value!r} instead of {module.task()!r}"
-    return None
+    """Make a change, and return what is wrong with the next task; None if nothing is."""
+    before = repr(module.task())
+    exec(change, vars(module))
+    expected = repr(module.task())
+    assert expected != before, f"`{change}` changes nothing"
+    try:
+        value = repr(master.submit(module.task).result(60))
+    except Exception as error:
+        return f"raises {error!r}"
+    return None if value == expected else f"returns {value} instead of {expected}"
 
 
+warnings.simplefilter("error")
 problems = []
 with pymw.Master(1) as master:
-    for number, (definitions, expression, change) in enumerate(CASES):
+    for number, (definitions, expression, *changes) in enumerate(CASES + UNDONE):
         source = f"{HEADER}{definitions}\ndef task(): return {expression}\n"
         for is_imported in (False, True):
             module = module_for(number, source, is_imported)
-            if problem := problem_of(master, module, change):
-                problems.append(f"{module.__name__}: after `{change}`, `{expression}` {problem}")
+            master.submit(module.task).result(60)
+            for change in changes:
+                if problem := problem_of(master, module, change):
+                    problems.append(f"{module.__name__}: after `{change}`, `{expression}` {problem}")
 print("\n".join(problems) or "right")

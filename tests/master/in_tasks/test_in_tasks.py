@@ -84,6 +84,14 @@ def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
     run(tmp_path, "handles.py", interface)
 
 
+def test_a_task_sees_every_change_of_a_variable_function_or_class(tmp_path: Path) -> None:
+    run(tmp_path, "changes.py", "multicore")
+
+
+def test_a_handle_that_may_differ_from_the_program_s_gets_a_warning(tmp_path: Path) -> None:
+    run(tmp_path, "reopened.py", "multicore")
+
+
 @pytest.mark.parametrize(
     "statements",
     [

@@ -266,6 +266,7 @@ class _Imported(object):
         self.token = None
         self.marks = {}
         self._owners = [(vars(module), dict(vars(module)))]
+        self._fields = []  # (owner, name, value) of what is not in the owner's dictionary
         seen = set()
         for _, names in self._owners:  # the list grows meanwhile
             for value in names.values():
@@ -275,6 +276,7 @@ class _Imported(object):
                     seen.add(id(value))
                     owner = value if is_class else vars(value)  # a class's dictionary is read-only
                     self._owners.append((owner, dict(vars(value))))
+                    self._fields.extend(_fields_of(value))
 
     def reset(self, token):
         """Undo what other states and their tasks have assigned."""
@@ -287,6 +289,23 @@ class _Imported(object):
                     continue  # Python has added it, as it adds a submodule to its package
                 if now.get(name, Deleted) is not value:
                     _assign(owner, name, value)
+        for owner, name, value in self._fields:
+            if getattr(owner, name) is not value:
+                _assign(owner, name, value)
+
+
+def _fields_of(definition):
+    """Return (owner, name, value) for the fields that are sent only if the program has changed them."""
+    if isinstance(definition, type):
+        names = ["__name__", "__bases__"]
+        members = vars(definition).get("_member_map_", {}).values()  # of an enumeration
+    else:
+        names = ["__name__", "__doc__", "__defaults__", "__kwdefaults__"]
+        members = []
+        if sys.version_info < (3, 14):  # later, reading them runs the program's code
+            names.append("__annotations__")
+    fields = [(definition, name, getattr(definition, name)) for name in names if hasattr(definition, name)]
+    return fields + [(member, "_value_", member._value_) for member in members]
 
 
 def _part_of(owner, step):

@@ -16,11 +16,14 @@ import gc
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from itertools import starmap
-from operator import is_
+from operator import attrgetter, is_
 from types import FunctionType, MappingProxyType
 from typing import Any
 
+from pymw.programs.changes import definition_fields, immutable
+
 _UNDEFINED = object()
+_fields_of_class = attrgetter(*definition_fields.OF_CLASSES)
 _MANY = 1000  # objects, from which on it pays to compare their addresses as one block of memory
 
 
@@ -53,6 +56,11 @@ class Bindings:
         if function.__kwdefaults__ is not None:
             self.add_namespace(function.__kwdefaults__)
 
+    def add_class(self, cls: type) -> None:
+        """Add the name, the bases and the attributes of a class."""
+        self.add_parts(cls, _fields_of_class)
+        self.add_namespace(vars(cls))
+
     def add_parts(self, obj: Any, parts_of: Callable[[Any], Iterable[Any] | None]) -> None:
         """Add the objects that a function finds in an object."""
         self._composites.append((parts_of, obj))
@@ -79,7 +87,7 @@ class Bindings:
         if kind is tuple:
             return obj  # type: ignore[no-any-return]
         if kind is functools.partial:
-            return obj.args, obj.keywords, vars(obj)
+            return obj.args, obj.keywords, immutable.attributes_of_partial(obj)
         if kind is functools.partialmethod or kind is functools.cached_property:
             return (vars(obj),)
         if kind is functools.singledispatchmethod:

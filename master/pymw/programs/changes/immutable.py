@@ -32,7 +32,7 @@ from types import (
     ModuleType,
     WrapperDescriptorType,
 )
-from typing import Any
+from typing import Any, cast
 
 ATOMS = frozenset([type(None), bool, int, float, str, bytes])
 _WITHOUT_PARTS = ATOMS | {
@@ -62,14 +62,14 @@ def parts(value: Any) -> Iterable[Any] | None:
     if parts_of := _PARTS_BY_TYPE.get(kind):
         return parts_of(value)
     if issubclass(kind, Enum):
-        return _attributes(value, left_out=("__objclass__",))
+        return _names_and_values(vars(value), left_out=("__objclass__",))
     return _parts_of_numpy_object(value)
 
 
-def _attributes(obj: Any, left_out: Container[str] = ()) -> list[Any]:
-    """Return the names and values of an object's attributes."""
+def _names_and_values(attributes: dict[str, Any], left_out: Container[str]) -> list[Any]:
+    """Return the names and values of attributes, in one list."""
     names_and_values: list[Any] = []
-    for name, value in vars(obj).copy().items():
+    for name, value in attributes.copy().items():
         if name not in left_out:
             names_and_values += name, value
     return names_and_values
@@ -91,12 +91,22 @@ def _parts_of_built_in(function: BuiltinFunctionType) -> Iterable[Any]:
 
 def _parts_of_partial(partial: Any) -> Iterable[Any]:
     keywords = partial.keywords.copy()
-    attributes = _attributes(partial, left_out=("keywords", *_COPIED_BY_WRAPS))
+    attributes = _names_and_values(attributes_of_partial(partial), left_out=("keywords", *_COPIED_BY_WRAPS))
     return partial.func, partial.args, *keywords.keys(), *keywords.values(), *attributes
 
 
+def attributes_of_partial(partial: Any) -> dict[str, Any]:
+    """Return the attributes of a partial or a partialmethod."""
+    if type(partial) is not functools.partial:
+        return cast("dict[str, Any]", vars(partial))
+    # `vars` would give it an empty dictionary. That changes its pickle, and so the keys of runs.
+    reduction: Any = partial.__reduce__()
+    _, _, (_function, _args, _keywords, attributes) = reduction
+    return attributes or {}
+
+
 def _parts_of_cached_function(function: Any) -> Iterable[Any]:
-    return function.__wrapped__, *_attributes(function, left_out=_SET_BY_DECORATOR)
+    return function.__wrapped__, *_names_and_values(vars(function), left_out=_SET_BY_DECORATOR)
 
 
 def _parts_of_time(moment: datetime | time) -> Iterable[Any]:

@@ -18,10 +18,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from types import FunctionType
 from typing import Any
 
-from pymw.programs.changes import digests, immutable
+from pymw.programs.changes import definition_fields, digests, immutable
 from pymw.programs.changes.bindings import Bindings
 from pymw.programs.graph.definitions import is_pickled_by_name, module_of_globals
 from pymw.programs.graph.names import names_of
@@ -45,21 +46,24 @@ class Watch:
         self._bindings.add_name(namespace, name)
 
     def namespace(self, namespace: Mapping[str, Any]) -> None:
-        """Watch which names a module or class has, and which objects they mean."""
+        """Watch which names a module has, and which objects they mean."""
         self._bindings.add_namespace(namespace)
 
     def function(self, function: FunctionType) -> None:
-        """Watch which code, name, defaults, attributes and closure a function has."""
+        """Watch which code, name, defaults, annotations, attributes and closure a function has."""
+        self._annotations(function)
         self._bindings.add_function(function)
+
+    def cls(self, cls: type) -> None:
+        """Watch which name, bases, annotations and attributes a class has, and an enumeration's values."""
+        self._annotations(cls)
+        self._bindings.add_class(cls)
+        if definition_fields.mutable_member_values(cls):
+            self.result(partial(definition_fields.digest_of_members, cls))
 
     def containers(self, value: Any) -> None:
         """Watch which objects the built-in containers in a value have, without pickling anything."""
         self._bindings.add_containers(value)
-
-    def annotations(self, definition: Any) -> None:
-        """Watch the annotations of a function or class."""
-        if not own_annotations.ARE_LAZY:  # there, `of` returns a copy
-            self.namespace(own_annotations.of(definition))
 
     def result(self, function: Callable[[], Any]) -> None:
         """Watch that a function keeps returning what it returns now."""
@@ -91,6 +95,10 @@ class Watch:
             seconds[variable] = time.thread_time() - started
         return seconds
 
+    def _annotations(self, definition: Any) -> None:
+        if not own_annotations.ARE_LAZY:  # there, `of` returns a copy
+            self.namespace(own_annotations.of(definition))
+
     def _has_same_results(self) -> bool:
         return not self._results or all(function() == result for function, result in self._results)
 
@@ -120,7 +128,6 @@ class Watch:
         has_attributes = bool(vars(function).keys() - {"__wrapped__"})
         if names.assigned_nonlocals or has_attributes:
             return None
-        self.annotations(function)
         self.function(function)
         parts = [function.__defaults__, *(function.__kwdefaults__ or {}).values(), *vars(function).values()]
         if module_of_globals(function) is None:  # its globals are copied with it

@@ -17,10 +17,10 @@ from pymw.programs.graph import array_views, call_arguments
 from pymw.programs.graph.array_views import NamedArray
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.graph.variables import PickledValue, Variable
+from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.notices import Workers
 from pymw.programs.pickles.references import References
-from pymw.programs.settings import handles
+from pymw.programs.settings import handle_changes, handles
 
 _LOWEST_ADDRESS = 1 << 22  # smaller numbers are not taken for ids
 
@@ -44,11 +44,7 @@ class Differences:
         snapshot = self._snapshot
         name = variable.display_name()
         if handles.is_opened(pickled.value) and variable not in snapshot.variables.reassigned:
-            if handles.is_used_by_program(pickled.value, variable.module, variable.name, snapshot.code.names):
-                self._workers.warn(
-                    f"each task opens {name} again, without what the program has done with it since, such as "
-                    "settings and temporary tables: do that in the function that the task calls"
-                )
+            self._check_handle(variable, pickled)
         elif pickled.error is not None and variable.module in snapshot.modules.imported:
             self._workers.warn(
                 f"{name} cannot be sent ({call_arguments.reason(pickled.error)}), so tasks have the "
@@ -98,6 +94,25 @@ class Differences:
             "which is too large to send with each call. The task gets a copy, and changing one "
             "does not change the other: pass its index or key instead"
         )
+
+    def _check_handle(self, variable: Variable, pickled: PickledValue) -> None:
+        """Warn if opening a database, file or connection again may not give what the program has now."""
+        name, handle = variable.display_name(), pickled.value
+        if handles.is_used_by_program(handle, variable.module, variable.name, self._snapshot.code.names):
+            self._workers.warn(
+                f"each task opens {name} again, without what the program has done with it since, such as "
+                "settings and temporary tables: do that in the function that the task calls"
+            )
+            return
+        is_opened_again = pickled.error is not None or handles.reduced(handle) is not None
+        is_global = not variable.path and variable != CALLED
+        if not (is_opened_again and is_global) or isinstance(handle, type):
+            return
+        if changed := handle_changes.possibly_changed(variable.module, variable.name):
+            self._workers.warn(
+                f"each task opens {name} as the program did at first, but {changed} may have changed since, "
+                "so it may open something else: pass the path as an argument, and open it in the function"
+            )
 
     def _check_ids(self, objects: Iterable[Any]) -> None:
         if "id" not in self._snapshot.code.read:

@@ -18,11 +18,17 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
+from pymw.programs.changes import definition_fields
 from pymw.programs.graph.definitions import is_definition, module_of_globals
 from pymw.programs.graph.search import Attribute, Owner, Search
 from pymw.programs.graph.variables import Variable
 from pymw.programs.graph.visit_functions import postpone_string_annotations, visit_callable
-from pymw.programs.graph.visit_modules import import_record, list_attributes, visit_module
+from pymw.programs.graph.visit_modules import (
+    import_record,
+    list_attributes,
+    visit_changed_fields,
+    visit_module,
+)
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own
@@ -138,10 +144,12 @@ def _is_lambda_or_closure(value: Any) -> bool:
 def _visit_class(search: Search, owner: Owner) -> None:
     cls = owner.obj
     search.visited.definitions[id(cls)] = cls
-    search.snapshot.watch.namespace(vars(cls))
+    search.snapshot.watch.cls(cls)
     for attribute in list_attributes(search, owner):
         visit_attribute(search, attribute)
+    visit_changed_fields(search, owner)
     if isinstance(cls, EnumMeta):
+        _visit_changed_member_values(search, owner)
         _postpone_enum_members(search, owner)
     if isinstance(cls, ABCMeta):
         _visit_virtual_subclasses(search, owner)
@@ -157,6 +165,16 @@ def _visit_class(search: Search, owner: Owner) -> None:
 def _queue_classes(search: Search, classes: tuple[type, ...]) -> None:
     for cls in filter(is_definition, classes):
         search.queue.append(partial(visit_definition, search, cls))
+
+
+def _visit_changed_member_values(search: Search, owner: Owner) -> None:
+    """Send the values of an imported enumeration if the program has changed one in place."""
+    record = import_record(owner.module)
+    if record is None or record.had_members(owner.obj):
+        return
+    search.imported_variables.add(owner.variable("_value_"))  # so that undoing the change counts as another
+    for member_name, value in definition_fields.mutable_member_values(owner.obj).items():
+        search.add_variable(Variable(owner.module, (*owner.path, member_name), "_value_"), value)
 
 
 def _postpone_enum_members(search: Search, owner: Owner) -> None:

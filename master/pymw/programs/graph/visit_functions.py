@@ -23,7 +23,7 @@ from pymw.programs.graph.names import IDENTIFIER
 from pymw.programs.graph.search import Owner, Search
 from pymw.programs.graph.variables import Variable
 from pymw.programs.graph.visit_code import visit_code, visit_global
-from pymw.programs.graph.visit_modules import list_attributes
+from pymw.programs.graph.visit_modules import list_attributes, visit_changed_fields
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import top_of
@@ -107,6 +107,7 @@ def _visit_function(search: Search, owner: Owner) -> None:
     variables = _variables_of_function(search, owner)
     for variable, value in variables.items():
         search.add_variable(variable, value)
+    visit_changed_fields(search, owner)
     if written_in is not None:
         visit_code(search, FunctionCode(written_in, function.__code__))
     if is_sent:

@@ -14,10 +14,12 @@ from __future__ import annotations
 import sys
 import types
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from pymw_worker.task_process.program_state import Deleted
 
+from pymw.programs.changes import definition_fields
 from pymw.programs.graph.search import Attribute, Owner, Search
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.own_modules import imported, module_origin
@@ -109,6 +111,20 @@ def list_attributes(search: Search, owner: Owner) -> list[Attribute]:
     listing = repr([attribute.name for attribute in attributes])
     search.snapshot.variables.listings[owner.variable("")] = listing.encode()
     return attributes
+
+
+def visit_changed_fields(search: Search, owner: Owner) -> None:
+    """Add the fields that the program has changed in an imported class or function, such as `__bases__`."""
+    record = import_record(owner.module)
+    if record is None:
+        return
+    for name, value in record.changed_fields(owner.obj).items():
+        variable = owner.variable(name)
+        search.imported_variables.add(variable)
+        if name in definition_fields.DESCRIPTIVE:
+            search.postpone(name, partial(search.add_variable, variable, value))
+        else:
+            search.add_variable(variable, value)
 
 
 def used_submodules(snapshot: Snapshot) -> set[str]:

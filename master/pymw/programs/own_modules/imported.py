@@ -22,6 +22,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from pymw.programs import syntax
+from pymw.programs.changes import definition_fields
 from pymw.programs.changes.bindings import Bindings
 from pymw.programs.own_modules.module_origin import is_own, root_folder
 from pymw.programs.own_modules.own_files import may_be_own
@@ -52,6 +53,8 @@ class ImportSnapshot:
         self._attribute_ids: dict[int, dict[str, int]] = {}
         self._definitions: dict[int, _Definition] = {}  # by id
         self._containers: dict[int, Bindings] = {}  # by id of an attribute's value, see _record_containers
+        self._fields: dict[int, dict[str, Any]] = {}  # by id of a class or function
+        self._member_digests: dict[int, bytes | None] = {}  # by id of a class
         self._record(module, module.__name__)
 
     def _record(self, owner: Any, module_name: str) -> None:
@@ -66,7 +69,13 @@ class ImportSnapshot:
             if is_own_class or is_code(value):
                 self._definitions[id(value)] = _Definition(value, value.__code__ if is_function else None)
             if (is_own_class or is_function) and id(value) not in self._attribute_ids:
+                self._record_fields(value)
                 self._record(value, module_name)
+
+    def _record_fields(self, definition: Any) -> None:
+        self._fields[id(definition)] = definition_fields.of(definition)
+        if isinstance(definition, type):
+            self._member_digests[id(definition)] = definition_fields.digest_of_members(definition)
 
     def _record_containers(self, value: Any) -> None:
         """Note what is inside a value that is sent only if the program changes it, such as `__options__`."""
@@ -89,6 +98,15 @@ class ImportSnapshot:
         if self._attribute_ids.get(id(owner), {}).get(name) != id(value):
             return False
         return not self.has_containers(value) or self._containers[id(value)].are_unchanged()
+
+    def changed_fields(self, definition: Any) -> dict[str, Any]:
+        """Return the fields of a class or function that the program has changed, such as `__bases__`."""
+        fields = self._fields.get(id(definition))
+        return {} if fields is None else definition_fields.changed_since(fields, definition)
+
+    def had_members(self, cls: type) -> bool:
+        """Return whether the values of an enumeration still have the same contents."""
+        return self._member_digests.get(id(cls)) == definition_fields.digest_of_members(cls)
 
     def makes(self, value: Any) -> bool:
         """Return whether each import of the module makes this function or class."""

@@ -31,6 +31,11 @@ def of_class(cls: type) -> Any:
     return _private._dynamic_class_reduce(cls)
 
 
+def forget_class_number(cls: type) -> None:
+    """Give a class a new number in its next pickle. Values that come back with the old one still find it."""
+    _private._DYNAMIC_CLASS_TRACKER_BY_CLASS.pop(cls, None)
+
+
 def of_type_variable(variable: Any, by_value: bool) -> Any:
     """Return how cloudpickle reduces a TypeVar; with `by_value` even one that its module has."""
     if by_value:

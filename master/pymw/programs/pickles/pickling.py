@@ -34,6 +34,7 @@ from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade, is_of_master
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles import (
+    class_numbers,
     cloudpickle_layout,
     ctypes_objects,
     for_other_python,
@@ -260,6 +261,8 @@ class WorkerPickler(ProgramPickler):
     def reduce_function_or_class(self, obj: Any) -> Any:
         if id(obj) in self._known_class_ids:
             return program_state.find_named, (obj.__module__, obj.__qualname__)
+        if isinstance(obj, type) and ("<locals>" in obj.__qualname__ or is_by_value(module_name_of(obj))):
+            class_numbers.renew_if_changed(obj)
         return super().reduce_function_or_class(obj)
 
     def reduce_synchronizer(self, obj: Any) -> Any:

@@ -138,7 +138,7 @@ def _opener_text(module: str, names: list[str]) -> str | None:
     Assignments to their attributes, such as `connection.row_factory = sqlite3.Row`, are repeated as well.
     """
     all_statements = _statements_of(module)
-    repeated = [statement for statement in all_statements if _sets_any(statement, names)]
+    repeated = opening_statements(module, names)
     assignments = Counter(name for statement in all_statements for name in _variables_assigned(statement))
     if any(assignments[name] != 1 for name in names):
         return None
@@ -153,6 +153,11 @@ def _opener_text(module: str, names: list[str]) -> str | None:
     return statements.as_function(*repeated, ast.Return(variables))
 
 
+def opening_statements(module: str, names: list[str]) -> list[ast.stmt]:
+    """Return the statements that tasks repeat to make some of a module's globals again."""
+    return [statement for statement in _statements_of(module) if _sets_any(statement, names)]
+
+
 def _statements_of(module: str) -> list[ast.stmt]:
     """Return the statements that make a module's globals, each once: a notebook's cell may have run twice."""
     by_text = {}
@@ -164,17 +169,21 @@ def _statements_of(module: str) -> list[ast.stmt]:
 
 
 def _statements_outside_loops(source: bytes) -> Iterator[ast.stmt]:
-    """Yield a text's top-level statements. `with open(path) as file` counts as an assignment to `file`."""
+    """Yield a text's top-level statements."""
     for statement, enclosing in blocks.top_level(syntax.parse_or_empty(source).body):
-        if not all(isinstance(block, ast.If | ast.Try) for block in enclosing):
-            continue
-        if isinstance(statement, ast.With):
-            for item in statement.items:
-                if item.optional_vars is not None:
-                    entered = ast.Call(ast.Attribute(item.context_expr, "__enter__"), [], [])
-                    yield ast.Assign([item.optional_vars], entered, lineno=0)
-        elif isinstance(statement, ast.stmt):
-            yield statement
+        if all(isinstance(block, ast.If | ast.Try) for block in enclosing):
+            yield from as_assignments(statement)
+
+
+def as_assignments(statement: ast.AST) -> Iterator[ast.stmt]:
+    """Yield a statement itself; for `with open(path) as file`, an assignment to `file`."""
+    if isinstance(statement, ast.With):
+        for item in statement.items:
+            if item.optional_vars is not None:
+                entered = ast.Call(ast.Attribute(item.context_expr, "__enter__"), [], [])
+                yield ast.Assign([item.optional_vars], entered, lineno=0)
+    elif isinstance(statement, ast.stmt):
+        yield statement
 
 
 def _sets_any(statement: ast.stmt, names: list[str]) -> bool:
@@ -219,13 +228,13 @@ def _may_harm(statement: ast.stmt, namespace: dict[str, Any]) -> bool:
     # A model's column may be named `key`.
     if not isinstance(statement, ast.ClassDef) and notices.names_secret(ast.unparse(statement)):
         return True
-    for argument in _simple_arguments(statement, namespace):
+    for argument in simple_arguments(statement, namespace):
         if isinstance(argument, str) and (_WRITING_MODE.fullmatch(argument) or "@" in argument):  # user@host
             return True
     return False
 
 
-def _simple_arguments(statement: ast.stmt, namespace: dict[str, Any]) -> Iterator[Any]:
+def simple_arguments(statement: ast.stmt, namespace: dict[str, Any]) -> Iterator[Any]:
     """Yield the values of the literals and globals that a statement passes to any function."""
     for call in ast.walk(statement):
         if not isinstance(call, ast.Call):

@@ -66,7 +66,7 @@ def test_an_unsendable_variable_of_a_module_gives_a_warning(master, tmp_path, mo
     monkeypatch.syspath_prepend(tmp_path)
     module = importlib.import_module("pymw_test_state")
     assert master.submit(module.read).result(SOON) == 1
-    module.STATE = {"n": 5, "rest": (number for number in [1])}
+    module.STATE.update(n=5, rest=(number for number in [1]))
     with pytest.warns(UserWarning, match=r"pymw_test_state.STATE cannot be sent.*generator"):
         assert master.submit(module.read).result(SOON) == 1
     assert master.submit(module.other).result(SOON) == 3

@@ -88,6 +88,12 @@ def test_a_task_sees_every_change_of_a_variable_function_or_class(tmp_path: Path
     run(tmp_path, "changes.py", "multicore")
 
 
+@pytest.mark.parametrize("interface", INTERFACES)
+def test_parts_that_cannot_be_sent_raise_an_error_only_when_used(tmp_path: Path, interface: str) -> None:
+    (tmp_path / "config.py").write_text("OPTIONS = {}\ndef steps(): return OPTIONS['steps']\n")
+    run(tmp_path, "unsendable_parts.py", interface)
+
+
 def test_a_handle_that_may_differ_from_the_program_s_gets_a_warning(tmp_path: Path) -> None:
     run(tmp_path, "reopened.py", "multicore")
 

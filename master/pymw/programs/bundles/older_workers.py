@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from types import ModuleType
 
-from pymw_worker.task_process import call_checks, library_settings, program_state
+from pymw_worker.task_process import call_checks, library_settings, program_state, unsent
 
 _AS_PYTHON_3 = """\
 from __future__ import {features}
@@ -95,7 +95,7 @@ def with_source(function: bytes) -> bytes:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    return providing([call_checks, library_settings, program_state], function)
+    return providing([call_checks, library_settings, program_state, unsent], function)
 
 
 def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:

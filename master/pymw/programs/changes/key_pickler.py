@@ -264,8 +264,11 @@ class ProgramKeyPickler(KeyPickler, DefinitionPickler):
         records = map(imported.of, snapshot.modules.imported)
         folders = {record.root for record in records if record and record.root}
         self._folders = sorted(folders, key=len, reverse=True)
+        self._stand_ins = snapshot.stand_ins
 
     def persistent_id(self, obj: Any) -> Any:
+        if id(obj) in self._stand_ins:  # no task's value depends on more than its type
+            return b"u" + type(obj).__qualname__.encode()
         if self._folders and (type(obj) is str or isinstance(obj, PurePath)):
             path = str(obj)
             for folder in self._folders:

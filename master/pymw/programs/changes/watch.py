@@ -26,7 +26,7 @@ from pymw.programs.changes import definition_fields, digests, immutable
 from pymw.programs.changes.bindings import Bindings
 from pymw.programs.graph.definitions import is_pickled_by_name, module_of_globals
 from pymw.programs.graph.names import names_of
-from pymw.programs.graph.pickler import GraphPickler
+from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.variables import Variable
 from pymw.programs.pickles import own_annotations
 from pymw.programs.pickles.cells import cell_contents
@@ -38,6 +38,7 @@ class Watch:
     def __init__(self) -> None:
         self._bindings = Bindings()
         self._mutable_values: dict[Variable, Any] = {}
+        self._stand_ins: dict[int, Replacement] = {}
         self._digest_at_start: bytes | None = None
         self._results: list[tuple[Callable[[], Any], Any]] = []
 
@@ -69,8 +70,9 @@ class Watch:
         """Watch that a function keeps returning what it returns now."""
         self._results.append((function, function()))
 
-    def contents(self, variable: Variable, value: Any) -> bool:
-        """Watch all that is inside a variable's value. Return whether calls can change that in place."""
+    def contents(self, variable: Variable, value: Any, stand_ins: dict[int, Replacement]) -> bool:
+        """Watch a variable's value, except the parts with stand-ins. Return whether calls can change it."""
+        self._stand_ins |= stand_ins
         if all(is_immutable for _, is_immutable in immutable.walk(value, self._parts_of)):
             return False
         self._mutable_values[variable] = value
@@ -91,7 +93,7 @@ class Watch:
         seconds = {}
         for variable, value in self._mutable_values.items():
             started = time.thread_time()
-            _digest_of([value])
+            _digest_of([value], self._stand_ins)
             seconds[variable] = time.thread_time() - started
         return seconds
 
@@ -108,7 +110,7 @@ class Watch:
         return self._digest_at_start is not None and self._digest_now() == self._digest_at_start
 
     def _digest_now(self) -> bytes | None:
-        return _digest_of(list(self._mutable_values.values()))
+        return _digest_of(list(self._mutable_values.values()), self._stand_ins)
 
     def _parts_of(self, obj: Any) -> Iterable[Any] | None:
         """Extend immutable.parts to the program's functions, and to what is sent by name."""
@@ -139,10 +141,11 @@ class Watch:
         return parts
 
 
-def _digest_of(values: list[Any]) -> bytes | None:
+def _digest_of(values: list[Any], stand_ins: dict[int, Replacement]) -> bytes | None:
     """Return what changes with the contents of some values; None if they cannot be pickled."""
     file = digests.Hash()
     pickler = GraphPickler(file)
+    pickler.skip(stand_ins)
     digest = file.of(values, pickler)
     if digest is None:
         return None

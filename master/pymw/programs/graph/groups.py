@@ -39,7 +39,7 @@ class Group(NamedTuple):
         values: Their values in the program, in the same order.
         data: The pickle of that list.
         objects: The objects in it that have an identity, by id.
-        replacements: What the pickle has instead of paths into a module's folder, by their ids.
+        replacements: What the pickle has instead of unpicklable parts and of paths into a module's folder.
         stored: The large data that the pickle refers to.
         checks: What tasks check of its objects; see task_checks.py.
     """
@@ -114,8 +114,11 @@ def _pickle_group(component: _Component, snapshot: Snapshot, is_local: bool) -> 
         checks += task_checks.of_variable(variable.display_name(), pickled.objects, pickled.references)
         if variable.module in snapshot.modules.imported:
             replacements |= _moving_paths(pickled.objects.values(), variable.module, is_local)
+    has_moving_paths = bool(replacements)
+    for pickled in component.values.values():
+        replacements |= pickled.stand_ins
     values = [pickled.value for pickled in component.values.values()]
-    if len(values) == 1 and not replacements and not checks:  # the variable's own pickle will do
+    if len(values) == 1 and not has_moving_paths and not checks:  # the variable's own pickle will do
         (pickled,) = component.values.values()
         data, references = pickled.data, pickled.references
     else:

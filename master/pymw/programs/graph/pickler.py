@@ -74,6 +74,11 @@ class GraphPickler(pickling.WorkerPickler):
         self.dump(values[-1])
         return self._file.getvalue()
 
+    def skip(self, replacements: Mapping[int, Replacement]) -> None:
+        """Write only a number for each of these originals. Such a pickle can be hashed, but not loaded."""
+        originals = [replacement.original for replacement in replacements.values()]
+        self.memo = {id(obj): (position, obj) for position, obj in enumerate(originals)}
+
     def dependencies(self) -> Dependencies:
         """Return the parts of the program that the values so far refer to."""
         return Dependencies(

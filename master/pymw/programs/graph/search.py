@@ -8,7 +8,15 @@ from typing import Any, NamedTuple
 
 from pymw.programs.graph.dependencies import Dependencies
 from pymw.programs.graph.snapshot import Snapshot, Visited
-from pymw.programs.graph.variables import OwnerPath, PickledValue, Variable, pickle_value
+from pymw.programs.graph.variables import (
+    CALLED,
+    OwnerPath,
+    PickledValue,
+    Variable,
+    pickle_guess,
+    pickle_value,
+    pickle_with_stand_ins,
+)
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import handles
@@ -97,9 +105,9 @@ class Search:
             if self.is_readable and not handles.is_opened(value):  # the program may make it picklable
                 watch.result(lambda: pickle_value(value, as_text=False).error is None)
             return False
-        if type(pickled.value) is PickledCall:  # a stand-in is sent
+        if type(pickled.value) is PickledCall:  # see pickle_guess
             return False
-        return watch.contents(variable, value)
+        return watch.contents(variable, value, pickled.stand_ins)
 
     def add_part_of_definition(self, variable: Variable, value: Any, is_constant: bool) -> None:
         """Add a value that is pickled inside its class or function.
@@ -116,9 +124,29 @@ class Search:
     def _pickle(self, variable: Variable, value: Any) -> PickledValue:
         pickled = self._cache.get(variable)
         if pickled is None:
-            is_guess = self.is_guessing and is_by_value(variable.module)
-            pickled = self._cache[variable] = pickle_value(value, self.snapshot.as_text, is_guess)
+            pickled = self._cache[variable] = self._pickle_now(variable, value)
         self.snapshot.variables.pickled[variable] = pickled
+        self.snapshot.stand_ins |= pickled.stand_ins
         if pickled.error is None:
             self.queue.append(pickled.dependencies)
         return pickled
+
+    def _pickle_now(self, variable: Variable, value: Any) -> PickledValue:
+        as_text = self.snapshot.as_text
+        if self.is_guessing and is_by_value(variable.module):
+            return pickle_guess(variable, value, as_text)
+        pickled = pickle_value(value, as_text)
+        if pickled.error is not None and self._may_have_stand_ins(variable):
+            return pickle_with_stand_ins(variable, pickled, as_text)
+        return pickled
+
+    def _may_have_stand_ins(self, variable: Variable) -> bool:
+        """Return whether a variable with unpicklable parts is sent without them.
+
+        An imported module's variable is not, unless the program has assigned it: the worker's own import
+        gives it a value whose parts all work.
+        """
+        variables = self.snapshot.variables
+        if variable in variables.in_definitions:
+            return False
+        return variable == CALLED or is_by_value(variable.module) or variable in variables.reassigned

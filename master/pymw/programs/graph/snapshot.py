@@ -9,6 +9,7 @@ from typing import Any
 from pymw.programs.changes.watch import Watch
 from pymw.programs.graph.dependencies import Dependencies, FunctionCode
 from pymw.programs.graph.instructions import Lookup
+from pymw.programs.graph.pickler import Replacement
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.own_modules.module_origin import is_own
 
@@ -127,6 +128,7 @@ class Snapshot:
     Attributes:
         as_text: Whether functions are sent as source, for another version of Python.
         reached: The places that the task's code leads to, without the rest of the imported modules.
+        stand_ins: What is sent instead of the unpicklable parts of variables, by their ids.
         watch: Tells whether the snapshot still matches the program.
         function_has_state: Whether a call can change the callable itself, as a method can change `self`.
     """
@@ -137,6 +139,7 @@ class Snapshot:
     modules: Modules = field(default_factory=Modules)
     code: ReachedCode = field(default_factory=ReachedCode)
     reached: Visited = field(default_factory=Visited)
+    stand_ins: dict[int, Replacement] = field(default_factory=dict)
     watch: Watch = field(default_factory=Watch)
     function_has_state: bool = False
 
@@ -161,7 +164,7 @@ class Snapshot:
     def overwritten_values(self) -> Iterator[Any]:
         """Yield the values that the code assigns over, among unpicklable variables and their attributes."""
         for variable, pickled in self.variables.pickled.items():
-            if pickled.error is None:
+            if pickled.error is None and not pickled.stand_ins:
                 continue
             values = {**getattr(pickled.value, "__dict__", {}), variable.name: pickled.value}
             for name, value in values.items():

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from pymw_worker.task_process import absent, program_state
+from pymw_worker.task_process import program_state
 
+from pymw.programs.graph import call_arguments, stand_ins
 from pymw.programs.graph.definitions import module_of_globals
 from pymw.programs.graph.dependencies import Dependencies
-from pymw.programs.graph.pickler import GraphPickler
-from pymw.programs.pickles.pickled_call import PickledCall
+from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.pickles.references import References
 from pymw.programs.settings import handles
 
@@ -59,6 +59,7 @@ class PickledValue(NamedTuple):
         objects: All objects in the pickle, by id.
         references: The modules, types and large data that the pickle needs.
         dependencies: The parts of the program that the pickle needs.
+        stand_ins: What the pickle has instead of the value's unpicklable parts, by their ids.
         error: Why the value cannot be pickled; `data` and `objects` are empty then.
     """
 
@@ -67,33 +68,56 @@ class PickledValue(NamedTuple):
     objects: dict[int, Any]
     references: References
     dependencies: Dependencies
+    stand_ins: dict[int, Replacement]
     error: BaseException | None = None
 
 
-def pickle_value(value: Any, as_text: bool, is_guess: bool = False) -> PickledValue:
+def pickle_value(value: Any, as_text: bool) -> PickledValue:
     """Pickle the value of a variable. An exception becomes the result's `error`.
 
-    Args:
-        value: The value.
-        as_text: Whether functions are sent as source, for another version of Python.
-        is_guess: Whether the variable is sent only because the task may compute its name. If it cannot be
-            pickled, the task then gets a stand-in that raises an error when it is used.
+    With `as_text`, functions are sent as source, for another version of Python.
+    """
+    pickled = _pickle(value, GraphPickler(as_text=as_text), replacements={})
+    if pickled.error is not None and _finds_new_handles(pickled.references):
+        return pickle_value(value, as_text)
+    return pickled
+
+
+def pickle_with_stand_ins(variable: Variable, failed: PickledValue, as_text: bool) -> PickledValue:
+    """Pickle a value again, with stand-ins for its unpicklable parts. Return `failed` if that is no help."""
+    # An attribute or a default is sent with its class or function, whether or not any code names it.
+    is_named = not variable.path or variable.name == "cell_contents"
+    replacements = stand_ins.for_parts_of(failed.value, variable.display_name(), is_named, as_text)
+    if not replacements:
+        return failed
+    pickled = _pickle(failed.value, GraphPickler(as_text=as_text), replacements)
+    # It fails again if a reducer creates a new unpicklable object each time.
+    return pickled if pickled.error is None else failed
+
+
+def pickle_guess(variable: Variable, value: Any, as_text: bool) -> PickledValue:
+    """Pickle a global that is sent only because the task may compute its name; if that fails, a stand-in.
+
+    The whole value is replaced, so that a growing list of futures does not count as a change at each call.
     """
     pickler = GraphPickler(as_text=as_text)
-    pickler.refuses_pymw = is_guess
+    pickler.refuses_pymw = True
+    pickled = _pickle(value, pickler, replacements={})
+    if pickled.error is None:
+        return pickled
+    reason = call_arguments.reason(pickled.error)
+    return pickle_value(stand_ins.stand_in(value, variable.display_name(), reason), as_text)
+
+
+def _pickle(value: Any, pickler: GraphPickler, replacements: dict[int, Replacement]) -> PickledValue:
     try:
-        data = pickler.dumps([value])
+        data = pickler.dumps([value], replacements=replacements)
     except (Exception, SystemExit) as error:  # a value's own code may call sys.exit()
-        if is_guess:
-            cause = RuntimeError(f"it is in a variable of the program that cannot be sent: {error}")
-            return pickle_value(PickledCall(absent.stand_in, f"a {type(value).__name__}", cause), as_text)
-        if _finds_new_handles(pickler.references):
-            return pickle_value(value, as_text)
         error.with_traceback(None)  # its frames would keep the pickler alive
-        return PickledValue(value, b"", {}, pickler.references, pickler.dependencies(), error)
+        return PickledValue(value, b"", {}, pickler.references, pickler.dependencies(), {}, error)
     objects = pickler.written_objects()
     pickler.clear_memo()
-    return PickledValue(value, data, objects, pickler.references, pickler.dependencies())
+    return PickledValue(value, data, objects, pickler.references, pickler.dependencies(), replacements)
 
 
 def _finds_new_handles(references: References) -> bool:

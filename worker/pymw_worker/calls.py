@@ -52,7 +52,7 @@ class Calls(object):
         """
         function, getpid, process = self.function, os.getpid, os.getpid()
         ended = _Ended(calls, seconds)
-        made = ended.values
+        returned = ended.values
         for call in ended.next_calls():
             try:
                 if type(call) is tuple:
@@ -71,7 +71,7 @@ class Calls(object):
                 value = None
             if getpid() != process:
                 return None
-            made.append(value)
+            returned.append(value)
             if stops and ended.failures:
                 break
         return ended.result()

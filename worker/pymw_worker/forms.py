@@ -61,24 +61,33 @@ class Forms(object):
         if raised.has_form(kind):
             self.has_errors = True
             return lambda error: raised.by_name(error, self._can_pickle)
-        if kind.__module__ == "datetime" and kind.__name__ in ("datetime", "time"):
-            return text.PYTHON_3 and _moment or None
-        if kind.__module__.startswith("pathlib") and kind.__name__ in _PATHS:
-            return _path
-        if kind.__module__ == "fractions" and kind.__name__ == "Fraction":
-            return _fraction
-        if kind is types.MethodType:
-            return text.PYTHON_3 and _method or None
-        if kind is types.ModuleType:
-            return instances.by_name
-        enum = sys.modules.get("enum")
-        if enum is not None and issubclass(kind, getattr(enum, "Enum", ())):
-            return _member
-        for library in (arrays, tables, frames, molecules, zones):
-            reducer = library.reducer(kind)
-            if reducer is not None:
-                return reducer
-        return None
+        return _standard_reducer(kind) or _library_reducer(kind)
+
+
+def _standard_reducer(kind):
+    """Return the form for a class of the standard library, or for an enumeration; None for others."""
+    if kind.__module__ == "datetime" and kind.__name__ in ("datetime", "time"):
+        return _moment if text.PYTHON_3 else None
+    if kind.__module__.startswith("pathlib") and kind.__name__ in _PATHS:
+        return _path
+    if kind.__module__ == "fractions" and kind.__name__ == "Fraction":
+        return _fraction
+    if kind is types.MethodType:
+        return _method if text.PYTHON_3 else None
+    if kind is types.ModuleType:
+        return instances.by_name
+    enum = sys.modules.get("enum")
+    if enum is not None and issubclass(kind, getattr(enum, "Enum", ())):
+        return _member
+    return None
+
+
+def _library_reducer(kind):
+    for library in (arrays, tables, frames, molecules, zones):
+        reducer = library.reducer(kind)
+        if reducer is not None:
+            return reducer
+    return None
 
 
 def _moment(moment):

@@ -25,15 +25,19 @@ def reducer(kind, copies=None):
     """
     if sys.version_info < (3, 8):
         return None
-    base, has_keywords = raised.built_in(kind), hasattr(kind, "__getnewargs_ex__")
+    base = raised.built_in(kind)
+    has_keywords = hasattr(kind, "__getnewargs_ex__")
     if kind.__new__ is object.__new__ and base is object and not has_keywords:
         has_own = [name for name in _OWN if getattr(kind, name, None) is not getattr(object, name, None)]
-        return has_own and (lambda value: _instance(value, copies)) or None
+        if has_own:
+            return lambda value: _instance(value, copies)
+        return None
     # Readers refuse a __setstate__ here unless they have a description, which expects the class's own pickle.
     if copies is not None and not hasattr(kind, "__setstate__") and kind not in pickle.dispatch_table:
-        if _defines(kind, _WRITING + (base is object and ("__new__",) or ("__iter__", "items"))):
+        of_contents = ("__new__",) if base is object else ("__iter__", "items")
+        if _defines(kind, _WRITING + of_contents):
             return lambda value: _constructed(value, copies)
-    return has_keywords and _with_keywords or None
+    return _with_keywords if has_keywords else None
 
 
 def _defines(kind, names):
@@ -83,11 +87,11 @@ def _omitted(attributes, reduced):
 
 def _named(state):
     """Return the attributes in a state, which is a dictionary, or a pair of two if the class has slots."""
-    found = {}
+    by_name = {}
     for part in type(state) is tuple and state or (state,):
         if isinstance(part, dict):
-            found.update(part)
-    return found
+            by_name.update(part)
+    return by_name
 
 
 def _constructed(value, copies):
@@ -97,23 +101,20 @@ def _constructed(value, copies):
     __new__, __init__, append and __setitem__ may convert the former and add to the latter.
     """
     kind, reduced = type(value), _with_keywords(value)
-    if not isinstance(reduced, tuple) or len(reduced) > 5 or not (reduced[0] is _MAKE or reduced[0] is kind):
+    if not _is_made_by_class(reduced, kind):
         return reduced
     make, args, state, items, entries = (reduced + (None,) * 3)[:5]
     items, entries = list(items or ()), list(entries or ())
 
     def form(make, args, state):
-        return make, args, state, items and iter(items) or None, entries and iter(entries) or None
+        return make, args, state, _iterator_or_none(items), _iterator_or_none(entries)
 
-    given = make is _MAKE and args[1:] or make is kind and args or ()
+    given = args[1:] if make is _MAKE else args or ()  # the first argument of __new__ is the class
     contents = _contents(value)
     if contents is None or len(given) != len(contents[0]):  # only a description can build it
         return form(make, args, state)
     try:
-        if isinstance(value, set) and type(given[0]) is list:
-            given = (set(given[0]),)
-        if states.Comparison().difference((given, items, dict(entries)), contents) is not None:
-            raise Unrestored("converted contents")
+        _check_contents(value, (given, items, dict(entries)), contents)
         if make is _MAKE and raised.built_in(kind) is object and _is_singleton(value):
             raise Unrestored("a singleton's identity")
         written = _named(state)
@@ -127,6 +128,26 @@ def _constructed(value, copies):
         name = "%s with %s" % (kind.__name__, sys.exc_info()[1])
         return form(with_unknown_part, (name, make, args), state)
     return form(make, args, state)
+
+
+def _is_made_by_class(reduced, kind):
+    """Return whether a reduction calls the class or its __new__, and has no state setter of its own."""
+    if not isinstance(reduced, tuple) or len(reduced) > 5:
+        return False
+    return reduced[0] is _MAKE or reduced[0] is kind
+
+
+def _iterator_or_none(elements):
+    return iter(elements) if elements else None
+
+
+def _check_contents(value, written, contents):
+    """Raise Unrestored unless a pickle's arguments, items and entries are the value's own `_contents`."""
+    given, items, entries = written
+    if isinstance(value, set) and type(given[0]) is list:
+        given = (set(given[0]),)
+    if states.Comparison().difference((given, items, entries), contents) is not None:
+        raise Unrestored("converted contents")
 
 
 def _is_singleton(value):

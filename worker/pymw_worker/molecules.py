@@ -51,9 +51,9 @@ def _molecule(value):
     ]
     try:
         rings = [tuple(ring) for ring in value.GetRingInfo().AtomRings()]
-        made = molecule(atoms, bonds, rings, shapes)
-        sys.modules["rdkit.Chem"].GetSymmSSSR(made)  # a binary says how the rings were found
-        if made.ToBinary() == value.ToBinary():
+        rebuilt = molecule(atoms, bonds, rings, shapes)
+        sys.modules["rdkit.Chem"].GetSymmSSSR(rebuilt)  # a binary says how the rings were found
+        if rebuilt.ToBinary() == value.ToBinary():
             return molecule, (atoms, bonds, rings, shapes)
     except (RuntimeError, ValueError):
         pass
@@ -80,7 +80,7 @@ def molecule(atoms, bonds, rings, shapes):
     """
     __import__("rdkit.Chem")
     chem, numpy = sys.modules["rdkit.Chem"], sys.modules["numpy"]
-    made = chem.RWMol()
+    editable = chem.RWMol()
     for row in atoms:
         number, charge, chirality, hybridization, hydrogens, radicals, isotope, label, closed, aromatic = row
         atom = chem.Atom(number)
@@ -94,10 +94,10 @@ def molecule(atoms, bonds, rings, shapes):
             atom.SetAtomMapNum(label)
         atom.SetNoImplicit(closed)
         atom.SetIsAromatic(aromatic)
-        made.AddAtom(atom)
+        editable.AddAtom(atom)
     for begin, end, kind, _direction, _stereo, _beside, _conjugated, _aromatic in bonds:
-        made.AddBond(begin, end, chem.BondType.values[kind])
-    for bond, (_, _, _, direction, stereo, beside, conjugated, aromatic) in zip(made.GetBonds(), bonds):
+        editable.AddBond(begin, end, chem.BondType.values[kind])
+    for bond, (_, _, _, direction, stereo, beside, conjugated, aromatic) in zip(editable.GetBonds(), bonds):
         bond.SetBondDir(chem.BondDir.values[direction])
         if beside:
             bond.SetStereoAtoms(*beside)
@@ -109,12 +109,12 @@ def molecule(atoms, bonds, rings, shapes):
         shape.SetId(number)
         shape.Set3D(is_3d)
         shape.SetPositions(numpy.array(positions, "f8").reshape(-1, 3))
-        made.AddConformer(shape)
-    made.UpdatePropertyCache(False)
+        editable.AddConformer(shape)
+    editable.UpdatePropertyCache(False)
     places = dict([(frozenset(bond[:2]), place) for place, bond in enumerate(bonds)])
     for ring in rings:
         pairs = zip(ring, ring[1:] + ring[:1])
-        made.GetRingInfo().AddRing(ring, [places[frozenset(pair)] for pair in pairs])
+        editable.GetRingInfo().AddRing(ring, [places[frozenset(pair)] for pair in pairs])
     if not rings:
-        chem.FastFindRings(made)
-    return made.GetMol()
+        chem.FastFindRings(editable)
+    return editable.GetMol()

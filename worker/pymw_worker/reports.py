@@ -50,8 +50,8 @@ def host():
 
 def current():
     """Return the Reporter of the running task; None if the program does not use reports."""
-    found = host()
-    return found and found.reporter or _reporter[0]
+    task_host = host()
+    return task_host and task_host.reporter or _reporter[0]
 
 
 def begin(slot):

@@ -11,28 +11,32 @@ from pymw_worker import arrays, text
 
 PROTOCOL = 3  # as in values.py
 ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
-_NAMED = (type, types.FunctionType, types.ModuleType)
+_NAMED = (type, types.ModuleType)
 _WIDEST = {"i": "i8", "u": "u8"}
 
 
 def slots(value):
     """Return the values of the slots that have one, by name."""
-    found = {}
+    by_name = {}
     for cls in type(value).__mro__:
-        for name, place in "__slots__" in cls.__dict__ and cls.__dict__.items() or ():
+        if "__slots__" not in cls.__dict__:
+            continue
+        for name, place in cls.__dict__.items():
             if type(place).__name__ == "member_descriptor":
                 try:
-                    found[name] = place.__get__(value)
+                    by_name[name] = place.__get__(value)
                 except AttributeError:
                     pass
-    return found
+    return by_name
 
 
 def attributes(value):
     """Return an instance's attributes, those in slots as well, by name."""
-    found = dict(type(value).__dictoffset__ and object.__getattribute__(value, "__dict__") or ())
-    found.update(slots(value))
-    return found
+    by_name = {}
+    if type(value).__dictoffset__:
+        by_name.update(object.__getattribute__(value, "__dict__") or ())
+    by_name.update(slots(value))
+    return by_name
 
 
 class Comparison(object):
@@ -65,28 +69,38 @@ class Comparison(object):
 
     def view(self, value):
         """Split a value into a summary that `==` can compare, and its parts by name."""
-        kind, numpy = type(value), sys.modules.get("numpy")
+        kind = type(value)
         if kind in ATOMS:
-            if self.exact:
-                return (kind, kind in (float, complex) and repr(value) or value), {}
-            return value != value and "not a number" or (value,), {}
+            return self._summary_of_atom(value), {}
         if kind in (list, tuple):
-            return self.exact and kind or list, dict(enumerate(value))
+            return (kind if self.exact else list), dict(enumerate(value))
         if kind is dict:
-            if [key for key in value if type(key) not in (text.TEXT, int)]:
-                return kind, {"keys": list(value), "values": list(value.values())}
-            return kind, value
+            return kind, _parts_of_dict(value)
         if kind in (set, frozenset):
-            return kind, dict(enumerate(sorted(value, key=self.exact and repr or hash)))
-        if issubclass(kind, _NAMED):  # a __setstate__ may make the same lambda again
-            return id(kind is types.FunctionType and getattr(value, "__code__", None) or value), {}
+            return kind, dict(enumerate(sorted(value, key=repr if self.exact else hash)))
+        if kind is types.FunctionType:  # a __setstate__ may make the same lambda again
+            return id(getattr(value, "__code__", value)), {}
+        if issubclass(kind, _NAMED):
+            return id(value), {}
+        numpy = sys.modules.get("numpy")
         if numpy is not None and issubclass(kind, numpy.generic):
-            if not self.exact and type(value.item()) in ATOMS and value.dtype.kind in "biufc":
-                return self.view(value.item())
-            return kind, {"value": numpy.asarray(value)}
+            return self._numpy_scalar(value, numpy)
         if numpy is not None and issubclass(kind, numpy.ndarray):
             return self._array(value, numpy.ndarray.view(value, numpy.ndarray))
         return self.instance(value)
+
+    def _summary_of_atom(self, value):
+        kind = type(value)
+        if not self.exact:
+            return "not a number" if value != value else (value,)
+        if kind in (float, complex):  # unlike ==, this tells 0.0 from -0.0, and finds two NaNs equal
+            return kind, repr(value)
+        return kind, value
+
+    def _numpy_scalar(self, value, numpy):
+        if not self.exact and type(value.item()) in ATOMS and value.dtype.kind in "biufc":
+            return self.view(value.item())
+        return type(value), {"value": numpy.asarray(value)}
 
     def instance(self, value):
         """Return the view of any other object, from the contents of its pickle."""
@@ -113,6 +127,13 @@ class Comparison(object):
             wanted = _native(dtype) if self.exact else _WIDEST.get(dtype.kind, _native(dtype))
             parts["elements"] = arrays.bytes_of(plain.astype(wanted))
         return (type(value), plain.shape, dtype.kind), parts
+
+
+def _parts_of_dict(value):
+    """Return the parts of a dictionary by name: its own keys, unless they would need `__eq__`."""
+    if [key for key in value if type(key) not in (text.TEXT, int)]:
+        return {"keys": list(value), "values": list(value.values())}
+    return value
 
 
 def _native(dtype):

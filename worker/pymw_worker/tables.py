@@ -59,9 +59,9 @@ def _zone(zone):
         minutes = int(zone.utcoffset(None).total_seconds()) // 60
         return "UTC%s%02d:%02d" % ((minutes < 0 and "-" or "+",) + divmod(abs(minutes), 60))
     try:
-        found = _pandas().DatetimeTZDtype("ns", str(zone)).tz
+        named = _pandas().DatetimeTZDtype("ns", str(zone)).tz
         # datetime.astimezone() names a fixed offset "CET", but the zone of that name has summer time.
-        if (str(found), found.utcoffset(None)) == (str(zone), zone.utcoffset(None)):
+        if (str(named), named.utcoffset(None)) == (str(zone), zone.utcoffset(None)):
             return str(zone)
     except Exception:
         pass
@@ -283,8 +283,8 @@ def missing(name):
 def timestamp(count, unit, zone):
     """Return a Timestamp: a number of units since 1970, in UTC."""
     pandas = _pandas()
-    made = pandas.Timestamp(_numpy().datetime64(count, unit))
-    return made if zone is None else made.tz_localize("UTC").tz_convert(zone)
+    naive = pandas.Timestamp(_numpy().datetime64(count, unit))
+    return naive if zone is None else naive.tz_localize("UTC").tz_convert(zone)
 
 
 def timedelta(count, unit):
@@ -348,11 +348,13 @@ def frame(columns, rows, data, attrs, unique=False, blocks=None):
         unique: Whether labels must not repeat.
         blocks: What blocks_of has returned; None for the layout of a new table.
     """
-    made = _pandas().DataFrame(dict([(n, series(each, rows, None, {})) for n, each in enumerate(data)]), rows)
-    made.columns = columns
+    table = _pandas().DataFrame(
+        dict([(n, series(each, rows, None, {})) for n, each in enumerate(data)]), rows
+    )
+    table.columns = columns
     if blocks is not None:
-        _lay_out(made, blocks)
-    return _finished(made, attrs, unique)
+        _lay_out(table, blocks)
+    return _finished(table, attrs, unique)
 
 
 def _lay_out(table, blocks):
@@ -391,13 +393,13 @@ def _finished(table, attrs, unique):
 
 def of_subclass(cls, table, attributes):
     """Return an instance of a subclass of DataFrame or Series, without calling its constructor."""
-    made = object.__new__(cls)
-    _pandas().core.generic.NDFrame.__init__(made, table._mgr)
+    instance = object.__new__(cls)
+    _pandas().core.generic.NDFrame.__init__(instance, table._mgr)
     for name, value in attributes.items():
-        object.__setattr__(made, name, value)
+        object.__setattr__(instance, name, value)
     if hasattr(table, "name"):
-        object.__setattr__(made, "_name", table.name)
-    return _finished(made, table.attrs, len(_rest(table)) > 1)
+        object.__setattr__(instance, "_name", table.name)
+    return _finished(instance, table.attrs, len(_rest(table)) > 1)
 
 
 def index(data, name, frequency):

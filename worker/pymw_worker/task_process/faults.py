@@ -122,9 +122,13 @@ def _refusal(kind, error, slot):
     is_named = [words for each, words in _REFUSALS if kind is each and words in text.message_of(error)]
     if number in _BROKEN or is_named:
         return "this computer refused what the task needs: %s"
-    path = number and error.filename
-    if type(path) is not str:
-        return None
+    if number and type(error.filename) is str:
+        return _refusal_of_file(number, error.filename, slot)
+    return None
+
+
+def _refusal_of_file(number, path, slot):
+    """Return what `_refusal` does, for an error with this errno about a file."""
     # For a program whose loader is missing, the system says that the program itself is (execve(2)).
     if number in (errno.ENOENT, errno.ENOEXEC) and _is_foreign_program(path, number):
         return "this computer cannot run a program, which needs another C library or processor: %s"

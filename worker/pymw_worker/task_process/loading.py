@@ -199,10 +199,10 @@ class Loader(object):
 
     def _make_class(self, make):
         def make_class(kind, name, bases, contents, *rest):
-            made = self._absent and self._absent.subclass(name, bases, contents)
-            made = made or make(kind, name, bases, contents, *rest)
-            self._definitions.append(made)
-            return made
+            cls = self._absent and self._absent.subclass(name, bases, contents)
+            cls = cls or make(kind, name, bases, contents, *rest)
+            self._definitions.append(cls)
+            return cls
 
         return make_class
 

@@ -54,7 +54,7 @@ class Finder(object):
 
     def find_spec(self, name, path=None, target=None):
         """Find one of these modules or a package that contains one, as a finder on sys.meta_path."""
-        inside = [one for one in self.names if one.startswith(name + ".")]
+        inside = [module for module in self.names if module.startswith(name + ".")]
         if name not in self.names and not inside:
             return None
         real = self._find_elsewhere(name, path)

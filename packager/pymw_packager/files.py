@@ -94,8 +94,11 @@ def error_context(path: Path, done: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        is_full = error.errno in (errno.ENOSPC, errno.EDQUOT)
-        place = Path(error.filename) if error.filename else _fullest(path) if is_full else path
+        place = path
+        if error.filename:
+            place = Path(error.filename)
+        elif error.errno in (errno.ENOSPC, errno.EDQUOT):
+            place = _fullest(path)
         raise StorageError(
             f"{place} cannot be {done}: {error.strerror or error}{_remedy(place, error.errno or 0)}."
         ) from error

@@ -45,12 +45,12 @@ class Built(NamedTuple):
 
 def commands() -> dict[str, list[str]]:
     """Return the arguments with which zig builds each program, by the program's name."""
-    found = {}
+    by_name = {}
     for platform in all_platforms():
         python = "python_loader.zig" if platform.system == "linux" else "python_dll.zig"
         for kind, source in (("launcher", "launcher.zig"), ("python", python)):
-            found[file_name(kind, platform)] = _command(source, platform)
-    return found
+            by_name[file_name(kind, platform)] = _command(source, platform)
+    return by_name
 
 
 def _command(source: str, platform: Platform) -> list[str]:
@@ -75,15 +75,15 @@ def inputs(command: list[str]) -> str:
 
 def _imported(roots: Iterable[Path]) -> list[Path]:
     """Return source files and all that they import, however indirectly."""
-    found = dict.fromkeys(roots)
-    to_read = list(found)
+    sources = dict.fromkeys(roots)
+    to_read = list(sources)
     while to_read:
         file = to_read.pop()
         names = re.findall(r'@import\("(.+?\.zig)"\)', file.read_text(encoding="utf-8"))
-        new = [path for name in names if (path := (file.parent / name).resolve()) not in found]
-        found |= dict.fromkeys(new)
+        new = [path for name in names if (path := (file.parent / name).resolve()) not in sources]
+        sources |= dict.fromkeys(new)
         to_read += new
-    return sorted(found)
+    return sorted(sources)
 
 
 def build(name: str, sources: Path = SOURCES) -> bytes:

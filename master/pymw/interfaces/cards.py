@@ -34,23 +34,23 @@ class LocalCards:
         """Return the cards for a task, by the position of their worker. Raises InterfaceError for none."""
         if options.gpu not in self._found:
             self._found[options.gpu] = self._find(options.gpu)
-        found, reason = self._found[options.gpu]
+        present, reason = self._found[options.gpu]
         least, fitting = options.gpu_memory or 0, dict[int, Any]()
-        for card in found:
+        for card in present:
             place = self._places.setdefault((card.type, card.number), len(self._places))
             if card.memory >= least:
                 fitting.setdefault(place % self._workers, card)
         if not fitting:
-            listed = ", ".join(f"{card.name} has {card.memory or 'unknown'} bytes" for card in found)
+            listed = ", ".join(f"{card.name} has {card.memory or 'unknown'} bytes" for card in present)
             needed = cards.TITLES[options.gpu] + (f" with {least} bytes" if least else "")
             raise InterfaceError(f"this computer has no graphics card for {needed}: {listed or reason}")
         return fitting
 
     def _find(self, kind: str) -> tuple[list[Any], str]:
         try:
-            found = probe.run(kind, python=self._python)
+            present = probe.run(kind, python=self._python)
         except NoCard as error:
             return [], str(error)
-        if found and all(card.driver.endswith(cards.SOFTWARE) for card in found):
-            log.warning("this computer has no graphics card for WebGPU: tasks use %s", found[0].name)
-        return found, "no driver shows one"
+        if present and all(card.driver.endswith(cards.SOFTWARE) for card in present):
+            log.warning("this computer has no graphics card for WebGPU: tasks use %s", present[0].name)
+        return present, "no driver shows one"

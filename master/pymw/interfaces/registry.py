@@ -79,6 +79,11 @@ def interface(
         raise InterfaceError(
             f"the interface {type(given).__name__} already has its arguments: pass them where it is created"
         )
+    return _adapted(given)
+
+
+def _adapted(given: Any) -> Interface:
+    """Return an Interface for an object that the program has made. Raises InterfaceError."""
     if isinstance(given, Interface):
         return _derived(given)
     if isinstance(given, concurrent.futures.Executor):

@@ -113,25 +113,31 @@ def _image(content: bytes) -> Image | None:
         if signature != b"PE\0\0" or machine not in (I386, AMD64):
             return None
         (optional,) = struct.unpack_from("<H", content, start + 20)
-        wide = machine == AMD64
-        (base,) = struct.unpack_from("<Q" if wide else "<I", content, start + (48 if wide else 52))
+        if machine == AMD64:
+            width = 8
+            (base,) = struct.unpack_from("<Q", content, start + 48)
+            (relocations,) = struct.unpack_from("<I", content, start + 176)
+        else:
+            width = 4
+            (base,) = struct.unpack_from("<I", content, start + 52)
+            (relocations,) = struct.unpack_from("<I", content, start + 160)
         (size,) = struct.unpack_from("<I", content, start + 80)
-        (relocations,) = struct.unpack_from("<I", content, start + (176 if wide else 160))
-        rows = [
-            struct.unpack_from("<12x3I12xI", content, start + 24 + optional + 40 * i) for i in range(count)
-        ]
+        sections = [_section(content, start + 24 + optional + 40 * number) for number in range(count)]
     except struct.error:
         return None
-    sections = [
-        Section(address, offset, length, bool(flags & CODE)) for address, length, offset, flags in rows
-    ]
     if any(section.offset + section.size > len(content) for section in sections):
         return None
     if max(size, *(section.address + section.size for section in sections), 0) > LARGEST:
         return None
     others = tuple(section for section in sections if section.address != relocations)
     table = next((section for section in sections if section.address == relocations), None)
-    return Image(base, size, 8 if wide else 4, others, table)
+    return Image(base, size, width, others, table)
+
+
+def _section(content: bytes, header: int) -> Section:
+    """Read the header of a section at this offset. Raises struct.error."""
+    address, length, offset, flags = struct.unpack_from("<12x3I12xI", content, header)
+    return Section(address, offset, length, bool(flags & CODE))
 
 
 def _turn_calls(image: Image, content: bytearray, *, to_targets: bool) -> None:

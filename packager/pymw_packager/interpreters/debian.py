@@ -210,7 +210,7 @@ def _without_data(packages: Sequence[apt.Package], names: Sequence[str]) -> list
     """Return the names of packages; raise InterpreterError if they read data at a fixed path of Debian's."""
     modules = [package for package in packages if not package.is_library]
     # Libraries further down, such as those of X11, have data that tasks do without.
-    direct = [package for package in packages if any(package.name in one.depends for one in modules)]
+    direct = [package for package in packages if any(package.name in module.depends for module in modules)]
     if data := [
         name for package in (*modules, *direct) for name in package.depends if name.endswith("-data")
     ]:

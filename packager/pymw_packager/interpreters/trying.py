@@ -48,21 +48,24 @@ def import_packages(runtime: Runtime, platform: Platform) -> Iterator[str]:
     if platform.system != SYSTEMS.get(host.system()) or host.machine().lower() not in platform.machines:
         return
     folders = [str(path) for path in runtime.folder.rglob("*-packages") if path.name in PACKAGES]
-    packages = {
-        str(canonicalize_name(one.name)): one for one in metadata.distributions(path=folders) if one.name
-    }
+    installed = metadata.distributions(path=folders)
+    packages = {str(canonicalize_name(package.name)): package for package in installed if package.name}
     modules = {name: _modules(name, package) for name, package in sorted(packages.items())}
     modules = _without_metadata(folders, packages.values()) | modules
     if not any(modules.values()):
         return
-    # Those of extras are there only if they were asked for.
-    needs = (need for one in packages.values() for need in one.requires or () if "extra" not in need)
-    dependencies = {canonicalize_name(re.split(r"[^\w.-]", need)[0]) for need in needs}
+    dependencies = _dependencies(packages.values())
     for name, reason in _failures(runtime, modules).items():
         sentence = f"{name} cannot be imported on {platform.name} ({' '.join(reason.split())[:300]})"
         if name in packages and name not in dependencies:
             raise InterpreterError(f"{sentence}; add what it lacks, or name another version of it.")
         yield f"note: {sentence}; tasks that need it will fail"
+
+
+def _dependencies(packages: Iterable[metadata.Distribution]) -> set[str]:
+    """Return the names that packages require. Those of extras are there only if they were asked for."""
+    needs = (need for package in packages for need in package.requires or () if "extra" not in need)
+    return {canonicalize_name(re.split(r"[^\w.-]", need)[0]) for need in needs}
 
 
 def _without_metadata(

@@ -109,9 +109,9 @@ def _store(name: str, packages: Sequence[str], inputs: str, make: Callable[[Path
     """Write a stored file, and note what it was made from."""
     file = stored(name, packages)
     with tempfile.TemporaryDirectory() as work:
-        made = Path(work, "made")
-        make(made)
-        write_bytes(file, zstandard.ZstdCompressor(22, _base(name, packages)).compress(made.read_bytes()))
+        product = Path(work, "made")
+        make(product)
+        write_bytes(file, zstandard.ZstdCompressor(22, _base(name, packages)).compress(product.read_bytes()))
     noted = _noted() | {file.name: [inputs, sha256_of(file)]}
     write_bytes(INPUTS, "".join(f"{each} {' '.join(words)}\n" for each, words in noted.items()).encode())
 

@@ -138,19 +138,19 @@ class _Includes:
             folders: in which includes are looked for, by their paths below the folder or absolute ones.
         """
         roots = [self._folder / name for name in folders]
-        found: dict[Path, str] = {}
+        hashes: dict[Path, str] = {}
         to_read = [self._folder / source]
         while to_read:
             file = to_read.pop()
-            if file in found:
+            if file in hashes:
                 continue
-            found[file], names, any_file = self._facts(file)
+            hashes[file], names, any_file = self._facts(file)
             for name in names:
                 candidates = (root / name for root in (file.parent, *roots))
                 to_read += [path for path in candidates if path.is_file()][:1]
             if any_file:  # a macro names it
                 to_read += [path for path in self._folder.rglob("*") if path.suffix in HEADERS]
-        return hashlib.sha256("".join(sorted(found.values())).encode()).hexdigest()
+        return hashlib.sha256("".join(sorted(hashes.values())).encode()).hexdigest()
 
     def _facts(self, file: Path) -> tuple[str, list[str], bool]:
         """Return a file's hash, the names that it includes, and whether any #include uses a macro."""

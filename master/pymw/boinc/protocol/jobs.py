@@ -171,6 +171,10 @@ class Workunit:
             raise ProjectError(
                 f"{self.batch[:200]!r} cannot name a batch: use one line of at most 200 characters"
             )
+        self._check_files()
+        self._check_limits()
+
+    def _check_files(self) -> None:
         logical = [file.logical_name for file in self.inputs] + [file.logical_name for file in self.outputs]
         if wrong := [name for name in logical if not job_names.is_name(name)]:
             raise ProjectError(f"the workunit {self.name} has a file with the unusable name {wrong[0]!r}")
@@ -178,14 +182,17 @@ class Workunit:
             raise ProjectError(
                 f"the workunit {self.name} needs a validated output first, and a different name for each file"
             )
+
+    def _check_limits(self) -> None:
         if not 1 <= self.min_quorum <= self.target_nresults <= self.max_total_results <= 1000:
             raise ProjectError(
                 f"the workunit {self.name} must have 1 <= min_quorum <= target_nresults <= max_total_results"
             )
-        wrong = [name for name in _BOUNDS if not 0 < getattr(self, name) < 1e30]
-        if wrong or self.max_error_results < 0:
-            name = (wrong or ["max_error_results"])[0]
-            raise ProjectError(f"the workunit {self.name} has an impossible {name}")
+        for name in _BOUNDS:
+            if not 0 < getattr(self, name) < 1e30:
+                raise ProjectError(f"the workunit {self.name} has an impossible {name}")
+        if self.max_error_results < 0:
+            raise ProjectError(f"the workunit {self.name} has an impossible max_error_results")
 
     def seconds_on(self, fpops: float) -> float:
         """Return the estimated seconds on a processor with this many operations a second.

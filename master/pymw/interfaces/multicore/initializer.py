@@ -87,7 +87,7 @@ class Initializer:
         return fingerprint.of_parts(keys)
 
     def _leave_out(self, values: list[Any]) -> None:
-        self._left_out += [synchronizers.inherited.setdefault(id(one), _LeftOut(one)) for one in values]
+        self._left_out += [synchronizers.inherited.setdefault(id(value), _LeftOut(value)) for value in values]
 
 
 class _LeftOut:

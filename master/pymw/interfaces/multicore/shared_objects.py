@@ -16,13 +16,13 @@ _PLAIN = {list, tuple, dict}  # a program may have millions
 
 def variables() -> dict[tuple[str, str], dict[str, Any]]:
     """Return the program's variables that forks of it share with it, as in pool.variables."""
-    found: dict[tuple[str, str], dict[str, Any]] = {}
+    shared: dict[tuple[str, str], dict[str, Any]] = {}
     for owner, names in _own_variables():
         for name, value in names.items():
             inside = [] if name.endswith("__") else parts.of(value)  # __builtins__ has all of Python
-            if any(is_shared(one) or is_shared_array(one) for one in inside if type(one) not in _PLAIN):
-                found.setdefault(owner, {})[name] = value
-    return found
+            if any(is_shared(part) or is_shared_array(part) for part in inside if type(part) not in _PLAIN):
+                shared.setdefault(owner, {})[name] = value
+    return shared
 
 
 def _own_variables() -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:

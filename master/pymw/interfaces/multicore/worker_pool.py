@@ -182,10 +182,12 @@ class WorkerPool:
 
     def _next_batch(self, worker: Worker) -> tuple[list[Entry], float]:
         """Take the next batch for this worker from the backlog; return it, and its estimated time."""
-        backlog, chosen = self._backlog, list[Entry]()
+        backlog = self._backlog
+        chosen: list[Entry] = []
         others = []  # tasks that must wait for another worker
         share = max(1, self.waiting // (2 * len(self.workers)))  # so that all end at about the same time
-        most, seconds = 1 if self.settings.max_tasks else self.times.most(), 0.0
+        most = 1 if self.settings.max_tasks else self.times.most()
+        seconds = 0.0
         while backlog and len(chosen) < most and (len(chosen) < share or seconds < TINY):
             if worker.is_worn:
                 break
@@ -201,9 +203,10 @@ class WorkerPool:
                 break
             else:
                 chosen.append(entry)
-                seconds += SHORT + 1 if expected is None else expected
-                if expected is None:
+                if expected is None:  # a task of unknown length goes alone, and counts as long
+                    seconds += SHORT + 1
                     break
+                seconds += expected
         for first in others:
             heapq.heappush(backlog, first)
         self.waiting -= len(chosen)

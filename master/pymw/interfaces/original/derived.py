@@ -55,8 +55,8 @@ class DerivedInterface(OriginalInterface):
         return self.given.read(data)
 
     def progress(self, task: Task) -> float:
-        found: float = self.given.progress(task)
-        return found
+        fraction: float = self.given.progress(task)
+        return fraction
 
     def cancel(self, task: Task) -> None:
         self.given.cancel(task)

@@ -96,14 +96,9 @@ def _check_column(parts: Any) -> None:
         _need(_is_array(data) and data.dtype.kind == "M", "moments")
         _check_zone(*rest)
     elif kind == "masked":
-        absent, name = rest
-        _need(_is_array(data) and _is_array(absent) and absent.dtype.kind == "b", "mask")
-        _need(data.dtype.kind in "biuf" and len(data) == len(absent) and name in worker_tables.MASKED, "mask")
+        _check_masked_column(data, rest)
     elif kind == "text":
-        absent, has_na, *storage = rest
-        _need(storage in ([], ["python"], ["pyarrow"]), "storage of text")
-        _need(type(data) is list and {str}.issuperset(map(type, data)) and type(has_na) is bool, "text")
-        _need(_is_array(absent) and absent.dtype.kind == "b" and len(data) == len(absent), "text")
+        _check_text_column(data, rest)
     elif kind == "period":
         _need(_is_array(data) and data.dtype == "i8" and type(rest[0]) is str, "periods")
         _need(_FREQUENCY.fullmatch(rest[0]) is not None, "frequency")
@@ -115,6 +110,24 @@ def _check_column(parts: Any) -> None:
         _need(isinstance(data, sys.modules["pandas"].api.extensions.ExtensionArray), "column")
     else:
         raise TypeError("invalid column")
+
+
+def _check_masked_column(data: Any, rest: list[Any]) -> None:
+    absent, name = rest
+    _need(_is_array(data), "mask")
+    _need(data.dtype.kind in "biuf" and _is_mask_of(data, absent) and name in worker_tables.MASKED, "mask")
+
+
+def _check_text_column(data: Any, rest: list[Any]) -> None:
+    absent, has_na, *storage = rest
+    _need(storage in ([], ["python"], ["pyarrow"]), "storage of text")
+    _need(type(data) is list and {str}.issuperset(map(type, data)) and type(has_na) is bool, "text")
+    _need(_is_mask_of(data, absent), "text")
+
+
+def _is_mask_of(data: Any, absent: Any) -> bool:
+    """Return whether an array says for each element of a column whether it is missing."""
+    return _is_array(absent) and absent.dtype.kind == "b" and len(data) == len(absent)
 
 
 def _check_zone(zone: Any) -> None:

@@ -31,26 +31,33 @@ def _check_kind(kind: Any, level: int = 0) -> None:
     if type(kind) is not tuple or level > _MOST_LEVELS:
         raise TypeError("invalid type of a column")
     name, *parts = kind
-    if name in ("Datetime", "Duration"):
-        unit, zone = parts
-        good = unit in _UNITS and (zone is None or zone in zones())
-    elif name == "Enum":
-        good = type(parts[0]) is list and {str}.issuperset(map(type, parts[0]))
-    elif name == "Decimal":
-        good = {int}.issuperset(map(type, parts)) and 0 <= parts[1] <= parts[0] <= _MOST_DIGITS
-    elif name == "Struct":
+    if name == "Struct":
         for field, inner in parts[0]:
             _check_kind(inner, level + 1)
             if type(field) is not str:
                 raise TypeError("a field without a name")
-        good = True
-    elif name in ("List", "Array"):
-        _check_kind(parts[0], level + 1)
-        good = all(type(size) is int and 0 <= size < _WIDEST for size in parts[1:])
+        return
+    if name in ("List", "Array"):
+        inner, sizes = parts[0], parts[1:]
+        _check_kind(inner, level + 1)
+        is_valid = all(type(size) is int and 0 <= size < _WIDEST for size in sizes)
     else:
-        good = not parts and name in frames.SIMPLE
-    if not good:
+        is_valid = _is_flat_kind(name, parts)
+    if not is_valid:
         raise ValueError("invalid type of a column")
+
+
+def _is_flat_kind(name: Any, parts: list[Any]) -> bool:
+    """Return whether it is a type of columns that contains no other type."""
+    if name in ("Datetime", "Duration"):
+        unit, zone = parts
+        return unit in _UNITS and (zone is None or zone in zones())
+    if name == "Enum":
+        categories = parts[0]
+        return type(categories) is list and {str}.issuperset(map(type, categories))
+    if name == "Decimal":  # its precision and scale
+        return {int}.issuperset(map(type, parts)) and 0 <= parts[1] <= parts[0] <= _MOST_DIGITS
+    return not parts and name in frames.SIMPLE
 
 
 def _cells(kind: Any) -> int:

@@ -54,14 +54,16 @@ def _expression(cls: Any, *parts: Any, **options: Any) -> Any:
     return _compound(cls, parts, options)
 
 
+def _can_consist_of(cls: Any, parts: tuple[Any, ...]) -> bool:
+    if issubclass(cls, Atom):
+        return not parts
+    return all(isinstance(part, sympy.Basic) for part in parts)
+
+
 def _compound(cls: Any, parts: tuple[Any, ...], options: dict[str, Any]) -> Any:
     """Return an expression that consists of other expressions, without evaluating it."""
     parts = tuple(sympy.Tuple(*part) if _is_limits(part) else part for part in parts)
-    if (
-        options
-        or (parts and issubclass(cls, Atom))
-        or not all(isinstance(part, sympy.Basic) for part in parts)
-    ):
+    if options or not _can_consist_of(cls, parts):
         raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something other than expressions")
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)

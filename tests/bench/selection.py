@@ -26,7 +26,8 @@ SLOW_FIXTURES = {
     "windows_python",
 }
 MARKERS = (
-    "slow: not in make quick; for files that take 3 s of CPU time or more",
+    "slow: not in make quick; for tests that take a second or more, and files with hardly any others",
+    "small_build: in make quick despite the fixture `packages`, of which it needs no embedded Python",
     "needs(flag, ...): only for test classes in which these attributes are true",
     "sampled: of this class's inherited tests, make test runs only those marked `sample`",
     "real_parts: needs a Windows client or a Python 2.5, which environment variables name",
@@ -70,7 +71,10 @@ def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest
 def is_slow(item: pytest.Item) -> bool:
     """Return whether `make quick` leaves a test out."""
     marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server", "real_parts"))
-    return marked or not SLOW_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
+    slow_fixtures = SLOW_FIXTURES.intersection(getattr(item, "fixturenames", ()))
+    if item.get_closest_marker("small_build"):
+        slow_fixtures.discard("packages")
+    return marked or bool(slow_fixtures)
 
 
 def _is_beyond_sample(item: pytest.Item) -> bool:

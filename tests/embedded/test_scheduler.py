@@ -13,6 +13,8 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 
+pytestmark = pytest.mark.small_build
+
 DATA = Path(__file__).parent / "data"
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]

@@ -16,8 +16,6 @@ from pymw.dispatching import progress_display
 
 from tests.master.inline import Inline
 
-pytestmark = pytest.mark.slow
-
 # A task is one call, whether or not the number of workers is known; or it may be several.
 KINDS = {"boinc": (0, 0), "generic": (0, 2), "multicore": (2, 2)}
 
@@ -88,6 +86,7 @@ def test_invalid_options_of_a_map_are_refused_at_once(wrong):
         master.map(abs, [1], **wrong)
 
 
+@pytest.mark.slow
 def test_unread_large_values_limit_how_far_a_map_runs_ahead():
     interface = Inline(chunk_width=2)
     with pymw.Master(interface) as master:
@@ -166,6 +165,7 @@ def test_shutdown_without_waiting_submits_all_calls():
     assert master.status()["finished"] == master.status()["submitted"]
 
 
+@pytest.mark.slow
 def test_cancelling_a_master_stops_its_maps(interface):
     interface._hold = True
     with pymw.Master(interface) as master:
@@ -175,6 +175,7 @@ def test_cancelling_a_master_stops_its_maps(interface):
             list(values)
 
 
+@pytest.mark.slow
 def test_an_exception_of_the_iterable_follows_the_earlier_values(interface):
     def numbers(good):
         yield from range(good)
@@ -222,6 +223,7 @@ def test_maps_may_be_chained(interface):
         assert list(master.map(operator.neg, inner)) == list(range(-500, 0))
 
 
+@pytest.mark.slow
 def test_ten_times_the_chunks_cost_ten_times_as_much():
     def seconds(calls):
         with pymw.Master(Inline(chunk_width=2, room=100_000)) as master:

@@ -11,8 +11,6 @@ from tests.bench.soak import rounds
 from tests.master import whole_programs
 from tests.master.programs import write
 
-pytestmark = pytest.mark.slow
-
 CASES = {"multicore": 40, "Executor": 10, "joblib": 10, "loky": 10, "generic": 3}
 # In the folder rule_programs, beside the modules that they import.
 RULE_PROGRAMS = [
@@ -45,7 +43,7 @@ def test_tasks_of_random_programs_return_what_direct_calls_do(
     assert (done.stdout, done.stderr) == ("end\n", "")
 
 
-@pytest.mark.parametrize("interface", ["multicore", "generic"])
+@pytest.mark.parametrize("interface", ["multicore", pytest.param("generic", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("name", RULE_PROGRAMS)
 def test_each_rule_holds_in_a_program(tmp_path: Path, name: str, interface: str) -> None:
     shutil.copytree(Path(__file__).with_name("rule_programs"), tmp_path, dirs_exist_ok=True)
@@ -64,6 +62,7 @@ with pymw.Executor(1, None, int, (sys.argv[2],), run="./run", outputs=sys.argv[3
 """
 
 
+@pytest.mark.slow
 def test_a_run_repeats_a_task_exactly_if_its_value_may_differ(tmp_path: Path) -> None:
     module = "import json\nDT = json.load(open({!r}))\ndef read():{}\n    return DT\n"
     log, settings = tmp_path / "log", tmp_path / "dt.json"

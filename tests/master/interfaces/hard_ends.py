@@ -147,6 +147,7 @@ class HardEnds:
         assert master.submit(same, 1).result(SOON) == 1
 
     @pytest.mark.needs("stops_tasks")
+    @pytest.mark.slow
     def test_waiting_does_not_count_towards_a_time_limit(self, narrow: pymw.Master) -> None:
         futures = [narrow.options(timeout=5).submit(nap, 1.0) for _ in range(6)]
         assert [future.result(SOON) for future in futures] == [1.0] * 6

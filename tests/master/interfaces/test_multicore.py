@@ -22,7 +22,9 @@ from pymw.tasks.options import Options
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, eventually, is_alive, read, wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.only_if(
+    sys.platform == "linux", reason="its tests fork, send signals and read /proc"
+)
 
 
 class TestMulticore(Shared, Conformance):

@@ -84,8 +84,9 @@ def restore(archive: Path, folder: Path, url: str = "", *, is_copy: bool = False
             raise ProjectError(f"{archive} is not a complete backup of a project")
         with closing(database.connect(layout.database)) as connection, database.transaction(connection) as db:
             _skip_numbers(db)
-            for host in db.execute("SELECT id FROM host").fetchall() if is_copy else ():
-                bans.remove(db, COMPUTER, host["id"], time.time())
+            if is_copy:
+                for host in db.execute("SELECT id FROM host").fetchall():
+                    bans.remove(db, COMPUTER, host["id"], time.time())
         if url:
             change_url(layout, url)
     except BaseException:

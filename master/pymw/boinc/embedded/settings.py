@@ -168,7 +168,8 @@ class Settings:
                 "the setting name must have 1 to 100 characters, without quotes, < > and &, and is "
                 f"{self.name!r}",
             )
-        for name in ("url", "files_url") if self.files_url else ("url",):
+        url_settings = ["url", "files_url"] if self.files_url else ["url"]
+        for name in url_settings:
             try:
                 object.__setattr__(self, name, normal_url(getattr(self, name)))
             except ProjectError as error:

@@ -157,8 +157,10 @@ class Application:
             await self._remote.tidy(self._clock.now)
 
     async def _remove_batches(self) -> None:
+        if not self._clock.is_trusted:
+            return
         old = partial(removal.old_batches, settings=self.settings, now=self._clock.now)
-        for batch in await self._pages.read(old) if self._clock.is_trusted else ():
+        for batch in await self._pages.read(old):
             await self._remote.forget(batch)
             log.info("removed the batch %s, which is older than keep_batches allows", batch)
 
@@ -172,7 +174,9 @@ class Application:
 
     async def _remove_left_files(self) -> None:
         """Remove files that a killed server has left, in some folders each time."""
-        for number in random.sample(range(removal.FOLDERS), _FOLDERS) if self._clock.is_trusted else ():
+        if not self._clock.is_trusted:
+            return
+        for number in random.sample(range(removal.FOLDERS), _FOLDERS):
             look = partial(removal.remove_left_files, layout=self._layout, number=number, now=self._clock.now)
             if removed := await self._pages.read(look):
                 log.info("removed %d orphaned files", removed)

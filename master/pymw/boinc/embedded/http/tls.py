@@ -75,14 +75,14 @@ class Certificate:
         return tuple(marks)
 
     def _load(self, context: ssl.SSLContext) -> None:
-        for path, what in ((self._chain, "CERTIFICATE-----"), (self._key, "PRIVATE KEY-----")):
+        for path, marker in ((self._chain, "CERTIFICATE-----"), (self._key, "PRIVATE KEY-----")):
             try:
                 content = path.read_bytes()
             except OSError as error:
                 user = f" by the user {getpass.getuser()}" if isinstance(error, PermissionError) else ""
                 raise ProjectError(f"{path} cannot be read{user}: {error.strerror}") from error
-            if what.encode() not in content:
-                raise ProjectError(f"{path} is not in PEM form: it has no line with {what}")
+            if marker.encode() not in content:
+                raise ProjectError(f"{path} is not in PEM form: it has no line with {marker}")
         try:
             context.load_cert_chain(self._chain, self._key, password=self._refuse_passphrase)
         except ssl.SSLError as error:

@@ -49,7 +49,9 @@ class Leftovers:
 
     def remove(self, uploads: Uploads) -> None:
         """Remove files, except while they are copied: `remove_left_files` does it then. Raises OSError."""
-        for name in () if uploads.is_copied() else self.outputs:
+        if uploads.is_copied():
+            return
+        for name in self.outputs:
             uploads.forget(name)
 
 

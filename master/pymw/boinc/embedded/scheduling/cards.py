@@ -51,7 +51,7 @@ class Cards(NamedTuple):
 
 def read(coprocs: str) -> tuple[Cards, ...]:
     """Read the content of a request's <coprocs>."""
-    found = dict[str, Cards]()
+    by_type = dict[str, Cards]()
     for tag, content in islice(markup.elements(coprocs), _MAX_TYPES):
         fields = Fields(content)
         opencl = Fields(fields.get("coproc_opencl", ""))
@@ -59,11 +59,12 @@ def read(coprocs: str) -> tuple[Cards, ...]:
         has_cuda = fields.integer("have_cuda") > 0
         # Clients don't look for WebGPU. Drivers for the others bring it, or the volunteer declares the card.
         has_webgpu = bool(opencl) or has_cuda or type_ in (APPLE, WEBGPU)
-        kinds = [OPENCL] * bool(opencl) + [WEBGPU] * has_webgpu + [CUDA] * has_cuda
+        supports = {OPENCL: bool(opencl), WEBGPU: has_webgpu, CUDA: has_cuda}
+        kinds = [kind for kind, is_supported in supports.items() if is_supported]
         cards = Cards(
             type_,
             fields.integer("count", 0, 0, _MAX_CARDS),
-            opencl.text("name", 100) or fields.text("name", 100) or fields.text("model", 100) or type_,
+            _model(fields, opencl) or type_,
             opencl.text("opencl_driver_version", 100) or fields.text("drvVersion", 100),
             opencl.number("global_mem_size") or fields.number("totalGlobalMem"),
             " ".join(kinds),
@@ -72,8 +73,13 @@ def read(coprocs: str) -> tuple[Cards, ...]:
         )
         # A client lists each of a small vendor's equal cards, but uses only the first (rsc_index).
         if kinds and cards.number and type_ not in ("", ANY) and type_.isascii() and "<" not in type_:
-            found.setdefault(type_, cards)
-    return tuple(found.values())
+            by_type.setdefault(type_, cards)
+    return tuple(by_type.values())
+
+
+def _model(fields: Fields, opencl: Fields) -> str:
+    """Return the name of a card's model, whichever element has it; "" if none does."""
+    return opencl.text("name", 100) or fields.text("name", 100) or fields.text("model", 100)
 
 
 def to_text(all_cards: tuple[Cards, ...]) -> str:

@@ -104,9 +104,8 @@ def _take(
 ) -> bool:
     """Record a reported result; return whether it is a success."""
     report = replace(report, exit_status=true_status(report.exit_status, report.stderr))
-    outcome, fault, digest = Outcome.CLIENT_ERROR, fault_of(report.exit_status), None
-    if report.exit_status in _LATE and now >= row["deadline"]:  # as after a night in which it was closed
-        fault = Fault.VOLUNTEER
+    outcome, digest = Outcome.CLIENT_ERROR, None
+    fault = _fault(report.exit_status, row["deadline"], now)
     if report.exit_status == 0 and report.state == FILES_UPLOADED:
         workunit = jobs.read(row["job"])
         digest = _verified(row["nonce"], workunit, report, digests)
@@ -115,12 +114,10 @@ def _take(
             outcome, fault = Outcome.SUCCESS, Fault.NONE
             _learn(db, row, workunit, host, report, digests, now)
     stderr = report.stderr.replace(key, "(key)") if key else report.stderr
-    problem = endings.cause(report.exit_status, stderr)
-    if digest is not None:
-        returned = digests.get(jobs.output_name(report.name, row["nonce"], 0))
-        problem = returned.problem if returned else ""
-    elif fault == Fault.VOLUNTEER or report.exit_status == ABORTED_BY_PROJECT:
-        problem = ""
+    if digest is None:
+        problem = _cause_of_failure(report.exit_status, fault, stderr)
+    else:
+        problem = _problem_in_output(row, report, digests)
     facts = (report.exit_status, report.cpu, report.elapsed, stderr, problem)
     values = (outcome, fault, digest, host, now, *facts, row["id"])
     db.execute(_END, values)
@@ -137,6 +134,25 @@ def _take(
         hosts.count_sent(db, host, -1, now)
     transitions.settle(db, row["workunit"], now)
     return digest is not None
+
+
+def _fault(exit_status: int, deadline: float, now: float) -> Fault:
+    if exit_status in _LATE and now >= deadline:  # as after a night in which the computer was closed
+        return Fault.VOLUNTEER
+    return fault_of(exit_status)
+
+
+def _cause_of_failure(exit_status: int, fault: Fault, stderr: str) -> str:
+    """Return why a result has failed; "" if a volunteer or the project has only stopped it."""
+    if fault == Fault.VOLUNTEER or exit_status == ABORTED_BY_PROJECT:
+        return ""
+    return endings.cause(exit_status, stderr)
+
+
+def _problem_in_output(row: sqlite3.Row, report: ReportedResult, digests: Mapping[str, Digest]) -> str:
+    """Return the problem that a successful result's first file names, such as an exception; "" for none."""
+    returned = digests.get(jobs.output_name(report.name, row["nonce"], 0))
+    return returned.problem if returned else ""
 
 
 def _note_cause(db: sqlite3.Connection, row: sqlite3.Row, host: int, report: ReportedResult) -> Cause:

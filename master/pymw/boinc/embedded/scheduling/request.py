@@ -158,34 +158,59 @@ def _whole_reports(text: str) -> str:
     return text.partition("<result>")[0]
 
 
+class _Elements:
+    """The elements of a request: those that repeat, by their kind, and the others as `fields`.
+
+    The attributes are those of SchedulerRequest, but `messages` also have their times.
+    """
+
+    def __init__(self, text: str) -> None:
+        """Read a request. Raises BadRequest."""
+        self.fields = Fields("")
+        self.reports: list[ReportedResult] = []
+        self.alternative_platforms: list[str] = []
+        self.others: set[str] | None = None
+        self.files: list[str] = []
+        self.downloads: set[str] = set()
+        self.trickles = 0
+        self.messages: list[tuple[int, str, TaskMessages]] = []
+        text, sections = markup.without_raw_text(text)
+        content = markup.inside(text, "scheduler_request")
+        for tag, inner in islice(markup.elements(content), _ELEMENTS):
+            if tag == "result" and len(self.reports) < _RESULTS:
+                if report := _report(inner, sections):
+                    self.reports.append(report)
+            elif tag == "alt_platform":
+                self.alternative_platforms.append(Fields(inner).name())
+            elif tag == "other_results":
+                listed = markup.elements(inner)
+                self.others = {Fields(part).name() for child, part in listed if child == "other_result"}
+            elif tag == "file_info":
+                self._add_file(Fields(inner))
+            elif tag == "msg_from_host":
+                self._add_message(inner)
+            else:
+                self.fields.setdefault(tag, inner)
+
+    def _add_file(self, file: Fields) -> None:
+        self.files.append(file.name())
+        if file.integer("status", _PRESENT, -(2**31)) != _PRESENT:
+            self.downloads.add(file.name())
+
+    def _add_message(self, content: str) -> None:
+        self.trickles += 1
+        if self.trickles > _MESSAGES:
+            return
+        about = Fields(content)
+        if about.get("variety", "").strip() == live.VARIETY:
+            message = about.integer("time"), about.name("result_name"), task_messages.read(content)
+            self.messages.append(message)
+
+
 def _read(text: str) -> SchedulerRequest:
-    text, sections = markup.without_raw_text(text)
-    content = markup.inside(text, "scheduler_request")
-    fields = Fields("")
-    reports, alternatives, files = list[ReportedResult](), list[str](), list[str]()
-    others: set[str] | None = None
-    downloads = set[str]()
-    trickles, messages = 0, list[tuple[int, str, TaskMessages]]()
-    for tag, inner in islice(markup.elements(content), _ELEMENTS):
-        if tag == "result" and len(reports) < _RESULTS:
-            if report := _report(inner, sections):
-                reports.append(report)
-        elif tag == "alt_platform":
-            alternatives.append(Fields(inner).name())
-        elif tag == "other_results":
-            listed = markup.elements(inner)
-            others = {Fields(part).name() for child, part in listed if child == "other_result"}
-        elif tag == "file_info":
-            file = Fields(inner)
-            files.append(file.name())
-            if file.integer("status", _PRESENT, -(2**31)) != _PRESENT:
-                downloads.add(file.name())
-        elif tag == "msg_from_host":
-            trickles += 1
-            if trickles <= _MESSAGES and (about := Fields(inner)).get("variety", "").strip() == live.VARIETY:
-                messages.append((about.integer("time"), about.name("result_name"), task_messages.read(inner)))
-        else:
-            fields.setdefault(tag, inner)
+    elements = _Elements(text)
+    fields = elements.fields
+    platforms = filter(None, [fields.name("platform_name"), *elements.alternative_platforms])
     version = "core_client_major_version", "core_client_minor_version", "core_client_release"
     seconds = max(fields.number("work_req_seconds"), fields.number("cpu_req_secs"))
     instances, computer = fields.number("cpu_req_instances"), _computer(fields)
@@ -195,18 +220,18 @@ def _read(text: str) -> SchedulerRequest:
         hostid=fields.integer("hostid"),
         rpc_seqno=fields.integer("rpc_seqno"),
         client=".".join(str(fields.integer(part)) for part in version),
-        platforms=tuple(dict.fromkeys(filter(None, [fields.name("platform_name"), *alternatives])))[:20],
+        platforms=tuple(dict.fromkeys(platforms))[:20],
         wants_work=asks and not fields.integer("dont_send_work"),
         seconds=seconds,
         instances=instances,
         code_sign_key=fields.get("code_sign_key", "").strip(),
         computer=computer,
-        reports=reports,
-        others=others,
-        files=[name for name in files if name],
-        downloads=frozenset(downloads),
-        trickles=trickles,
-        messages=[(name, message) for _, name, message in sorted(messages, key=itemgetter(0))],
+        reports=elements.reports,
+        others=elements.others,
+        files=[name for name in elements.files if name],
+        downloads=frozenset(elements.downloads),
+        trickles=elements.trickles,
+        messages=[(name, message) for _, name, message in sorted(elements.messages, key=itemgetter(0))],
         multiple_clients=fields.integer("allow_multiple_clients") != 0,
         no_new_tasks=fields.integer("dont_send_work") != 0,
         has_other_projects=fields.number("resource_share_fraction", 1) < 1,

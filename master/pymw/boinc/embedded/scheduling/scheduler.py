@@ -255,9 +255,11 @@ class Scheduler:
         estimates = Estimates(db, host)
         resent = self._resend_lost(db, request, rows, versions, estimates, now)
         log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
+        if not request.wants_work:
+            return resent, log_lines
         assigned, notes = list(resent), set[str]()
         # Cards come first: the limits of a reply and of a day are for all tasks together.
-        for cards in (*request.computer.cards, None) if request.wants_work else ():
+        for cards in (*request.computer.cards, None):
             asked, card = cards or request, cards.type if cards else ""
             held = [row for row in rows if row["card"] == card]
             allowance = hosts.allowance(
@@ -316,14 +318,11 @@ class Scheduler:
     ) -> list[Assignment]:
         """Send tasks again that the client should have: a reply was lost, or its folder is new.
 
-        A volunteer who wants no new tasks may have removed them: then they go to others. A client that does
-        not list its tasks gets none again, unless this is its first request. A task for a graphics card
-        waits until the client asks for work for that card, and goes to others if the card is gone.
+        A volunteer who wants no new tasks may have removed them: then they go to others. A task for a
+        graphics card waits until the client asks for work for that card, and goes to others if the card is
+        gone.
         """
-        if request.others is None and request.hostid:
-            return []
-        has = (request.others or set()) | {report.name for report in request.reports}
-        lost = [row for row in rows if row["name"] not in has][: self.settings.max_results_per_rpc]
+        lost = _lost(request, rows)[: self.settings.max_results_per_rpc]
         resent, cards = list[Assignment](), {each.type: each for each in request.computer.cards}
         for row in lost:
             over = row["error_mask"] != ErrorMask.NONE or row["canonical"] is not None
@@ -335,9 +334,8 @@ class Scheduler:
             if card and not card.want_work:
                 continue
             workunit = estimates.apply(jobs.read(row["job"]))
-            if (
-                version := app_versions.for_workunit(versions, workunit)
-            ) is None:  # it has another platform now
+            version = app_versions.for_workunit(versions, workunit)
+            if version is None:  # it has another platform now
                 continue
             # A client that was reset may have uploaded outputs, and computes others now. Uploaded files never
             # change, so the new ones get other names.
@@ -358,6 +356,14 @@ class Scheduler:
             self._newest = newest
             self.start_again()  # computers have skipped tasks that they had no version for
         return self._versions
+
+
+def _lost(request: SchedulerRequest, in_progress: Sequence[sqlite3.Row]) -> list[sqlite3.Row]:
+    """Return the results that a client lacks; none if it lists no tasks, except in its first request."""
+    if request.others is None and request.hostid:
+        return []
+    has = (request.others or set()) | {report.name for report in request.reports}
+    return [row for row in in_progress if row["name"] not in has]
 
 
 def _workload(

@@ -12,8 +12,9 @@ from __future__ import annotations
 
 import sqlite3
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from enum import Enum, auto
 
 from pymw_platforms import BROWSER
 
@@ -133,6 +134,60 @@ class WorkRequest:
     cards: Cards | None = None
 
 
+class _Choice(Enum):
+    """What becomes of a result that a search has examined."""
+
+    SENT = auto()
+    UNSUITABLE = auto()  # the computer's position in the queue passes it
+    LATER = auto()  # the computer is too busy or too full now, and looks at it again
+
+
+class _Search:
+    """One request's way through the queue.
+
+    Attributes:
+        wanted: what it is for.
+        card: the type of the graphics cards that it is for; "" for the processors.
+        kind: the kind of computer, for workunits whose results must come from alike ones.
+        taken: the results so far.
+        seconds, cores: their processor time, and the cores that they use.
+        examined, postponed: how many results it has looked at, and left for later.
+    """
+
+    def __init__(self, wanted: WorkRequest) -> None:
+        self.wanted = wanted
+        self.card = wanted.cards.type if wanted.cards else ""
+        native_version = wanted.versions[""].id if "" in wanted.versions else 0
+        self.kind = homogeneous.kind_of(wanted.request, native_version, wanted.cards)
+        self.taken: list[Assignment] = []
+        self.seconds = 0.0
+        self.cores = 0
+        self.examined = 0
+        self.postponed = 0
+
+    def unsent(self, db: sqlite3.Connection, retry: int, position: int) -> Iterator[sqlite3.Row]:
+        """Yield the results after a position, until too many were examined."""
+        queue = ANY if self.wanted.cards else ""
+        window = _FIRST_WINDOW
+        while self.examined < _MAX_EXAMINED:
+            rows = db.execute(_QUEUE, (queue, retry, position, window)).fetchall()
+            yield from rows
+            if len(rows) < window:
+                return
+            position = rows[-1]["id"]
+            window = min(2 * window, _MAX_WINDOW)
+
+    def is_over(self) -> bool:
+        """Return whether the computer has all that it asked for or may get, or is too busy for more."""
+        wanted = self.wanted
+        asked = wanted.cards or wanted.request
+        if self.seconds >= asked.seconds and self.cores >= asked.instances:
+            return True
+        if not wanted.share.allows_more(wanted.workload.cores, wanted.workload.seconds):
+            return True
+        return len(self.taken) >= wanted.limit or self.postponed >= _MAX_POSTPONED
+
+
 class ResultQueue:
     """Remembers each computer's position in the queue. Everything else is in the database."""
 
@@ -143,54 +198,56 @@ class ResultQueue:
 
     def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
-        request, host, versions, workload = wanted.request, wanted.host, wanted.versions, wanted.workload
-        taken = list[Assignment]()
-        seconds, cores, examined, postponed = 0.0, 0, 0, 0
-        cards, positions = wanted.cards, self._positions_of(host.id)
-        asked, card = cards or request, cards.type if cards else ""
-        kind = homogeneous.kind_of(request, versions[""].id if "" in versions else 0, cards)
+        search = _Search(wanted)
+        positions = self._positions_of(wanted.host.id)
         for retry in (1, 0):
-            position = positions.get((card, retry), 0)
-            window = _FIRST_WINDOW
+            position = positions.get((search.card, retry), 0)
             later: int | None = None  # the position before the first result that is for later
-            while examined < _MAX_EXAMINED:
-                rows = db.execute(_QUEUE, (ANY if cards else "", retry, position, window)).fetchall()
-                for row in rows:
-                    filled = seconds >= asked.seconds and cores >= asked.instances
-                    filled = filled or not wanted.share.allows_more(workload.cores, workload.seconds)
-                    if filled or len(taken) >= wanted.limit or postponed >= _MAX_POSTPONED:
-                        positions[card, retry] = position if later is None else later
-                        return taken
-                    examined += 1
-                    before, position = position, row["id"]
-                    if not self._suits(db, row, host, kind, now):
-                        continue
-                    workunit = wanted.estimates.apply(jobs.read(row["job"]), bool(retry))
-                    version = _version(db, row, versions, workunit, bool(retry))
-                    run_time = workunit.seconds_on(host.fpops)
-                    if version is None or run_time > workunit.delay_bound:
-                        continue
-                    waits_for_disk = _waits_for_disk(wanted, workunit)
-                    if not waits_for_disk and _lacks(wanted, workunit):
-                        continue
-                    is_unknown = learning.is_unknown(workunit)
-                    may_have = not is_unknown or workload.unknown < _UNKNOWN * workload.processors
-                    task = Task(workunit.delay_bound, run_time, width(workunit))
-                    if waits_for_disk or not may_have or not workload.add(task):
-                        postponed += 1
-                        later = before if later is None else later
-                        continue
-                    workload.unknown += is_unknown
-                    if row["kind"] is not None:
-                        homogeneous.bind(db, row["workunit"], kind)
-                    taken.append(self._send(db, row, workunit, host, version, card, now))
-                    seconds += run_time * task.cores
-                    cores += task.cores
-                if len(rows) < window:
+            is_over = False
+            for row in search.unsent(db, retry, position):
+                if is_over := search.is_over():
                     break
-                window = min(2 * window, _MAX_WINDOW)
-            positions[card, retry] = position if later is None else later
-        return taken
+                search.examined += 1
+                if self._consider(db, search, row, bool(retry), now) is _Choice.LATER:
+                    search.postponed += 1
+                    if later is None:
+                        later = position
+                position = row["id"]
+            positions[search.card, retry] = position if later is None else later
+            if is_over:
+                break
+        return search.taken
+
+    def _consider(
+        self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, is_retry: bool, now: float
+    ) -> _Choice:
+        """Send one result to the computer if it can take it now."""
+        wanted = search.wanted
+        host, workload = wanted.host, wanted.workload
+        if not self._suits(db, row, host, search.kind, now):
+            return _Choice.UNSUITABLE
+        workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
+        version = _version(db, row, wanted.versions, workunit, is_retry)
+        run_time = workunit.seconds_on(host.fpops)
+        if version is None or run_time > workunit.delay_bound:
+            return _Choice.UNSUITABLE
+        if _waits_for_disk(wanted, workunit):
+            return _Choice.LATER
+        if _lacks(wanted, workunit):
+            return _Choice.UNSUITABLE
+        is_unknown = learning.is_unknown(workunit)
+        if is_unknown and workload.unknown >= _UNKNOWN * workload.processors:
+            return _Choice.LATER
+        task = Task(workunit.delay_bound, run_time, width(workunit))
+        if not workload.add(task):
+            return _Choice.LATER
+        workload.unknown += is_unknown
+        if row["kind"] is not None:
+            homogeneous.bind(db, row["workunit"], search.kind)
+        search.taken.append(self._send(db, row, workunit, host, version, search.card, now))
+        search.seconds += run_time * task.cores
+        search.cores += task.cores
+        return _Choice.SENT
 
     def start_again(self, host: int) -> None:
         """Forget a computer's position in the queue, because its assignments were rolled back."""

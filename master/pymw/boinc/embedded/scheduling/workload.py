@@ -203,12 +203,12 @@ def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
     if most["processors"] is None:  # no computer has asked
         return ""
     needed = {"memory": workunit.memory_bound, "disk": workunit.disk_bound}
-    for what, nbytes in needed.items():
-        if most[what] < nbytes:
-            return f"{size(nbytes)} of {what}, and a computer lends {size(most[what])} at most"
+    for resource, nbytes in needed.items():
+        if most[resource] < nbytes:
+            return f"{size(nbytes)} of {resource}, and a computer lends {size(most[resource])} at most"
     if most["processors"] < workunit.cores:
         return f"{workunit.cores} processors, and a computer lends {most['processors']} at most"
-    together = ", ".join(f"{size(nbytes)} of {what}" for what, nbytes in needed.items())
+    together = ", ".join(f"{size(nbytes)} of {resource}" for resource, nbytes in needed.items())
     return f"{together} and {workunit.cores} processors together"
 
 

@@ -64,9 +64,9 @@ def cards(text: str) -> str:
     """Return a computer's graphics cards, from their column in the table `host`."""
     parts = []
     for each in from_text(text):
-        facts = [decimal(int(each.memory))] * (each.memory > 0) + [
-            TITLES[kind] for kind in each.kinds.split()
-        ]
+        facts = [TITLES[kind] for kind in each.kinds.split()]
+        if each.memory > 0:
+            facts.insert(0, decimal(int(each.memory)))
         parts.append(f"{each.number} x {line(each.name)}: {', '.join(facts)}")
     return "; ".join(parts)
 

@@ -69,7 +69,8 @@ def packages_of(db: sqlite3.Connection) -> Packages:
     """Return what the packages of tasks cost, by the newest workunit and by what computers hold now."""
     row = db.execute("SELECT job FROM workunit WHERE id = (SELECT max(id) FROM workunit)").fetchone()
     downloads, disks = Counter[str](), Counter[str]()  # by platform
-    for file in jobs.read(row["job"]).inputs if row else ():
+    inputs = jobs.read(row["job"]).inputs if row else ()
+    for file in inputs:
         nbytes, disk = db.execute(_LAYER, (file.file,)).fetchone()
         downloads.update(dict.fromkeys(file.platforms, int(nbytes)))
         disks.update(dict.fromkeys(file.platforms, int(disk)))

@@ -71,9 +71,11 @@ def _parser(first_word: str) -> argparse.ArgumentParser:
     parser = command.Parser(prog="pymw", description=DESCRIPTION, epilog=EXAMPLES)
     command.add_version(parser)
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
+    if first_word == "--version":
+        return parser
     # Importing all commands would take longer than most of them run.
     called = [module for module, names in _COMMANDS.items() if first_word in names]
-    for module in () if first_word == "--version" else called or _COMMANDS:
+    for module in called or _COMMANDS:
         import_module(f"pymw.cli.{module}").add_to(commands)
     return parser
 

@@ -21,7 +21,9 @@ from pymw.errors import ArgumentError
 def split(words: Sequence[str], encoding: str) -> tuple[list[str], list[Iterable[str]]]:
     """Return the command's words, and the values of each source. Raises ArgumentError, OSError."""
     parts: list[list[str]] = [[""]]
-    for word in words[1:] if words[:1] == ["--"] else words:
+    if words[:1] == ["--"]:
+        words = words[1:]
+    for word in words:
         if word in (":::", "::::"):
             parts.append([word])
         elif word.startswith(":::"):

@@ -77,8 +77,11 @@ class Printer:
 def _ended(task: Future[Any]) -> tuple[int | None, list[bytes], str | None]:
     """Return the program's exit status, its stdout and stderr, and why the task has failed."""
     error = task.exception()
-    # A volunteer's value may be anything.
-    ended: Any = task.result() if error is None else error if isinstance(error, CommandFailed) else task
+    ended: Any = task
+    if error is None:
+        ended = task.result()  # a volunteer's value may be anything
+    elif isinstance(error, CommandFailed):
+        ended = error
     outputs = [getattr(ended, name, "") for name in ("stdout", "stderr")]
     status = getattr(ended, "returncode", None)
     return (

@@ -37,10 +37,10 @@ def print_status(facts: dict[str, Any]) -> None:
         _line(f"waiting, {in_a_line(line)}")
     _line(_program(facts))
     _line(_speed(facts))
-    for title, what in (("function", "functions"), ("worker", "workers")):
-        if facts[what]:
+    for title, key in (("function", "functions"), ("worker", "workers")):
+        if facts[key]:
             print()
-            _print_parts(title, facts[what])
+            _print_parts(title, facts[key])
     for failure in facts["failures"]:
         kind, example = (in_a_line(failure[name][:_EXAMPLE]) for name in ("type", "example"))
         _line(f"\n{failure['count']:,} failed: {kind}, such as task {failure['task']}:\n  {example}")

@@ -68,10 +68,21 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
         name: _plain(path, name, _column(path, name, key, header, lines), sure, delimiter)
         for name, key in keys.items()
     }
+    return Table(_rows(path, columns, lines), note + _notes_on_text(path, columns))
+
+
+def _notes_on_text(path: Path, columns: dict[str, list[str]]) -> str:
+    """Return a line for each column whose decimal commas stay, because not all its cells are numbers."""
+    note = ""
     for name, column in columns.items():
         if number := next((cell for cell in column if _has_decimal_comma(cell)), ""):
             text = next((cell for cell in column if cell and not _marks([cell])), number)
             note += f"\nthe column {name} of {path} has {text}, so it counts as text: {number} stays as it is"
+    return note
+
+
+def _rows(path: Path, columns: dict[str, list[str]], lines: Sequence[_Line]) -> list[dict[str, str]]:
+    """Return the rows that are not empty. Raises ArgumentError for one that lacks only some cells."""
     rows = []
     for position, line in enumerate(lines):
         row = {name: column[position] for name, column in columns.items()}
@@ -81,7 +92,7 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
                     f"line {line.number} of {path} has no {empty[0]}: fill it in, or remove the line"
                 )
             rows.append(row)
-    return Table(rows, note)
+    return rows
 
 
 def is_plain(start: bytes) -> bool:

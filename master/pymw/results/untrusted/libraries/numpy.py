@@ -93,7 +93,11 @@ def _seeds(cls: Any, _checksum: Any, state: Any) -> Any:
 def _fill_seeds(made: Any, state: Any) -> None:
     given, spawned, _pool, size, key = state
     entropy: Any = given.tolist() if isinstance(given, numpy.ndarray | numpy.integer) else given
-    numbers = list(entropy) if type(entropy) in (list, tuple) else [entropy] * (entropy is not None)
+    numbers = []
+    if type(entropy) in (list, tuple):
+        numbers = list(entropy)
+    elif entropy is not None:
+        numbers = [entropy]
     if type(key) is not tuple or not {int}.issuperset(map(type, [*numbers, *key, spawned, size])):
         raise TypeError("seeds of something other than numbers")
     longest = max(len(numbers), len(key), *map(int.bit_length, [*numbers, *key]))

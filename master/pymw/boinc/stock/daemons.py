@@ -71,7 +71,9 @@ class DaemonEntry:
 def daemons_of(config: XmlText) -> list[DaemonEntry]:
     """Return the daemons that bin/start reads: those of the first <daemons>."""
     parent = next(config.root.all("daemons"), None)
-    return [_daemon(config, node) for node in (parent.children if parent else ()) if node.tag == "daemon"]
+    if not parent:
+        return []
+    return [_daemon(config, node) for node in parent.children if node.tag == "daemon"]
 
 
 def _daemon(config: XmlText, node: Node) -> DaemonEntry:

@@ -12,6 +12,7 @@ import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw_packager.names import APP
 
@@ -35,6 +36,14 @@ SELECT w.id, w.xml_doc FROM workunit w JOIN app a ON a.id = w.appid
 WHERE a.name IN %s AND w.assimilate_state = 0 AND w.error_mask = 0 AND LOCATE(%s, w.xml_doc)"""
 # A job that was tied to an app version is free again: that version is of another application.
 _CONVERT = "UPDATE workunit SET appid = %s, xml_doc = %s, app_version_id = 0 WHERE id = %s"
+
+
+class _Job(NamedTuple):
+    """A workunit with variants: its id, its XML, and the name of their folder."""
+
+    workunit: int
+    document: str
+    folder: str
 
 
 def folders(home: ServerHome) -> list[Path]:
@@ -69,21 +78,26 @@ def retire(home: ServerHome, database: Database, is_binding: bool) -> bool:
         project_facts.read(home.facts).write(home.facts)
     present = folders(home)
     jobs = list(_jobs(database)) if present or _has_old_programs(home) else []
-    can_bind = is_binding and any(map(applications.is_platform_app, applications.offered(database)))
-    needed = set[str]()
-    if jobs and not can_bind and scheduler.probe(home).replies:
-        needed = {name for _, _, name in jobs} & {folder.name for folder in present}
+    needed = _still_needed(home, database, jobs, is_binding) & {folder.name for folder in present}
     for folder in present:
         # A program writes desc.json last, and fails if its folder disappears before.
         is_being_written = is_binding and not (folder / "desc.json").exists()
         if folder.name not in needed and not is_being_written:
             _replace_by_list(home, folder)
-    converted = [job for job in jobs if job[2] not in needed and home.in_download(job[2]).exists()]
+    converted = [job for job in jobs if job.folder not in needed and home.in_download(job.folder).exists()]
     for job in converted:
         _convert(home, database, *job)
     if not folders(home):
         plan_classes.remove(home.folder, plan_classes.matching(home.folder, _PLAN_CLASS))
     return bool(converted)
+
+
+def _still_needed(home: ServerHome, database: Database, jobs: list[_Job], is_binding: bool) -> set[str]:
+    """Return the names of the variants' folders without which jobs could not be sent."""
+    can_bind = is_binding and any(map(applications.is_platform_app, applications.offered(database)))
+    if jobs and not can_bind and scheduler.probe(home).replies:
+        return {job.folder for job in jobs}
+    return set()
 
 
 def _has_old_programs(home: ServerHome) -> bool:
@@ -94,12 +108,12 @@ def _has_old_programs(home: ServerHome) -> bool:
         return False
 
 
-def _jobs(database: Database) -> Iterator[tuple[int, str, str]]:
-    """Yield the id, the XML and the folder's name of each unfinished workunit with variants."""
+def _jobs(database: Database) -> Iterator[_Job]:
+    """Yield the unfinished workunits with variants."""
     for workunit, data in database.rows(_JOBS, (APPS, f"<buda_app_name>{PREFIX}")):
         document = data.decode("latin-1")
         if name := _NAME.search(document):
-            yield workunit, document, name[1]
+            yield _Job(workunit, document, name[1])
 
 
 def _replace_by_list(home: ServerHome, folder: Path) -> None:

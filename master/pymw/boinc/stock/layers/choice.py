@@ -165,7 +165,9 @@ class Chooser:
 
     def _first_queue(self, job: WaitingJob, room: _Round, now: float) -> Queue | None:
         queues = room.queues(job)
-        unpaused = [one for one in queues if one not in self._pauses or self._pauses[one].is_over(now)]
+        unpaused = [
+            queue for queue in queues if queue not in self._pauses or self._pauses[queue].is_over(now)
+        ]
         return room.emptiest(unpaused or queues)
 
     def _next_queue(self, job: WaitingJob, room: _Round, now: float) -> Queue | None:

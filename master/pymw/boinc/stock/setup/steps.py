@@ -115,23 +115,7 @@ class Setup:
             yield Step(f"bin/{AGREE}, which compares results", self._put_agree)
         yield Step(_description("config.xml", self._config_changes), self._write_config)
         if plan.mode != "folder":
-            yield Step(_description("project.xml", self._project_changes), self._write_project)
-            yield Step(f"the folder apps/{APP}/{plan.version}", self._make_version)
-            for recipe in plan.recipes:
-                title = f"{recipe.platform.title} ({recipe.platform.name})"
-                yield Step(f"the application for {title}", partial(self._build, recipe))
-            yield Step("bin/xadd, which puts the application into the database", self._add_application)
-            if any(plan.plan_classes):
-                what = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
-                what = "with a graphics card" if plan.gpu else what
-                yield Step(f"{plan_classes.NAME}, for tasks {what}", self._put_plan_class)
-            yield Step("bin/update_versions, which gives it to volunteers", self._publish)
-            if plan.gpu:
-                yield Step(f"the same files as {CARD_APP}, for graphics cards", self._publish_for_cards)
-            if BROWSER in [platform.name for platform in plan.platforms]:
-                yield Step(f"html/user/{BROWSER_PAGE}, the page for browsers", self._put_browser_page)
-            if self._other_classes(self._state) or self._other_classes(self._cards):
-                yield Step("the versions for other kinds of tasks, in the database", self._end_others)
+            yield from self._application_steps()
         if self._state.deprecated:
             yield Step("the application, which was retired", self._bring_back)
         is_second_app_new = plan.gpu and not self._state.gpu
@@ -140,6 +124,27 @@ class Setup:
         yield Step("an application for each platform, for tasks that bring packages", self._offer_layers)
         if plan.mode != "folder" or self._state.facts:
             yield Step("html/user/pymw.json, which tells programs about it", self._write_facts)
+
+    def _application_steps(self) -> Iterator[Step]:
+        """Yield the steps that build a version of the application, and give it to volunteers."""
+        plan = self._plan
+        yield Step(_description("project.xml", self._project_changes), self._write_project)
+        yield Step(f"the folder apps/{APP}/{plan.version}", self._make_version)
+        for recipe in plan.recipes:
+            title = f"{recipe.platform.title} ({recipe.platform.name})"
+            yield Step(f"the application for {title}", partial(self._build, recipe))
+        yield Step("bin/xadd, which puts the application into the database", self._add_application)
+        if any(plan.plan_classes):
+            kind = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
+            kind = "with a graphics card" if plan.gpu else kind
+            yield Step(f"{plan_classes.NAME}, for tasks {kind}", self._put_plan_class)
+        yield Step("bin/update_versions, which gives it to volunteers", self._publish)
+        if plan.gpu:
+            yield Step(f"the same files as {CARD_APP}, for graphics cards", self._publish_for_cards)
+        if BROWSER in [platform.name for platform in plan.platforms]:
+            yield Step(f"html/user/{BROWSER_PAGE}, the page for browsers", self._put_browser_page)
+        if self._other_classes(self._state) or self._other_classes(self._cards):
+            yield Step("the versions for other kinds of tasks, in the database", self._end_others)
 
     def _make_task_dir(self) -> str:
         folder = TaskFolder(self._plan.task_dir)
@@ -344,29 +349,33 @@ class Setup:
                 raise ProjectError(f"the database still offers {min(left)}")
         return "volunteers get no more of them"
 
+    def _agreements(self) -> tuple[str, ...]:
+        """Return the ways in which results can agree on this project, besides being equal."""
+        offered = {
+            CLOSE: daemons.compares_closely(self._config),
+            ALIKE: self._plan.runtime != "" or self._kinds.are_alike,
+        }
+        return tuple(word for word, is_offered in offered.items() if is_offered)
+
     def _write_facts(self) -> str:
         plan, path = self._plan, self._home.facts
         old = self._state.facts
-        keys = plan.keys if plan.mode != "folder" or old is None else old.task_keys
-        offered = {
-            CLOSE: daemons.compares_closely(self._config),
-            ALIKE: plan.runtime != "" or self._kinds.are_alike,
-        }
-        agreements = tuple(word for word, is_offered in offered.items() if is_offered)
+        kept = old if plan.mode == "folder" else None  # the facts of app versions that stay as they are
+        keys = kept.task_keys if kept else plan.keys
         pythons, built = (old.pythons, old.targets) if old else ((), ())
         if plan.mode != "folder":
             pythons, built = self._contents()
-        cores = plan.cores if plan.mode != "folder" or old is None else old.cores
+        cores = kept.cores if kept else plan.cores
         quorum = plan.quorum or (old.min_quorum if old else 1)
         runtimes = (plan.runtime,)
-        gpu_memory = plan.gpu_memory if plan.mode != "folder" or old is None else old.gpu_memory
+        gpu_memory = kept.gpu_memory if kept else plan.gpu_memory
         facts = Facts(
             APP,
             keys,
             quorum,
-            agreements,
+            self._agreements(),
             pythons,
-            output_files=plan.mode != "folder" or old is None or old.output_files,
+            output_files=kept.output_files if kept else True,
             cores=cores,
             runtimes=runtimes,
             targets=built,
@@ -374,7 +383,7 @@ class Setup:
             gpu_memory=gpu_memory if plan.gpu else None,
             layer_apps=self._layer_apps,
         )
-        if facts != old or plan.mode != "folder":
+        if facts != kept:
             facts.write(path)
         if project_facts.read(path) != facts:
             raise ProjectError(f"{path} does not have the content that was written")

@@ -173,6 +173,10 @@ class Supervisor(object):
             if self._tree is not None:
                 self._tree.kill(0 if self._slot.is_lost() else self._runner.grace)
             self._tidy()
+        return self._act_on(end)
+
+    def _act_on(self, end):
+        """Do what follows from the way in which a process has ended; return what `_run_once` does."""
         if end == FREE_CARD:
             self._say("ending: %s" % end)
             end = self._await_resume()

@@ -10,7 +10,7 @@ import pymw
 import pytest
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.interfaces.pool import output_files
-from pymw.interfaces.pool.output_files import Wanted
+from pymw.interfaces.pool.output_files import OutputRequest
 
 from tests.master.interfaces.tasks import SOON
 
@@ -89,7 +89,7 @@ def test_only_files_in_the_current_folder_count(narrow, tmp_path):
 
 def test_a_second_process_begins_an_attempt_anew(tmp_path):
     """The first process was killed because its previous task was cancelled."""
-    wanted = Wanted(str(tmp_path / "1"), ("*",))
+    wanted = OutputRequest(str(tmp_path / "1"), ("*",))
     (output_files.make(wanted) / "half").touch()
     output_files.keep(wanted, {})
     (output_files.make(wanted) / "half").touch()

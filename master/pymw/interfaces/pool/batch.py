@@ -16,7 +16,7 @@ from pymw.interfaces.pool import code, shared, variables
 from pymw.interfaces.pool.call import Report
 from pymw.interfaces.pool.frames import WorkerEnd
 from pymw.interfaces.pool.live import TaskFeedback
-from pymw.interfaces.pool.output_files import Wanted
+from pymw.interfaces.pool.output_files import OutputRequest
 from pymw.interfaces.pool.shared import IDLE, SharedState
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
@@ -26,7 +26,7 @@ from pymw.system import current_folder
 FACTS, REPORTS, DONE, MISSING = b"f", b"r", b"d", b"m"
 PRINTED, LOGGED, BROKEN = (b"1", b"2"), b"l", b"b"  # printed to stdout, to stderr
 _LONG = 0.1  # seconds after which a batch ends: other workers may be idle
-Tasks = list[tuple[str, bytes, Wanted | None]]
+Tasks = list[tuple[str, bytes, OutputRequest | None]]
 Batch = tuple[int, dict[str, bytes], str | None, Tasks]
 
 

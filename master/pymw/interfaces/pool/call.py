@@ -20,7 +20,7 @@ from pymw.interfaces.pool import code as codes
 from pymw.interfaces.pool import output_files, returned, variables
 from pymw.interfaces.pool.code import Code, Unloadable
 from pymw.interfaces.pool.live import Files, TaskFeedback
-from pymw.interfaces.pool.output_files import Wanted
+from pymw.interfaces.pool.output_files import OutputRequest
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
 from pymw.programs.changes.immutable import ATOMS
@@ -43,7 +43,7 @@ def run(
     streams: Streams,
     live: TaskFeedback,
     scratch: str | None = None,
-    wanted: Wanted | None = None,
+    wanted: OutputRequest | None = None,
 ) -> Report:
     """Call the function of a bundle with pickled arguments. Raises only Missing."""
     started = time.time()
@@ -199,7 +199,11 @@ _before: list[Any] = []  # sys.stdout and sys.stderr, for each running task: som
 
 
 def run_alone(
-    digest: str, data: bytes | None, call: bytes, heard: str | None = None, wanted: Wanted | None = None
+    digest: str,
+    data: bytes | None,
+    call: bytes,
+    heard: str | None = None,
+    wanted: OutputRequest | None = None,
 ) -> tuple[dict[str, str], Report]:
     """Run one task in another library's process, which is left unchanged.
 

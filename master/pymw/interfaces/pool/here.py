@@ -14,7 +14,7 @@ from typing import Any
 
 from pymw_worker.task_process import library_settings
 
-from pymw.interfaces.pool.output_files import Wanted
+from pymw.interfaces.pool.output_files import OutputRequest
 
 Run = Callable[[int], Any]
 _masters: dict[str, Run] = {}  # the ones in this process
@@ -44,7 +44,7 @@ def run(
     data: bytes | None,
     call: bytes,
     heard: str | None = None,
-    wanted: Wanted | None = None,
+    wanted: OutputRequest | None = None,
 ) -> Any:
     """Run a task. Return its Ending in the master's process, elsewhere the result of call.run_alone.
 

@@ -29,20 +29,20 @@ _chdir = os.chdir
 _CREATING = frozenset("wax")
 
 
-class Wanted(NamedTuple):
+class OutputRequest(NamedTuple):
     """The output files that a task must return: this attempt's folder, and patterns for outputs.chosen."""
 
     place: str
     patterns: tuple[str, ...]
 
 
-def wanted_of(task: Future[Any]) -> Wanted | None:
+def wanted_of(task: Future[Any]) -> OutputRequest | None:
     """Return the worker's instructions for a task's output files; None if it has none. Raises OSError."""
     patterns = task.options.outputs
-    return Wanted(str(task.owner.place(task)), patterns) if patterns else None
+    return OutputRequest(str(task.owner.place(task)), patterns) if patterns else None
 
 
-def make(wanted: Wanted) -> Path:
+def make(wanted: OutputRequest) -> Path:
     """Create the task's current folder. Raises Unloadable.
 
     If a killed process had started the same attempt, remove its files.
@@ -62,7 +62,7 @@ def make(wanted: Wanted) -> Path:
     return folder
 
 
-def keep(wanted: Wanted, inputs: Mapping[str, Any]) -> bool:
+def keep(wanted: OutputRequest, inputs: Mapping[str, Any]) -> bool:
     """Move the task's output files to where its master expects them; return whether there are any.
 
     Inputs that the task has not changed stay. Raises FormatError, OSError.
@@ -77,7 +77,7 @@ def keep(wanted: Wanted, inputs: Mapping[str, Any]) -> bool:
     return bool(files)
 
 
-def remove(wanted: Wanted) -> None:
+def remove(wanted: OutputRequest) -> None:
     """Remove the task's current folder."""
     shutil.rmtree(Path(wanted.place) / _TASK, ignore_errors=True)
 

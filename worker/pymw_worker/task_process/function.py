@@ -170,7 +170,7 @@ def write_main(folder, loader, *files):
         loader: the module whose load_names(*files, globals()) it calls.
     """
     path = os.path.join(folder, names.MAIN)
-    path_literals = ", ".join([repr(one) for one in files])
+    path_literals = ", ".join([repr(file) for file in files])
     source = "import %s as loader\nloader.load_names(%s, globals())\n" % (loader, path_literals)
     durable.write_in_place(path, source.encode("ascii", "backslashreplace"))
     return path

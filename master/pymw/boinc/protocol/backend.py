@@ -388,7 +388,12 @@ class DescribedBackend(Backend):
         """Group jobs by the application that they are submitted to. An embedded project has only one."""
         groups: dict[str, list[Job]] = {}
         for job in jobs:
-            app = APP if self.learns else LAYERS_APP if job.platforms else _app_of(job)
+            if self.learns:
+                app = APP
+            elif job.platforms:
+                app = LAYERS_APP
+            else:
+                app = _app_of(job)
             groups.setdefault(app, []).append(job)
         return groups
 

@@ -65,7 +65,12 @@ def card_class(kind: str, card: str, cores: int, megabytes: int = 0) -> str:
         megabytes: The memory that it must have, if the class requires any.
     """
     vendor = VENDORS.get(card) or hashlib.sha256(card.encode()).hexdigest()[:8]
-    return f"{GRAPHICS}_{kind}_{vendor}" + f"_{megabytes}mb" * (megabytes > 0) + f"_mt{cores}" * (cores > 1)
+    name = f"{GRAPHICS}_{kind}_{vendor}"
+    if megabytes > 0:
+        name += f"_{megabytes}mb"
+    if cores > 1:
+        name += f"_mt{cores}"
+    return name
 
 
 def is_plan_class(plan_class: str) -> bool:

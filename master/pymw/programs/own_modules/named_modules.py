@@ -73,9 +73,9 @@ def _module_of(name: str) -> str:
         return ""
     module, spec = "", None
     for prefix in module_origin.prefixes(name):
-        if (found := module_origin.spec_of(prefix)) is None:
+        if (prefix_spec := module_origin.spec_of(prefix)) is None:
             break
-        module, spec = prefix, found
+        module, spec = prefix, prefix_spec
     if spec is None or not spec.has_location or not module_origin.is_owned_by(module, Owner.USER):
         return ""
     attribute = name.removeprefix(module).lstrip(".").partition(".")[0]

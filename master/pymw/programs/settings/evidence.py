@@ -58,8 +58,7 @@ def verdict_on(called: Dotted, call: ast.Call, namespace: dict[str, Any]) -> Ver
     if findings.is_complete or looks_like_work:
         return Verdict.WORK
     # Its compiled code cannot be read. `sqlite3.register_adapter(Point, adapt)` has nothing to work on.
-    has_behaviour = any(_is_behaviour(value.obj) for value in values)
-    if is_named_register and not has_data and (has_behaviour or not arguments):
+    if is_named_register and not has_data and (_has_behaviour(values) or not arguments):
         return Verdict.REGISTRATION
     return Verdict.UNCLEAR
 
@@ -133,9 +132,10 @@ def _values_in(node: ast.AST, namespace: dict[str, Any]) -> Iterator[Value]:
         yield from _values_in(child, namespace)
 
 
-def _is_behaviour(obj: Any) -> bool:
-    """Return whether it may be a function, a class, or an instance that has the program's methods."""
-    return obj is UNKNOWN or callable(obj) or is_own(type(obj).__module__)
+def _has_behaviour(values: list[Value]) -> bool:
+    """Return whether one may be a function, a class, or an instance that has the program's methods."""
+    objects = (value.obj for value in values)
+    return any(obj is UNKNOWN or callable(obj) or is_own(type(obj).__module__) for obj in objects)
 
 
 def _is_data(obj: Any, depth: int = 0) -> bool:

@@ -82,9 +82,9 @@ def _parser() -> argparse.ArgumentParser:
         type=user_path,
         help="the project's folder (default: the current one)",
     )
-    what = parser.add_mutually_exclusive_group()
-    what.add_argument("--check", action="store_true", help="check the project; change nothing")
-    what.add_argument("--dry-run", action="store_true", help="list the steps; change nothing")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--check", action="store_true", help="check the project; change nothing")
+    mode.add_argument("--dry-run", action="store_true", help="list the steps; change nothing")
     add("--upgrade", action="store_true", help="install a new version of the application")
     add("--restart", action="store_true", help="restart the project's daemons at the end")
     _add_comparison(parser)

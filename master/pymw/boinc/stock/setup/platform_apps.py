@@ -135,7 +135,8 @@ def check(
             "--restart",
         )
     entries = daemons.daemons_of(config)
-    for name in (LAYERS_APP, *promised) if promised else ():
+    checked = [LAYERS_APP, *promised] if promised else []
+    for name in checked:
         if (name in offered) == (name == LAYERS_APP) or not any(each.validates(name) for each in entries):
             yield repairable(f"the application {name} or its validator has changed", "--restart")
     if promised:

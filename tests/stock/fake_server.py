@@ -5,7 +5,8 @@ computers run the jobs that are sent to them. They read these from the database 
 a client takes it from the scheduler's reply.
 
 As on a real server, the feeder keeps copies of 100 jobs, each until a computer fits it or the file reread_db
-appears; a computer fits by its memory and the platforms of the job's application; and variants crash it all.
+appears, and refills its slots from the rest of its last query, however old; a computer fits by its memory
+and the platforms of the job's application; cancelling frees no slot; and variants crash it all.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from tests.stock.fake_create_work import split
 from tests.stock.stock_project import FILE_INFO
 
 _TURN = 0.05  # seconds
-_SLOTS = 100
+_SLOTS, _QUERY_SIZE = 100, 200
 MEMORY = 64e9  # of each computer
 UNSENT, IN_PROGRESS, OVER = 2, 4, 5
 SUCCESS, CLIENT_ERROR, DIDNT_NEED = 1, 3, 5
@@ -96,6 +97,7 @@ class FakeServer:
         self.home = home
         self._platform = platform
         self._feeder: dict[int, Slotted] = {}
+        self._queried = deque[Slotted]()  # the rest of the feeder's last query
         self._folder = folder
         self._numbers = itertools.count(1)
         self._computers = [Computer(number, folder, home) for number in range(1, computers + 1)]
@@ -106,6 +108,10 @@ class FakeServer:
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._play, name="fake server")
         self._thread.start()
+
+    def jobs_in_feeder(self) -> list[str]:
+        """Return the names of the jobs in the feeder's slots."""
+        return [slotted.result[2].rpartition("_")[0] for slotted in list(self._feeder.values())]
 
     def close(self) -> None:
         """Stop the server, and raise any exception of its thread."""
@@ -185,13 +191,24 @@ class FakeServer:
         if trigger.exists():
             trigger.unlink()
             self._feeder.clear()
+        self._fill_slots()
+        if len(self._feeder) < _SLOTS:
+            self._queried.extend(self._query_unsent())
+            self._fill_slots()
+
+    def _fill_slots(self) -> None:
+        while self._queried and len(self._feeder) < _SLOTS:
+            slotted = self._queried.popleft()
+            self._feeder.setdefault(slotted.result[0], slotted)
+
+    def _query_unsent(self) -> list[Slotted]:
         rows = self._database.rows(
             "SELECT r.id, r.workunitid, r.name, r.xml_doc_in, w.xml_doc, w.appid, w.rsc_memory_bound"
             " FROM result r JOIN workunit w ON w.id = r.workunitid JOIN app a ON a.id = w.appid"
-            " WHERE r.server_state = %s AND a.deprecated = 0 AND r.id NOT IN %s ORDER BY r.id LIMIT %s",
-            (UNSENT, [0, *self._feeder], _SLOTS - len(self._feeder)),
+            " WHERE r.server_state = %s AND a.deprecated = 0 ORDER BY r.id LIMIT %s",
+            (UNSENT, _QUERY_SIZE),
         )
-        self._feeder.update({row[0]: Slotted(row[:4], *row[4:]) for row in rows})
+        return [Slotted(row[:4], *row[4:]) for row in rows]
 
     def _serve(self, computer: Computer) -> None:
         """Take what a computer has done, and give it something to do."""

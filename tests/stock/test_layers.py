@@ -35,6 +35,7 @@ from pymw.errors import ProjectError
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.layers.targets import Target
 
+from tests.embedded.server import wait_for
 from tests.layers.index import as_only_index
 from tests.stock.fake_server import FakeServer
 from tests.stock.fresh_project import QUICK, FreshProject
@@ -277,7 +278,7 @@ def test_a_full_feeder_is_explained_and_cancelling_empties_it(
 
 @pytest.mark.parametrize("is_new", [False, True])
 @pytest.mark.parametrize("assimilate_state", [0, 1, 2])
-def test_cancelling_by_url_empties_the_feeder_once(
+def test_cancelling_by_url_empties_the_feeder_until_it_has_forgotten(
     project: StockProject, monkeypatch: pytest.MonkeyPatch, assimilate_state: int, is_new: bool
 ) -> None:
     """The state in which BOINC's web RPCs leave a job depends on the release, and on the batch's end."""
@@ -309,9 +310,30 @@ def test_cancelling_by_url_empties_the_feeder_once(
         if is_new:  # it comes and goes between two turns
             project.insert("workunit", name="pymw_a_1", appid=project.app)
         cancel("pymw_a_1" if is_new else "pymw_a_0")
-        assert empties_the_feeder(upkeep)
-        assert not empties_the_feeder(upkeep)
+        assert [empties_the_feeder(upkeep) for _ in range(4)] == [True, True, True, False]
     assert not log.getvalue()
+
+
+def test_a_job_behind_cancelled_ones_that_the_feeder_has_read_ahead_gets_a_slot(
+    project: StockProject, backend: ServerBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pymw.boinc.stock.assimilator.upkeep._REREAD_SECONDS", 0.0)
+    rows = [{"name": f"pymw_huge_{number}", "appid": project.app} for number in range(200)]
+    project.insert_all("workunit", [{**row, "rsc_memory_bound": 1e12} for row in rows])
+    look_after(project)
+    with (
+        closing(FakeServer(project.home, tmp_path / "volunteers", 0)) as server,
+        closing(Upkeep(project.home, Log(io.StringIO()), is_first=True)) as upkeep,
+    ):
+        wait_for(lambda: len(server.jobs_in_feeder()) == 100, 60, "a full feeder", str)
+        backend.cancel([row["name"] for row in rows])
+        submit(backend, "pymw_small", [])
+
+        def is_offered() -> bool:
+            upkeep.work()
+            return server.jobs_in_feeder() == ["pymw_small_0"]
+
+        wait_for(is_offered, 60, "a slot for the small job", str)
 
 
 def test_jobs_that_idle_computers_do_not_get_are_noticed(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from pymw.boinc.protocol.layer_list import LAYERS_APP, ON
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import APPS, ServerHome
@@ -10,6 +12,7 @@ from pymw.boinc.stock.home import APPS, ServerHome
 MOST_APPS = 10
 MOST_VERSIONS = 99
 
+_TRIGGER = "reread_db"
 _VERSIONS = """
 SELECT DISTINCT a.name, v.platformid, v.plan_class, IF(a.min_version, v.version_num, 0)
 FROM app_version v JOIN app a ON a.id = v.appid JOIN platform p ON p.id = v.platformid
@@ -72,5 +75,20 @@ def add_layers_app(database: Database) -> int:
 
 
 def tell_feeder(home: ServerHome) -> None:
-    """Make the feeder forget its jobs, and read them, the applications and their versions again."""
-    (home.folder / "reread_db").touch()
+    """Make the feeder empty its slots, and read the applications and their versions again."""
+    (home.folder / _TRIGGER).touch()
+
+
+def is_feeder_told(home: ServerHome) -> bool:
+    """Return whether the feeder has yet to act on `tell_feeder`."""
+    return (home.folder / _TRIGGER).exists()
+
+
+def rereads_to_forget(home: ServerHome) -> int:
+    """Return how often the feeder must be told until it has forgotten all its present jobs.
+
+    It fills the emptied slots from the rest of its last query, however old that is, and so with jobs that
+    have since been cancelled or moved (get_job_from_db in sched/feeder.cpp). With --allapps, each
+    application's shares of the query and of the slots are rounded separately.
+    """
+    return 1 + math.ceil(home.feeder_query_size / home.feeder_slots) + home.feeds_all_apps

@@ -25,7 +25,8 @@ from pymw.terminal import typed
 ASSIMILATOR = "pymw_assimilator"
 _WORD = re.compile(r"""(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+""", re.DOTALL)
 # -p DIR, -pDIR, --pymw DIR, --pymw=DIR, and a long option with one dash.
-SUGGESTED_TASK_DIR = "pymw_tasks"  # in the project's folder
+_FEEDER_QUERY_SIZE = 200
+_SUGGESTED_TASK_DIR = "pymw_tasks"  # in the project's folder
 _TASK_DIR = re.compile(r"--?p(?:y|ym|ymw)?(?:=|$)|-p")
 _APP = re.compile(r"--?app(?:=|$)")
 
@@ -104,6 +105,7 @@ class ServerHome:
             config.xml does not have it (make_project writes 1024).
         daemons: their command lines, in the file's order.
         feeder_slots: how many results the feeder offers to the scheduler at a time.
+        feeder_query_size: how many it reads from the database at a time.
     """
 
     folder: Path
@@ -117,6 +119,7 @@ class ServerHome:
     fanout: int
     daemons: tuple[str, ...]
     feeder_slots: int = _FEEDER_SLOTS
+    feeder_query_size: int = _FEEDER_QUERY_SIZE
 
     @classmethod
     def open(cls, folder: Path) -> ServerHome:
@@ -147,6 +150,7 @@ class ServerHome:
         host = _text(config, "host")
         fanout = _text(config, "uldl_dir_fanout")
         slots = _text(config, "shmem_work_items")
+        query_size = _text(config, "feeder_query_size")
         return cls(
             folder=folder,
             host=host,
@@ -164,6 +168,7 @@ class ServerHome:
             fanout=int(fanout) if fanout.isdecimal() else 0,
             daemons=tuple(_text(daemon, "cmd") for daemon in root.iterfind("daemons/daemon")),
             feeder_slots=(slots.isdecimal() and int(slots)) or _FEEDER_SLOTS,
+            feeder_query_size=(query_size.isdecimal() and int(query_size)) or _FEEDER_QUERY_SIZE,
         )
 
     def in_download(self, name: str) -> Path:
@@ -210,7 +215,7 @@ class ServerHome:
         """Return a call of pymw_setup for this project that works as typed, from any folder."""
         words = ["pymw_setup", "--project-home", self.folder, *options]
         if not self.has_task_dir and "-p" not in options:
-            words += ["-p", self.folder / SUGGESTED_TASK_DIR]
+            words += ["-p", self.folder / _SUGGESTED_TASK_DIR]
         return " ".join(map(typed, words))
 
     @property

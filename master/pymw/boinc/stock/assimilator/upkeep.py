@@ -58,6 +58,7 @@ class Upkeep:
         self._withdrawn = set[int]()
         self._oldest_open: int | None = None  # at the last look for cancelled jobs
         self._is_feeder_outdated = False
+        self._rereads = 0  # that the feeder still needs
         self._health = scheduler.Health()
         self._next_probe = 0.0
         self._chores = [_Chore("Freeing the feeder", self._free_feeder, 0.0)]
@@ -116,13 +117,18 @@ class Upkeep:
 
     def _free_feeder(self) -> None:
         """Empty the feeder, which otherwise keeps a cancelled or moved job until a computer fits it."""
-        if not self._is_feeder_outdated or time.monotonic() < self._next_reread:
+        if self._is_feeder_outdated:
+            self._rereads = applications.rereads_to_forget(self._home)
+            self._is_feeder_outdated = False
+        if not self._rereads or time.monotonic() < self._next_reread:
+            return
+        if applications.is_feeder_told(self._home):
             return
         if not applications.fit_the_feeder(self._database):
             raise ProjectError("the feeder would exit for lack of room: see `pymw_setup --check`")
         with files.error_context(self._home.folder, "written"):
             applications.tell_feeder(self._home)
-        self._is_feeder_outdated = False
+        self._rereads -= 1
         self._next_reread = time.monotonic() + _REREAD_SECONDS
 
     def _publish(self) -> None:

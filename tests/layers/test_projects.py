@@ -16,6 +16,7 @@ from pymw.boinc.embedded.http.serve import only_server
 from pymw.boinc.embedded.layout import Layout, held
 from pymw.boinc.embedded.project import Project
 from pymw.boinc.embedded.records import input_files
+from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
 from pymw.boinc.remote import account_key
@@ -194,6 +195,38 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
         wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
         wait_for(lambda: not project.counts().results_unsent, SOON, "the end of the first job", str)
         assert linux.ask().tasks() == [] and not future.done()
+        future.cancel()
+
+
+def test_a_started_task_gets_a_new_platform_only_when_its_quorum_needs_it(
+    project: Project,  # noqa: F811
+    packages: Packages,
+    http: httpx.Client,  # noqa: F811
+    new_client: Callable[..., FakeVolunteer],  # noqa: F811
+    index: Index,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Layout, "is_served", lambda self: True)
+    monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
+    monkeypatch.setattr(waiting_reasons, "_CHECK_PERIOD", 0.0)
+    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.0)
+    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.1)
+    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
+    project.add_version(packages.get(WINDOWS, "none"))
+    index.add("shared")
+    linux, windows = new_client(), new_client(platforms=[WINDOWS])
+    linux.ask()
+    interface = boinc.BOINCInterface(f"{http.base_url}/pymw/")
+    interface.set_boinc_args(min_quorum=2)
+    with pymw.Master(interface, packages="shared") as master:
+        future = master.submit(abs, -1)
+        wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
+        (first,) = linux.ask().tasks()
+        wait_for(future.running, SOON, "the task to be seen running", str)
+        assert windows.ask().tasks() == []
+        linux.finish(first.name)
+        linux.ask()
+        wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
         future.cancel()
 
 

@@ -117,6 +117,7 @@ class BOINCInterface(Interface):
         self._lock = threading.Lock()
         self._tasks: dict[str, Task] = {}
         self._names: dict[Task, str] = {}
+        self._platforms: dict[str, tuple[str, ...]] = {}  # of this program's jobs with layers
         # Messages of jobs, including those of an earlier program that are adopted later.
         self._messages: dict[str, TaskMessages] = {}
         self._cancelled: list[str] = []  # the project has not been told about these yet
@@ -267,6 +268,7 @@ class BOINCInterface(Interface):
         # Add them before submitting, because a job may end before `submit` returns.
         self._submitting = tasks_by_name.keys()
         self._add(tasks_by_name)
+        self._platforms.update((name, job.platforms) for name, job in jobs.items() if job.platforms)
         try:
             self._submit(jobs, tasks_by_name, self._batch)
         except (PyMWError, OSError):
@@ -314,8 +316,12 @@ class BOINCInterface(Interface):
             jobs = {name: self._make(name, tasks[name]) for name in lost if batch_of(name) == batch}
             self._submit({name: job for name, job in jobs.items() if job is not None}, tasks, batch)
 
-    def _submit_for_new_platforms(self) -> None:
-        """Replace waiting jobs that lack the layers of a new platform: their signed list cannot grow."""
+    def _submit_for_new_platforms(self, reasons: Mapping[str, Reason]) -> None:
+        """Replace waiting jobs that lack the layers of a new platform: their signed list cannot grow.
+
+        A job that has started would lose its results so far, so it stays unless `reasons` say that it needs
+        other computers, as for a quorum.
+        """
         if not self._making.acquire(blocking=False):  # making layers takes long, and results must not wait
             return
         try:
@@ -324,10 +330,23 @@ class BOINCInterface(Interface):
             with self._jobs.environments.updated(list(waiting)) as outdated:
                 if outdated:
                     self._replace({waiting[task]: task for task in outdated})
+            stranded = [name for name, reason in reasons.items() if reason.needs_other_computers]
+            if old := self._lacking_platforms(stranded):
+                self._replace(old)
         except (PyMWError, OSError) as error:
             log.warning("waiting tasks cannot go to a new platform yet: %s", error)
         finally:
             self._making.release()
+
+    def _lacking_platforms(self, names: Sequence[str]) -> dict[str, Task]:
+        """Return the tasks of those jobs whose replacements could go to more platforms."""
+        with self._lock:
+            self._platforms = {name: had for name, had in self._platforms.items() if name in self._tasks}
+            tasks = {name: self._tasks[name] for name in names if name in self._platforms}
+        platforms_now = self._jobs.environments.platforms
+        return {
+            name: task for name, task in tasks.items() if platforms_now(task) - set(self._platforms[name])
+        }
 
     def _replace(self, old: Mapping[str, Task]) -> None:
         """Submit new jobs for the tasks of these jobs. If that fails, the tasks keep their old ones."""
@@ -456,11 +475,10 @@ class BOINCInterface(Interface):
                 if time.monotonic() >= next_status:
                     self._submit_lost()
                     self._report_started()
-                    self._submit_for_new_platforms()
                     self._read_messages()
                     with self._lock:
                         names = list(self._tasks)
-                    self._delays.look(names)
+                    self._submit_for_new_platforms(self._delays.look(names))
                     self._tell_progress()
                     next_status = time.monotonic() + _STATUS_SECONDS
             except PyMWError as error:

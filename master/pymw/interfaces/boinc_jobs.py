@@ -81,8 +81,8 @@ class Refusals:
         if self._backend.offers_cores(cores):
             return None
         return InterfaceError(
-            f"the project does not offer cores={cores}: run pymw_setup --upgrade --cores {cores} on its "
-            "server, or serve an embedded project with a newer PyMW"
+            f"the project does not offer cores={cores}: run pymw_setup --upgrade --cores {cores} "
+            "--restart on its server, or serve an embedded project with a newer PyMW"
         )
 
     def of_card(self, options: Options) -> InterfaceError | None:
@@ -100,7 +100,7 @@ class Refusals:
         least = f" --gpu-memory {options.gpu_memory}" if options.gpu_memory else ""
         return InterfaceError(
             f"the project does not offer such a graphics card: run pymw_setup --upgrade --gpu {options.gpu}"
-            f"{least} on its server"
+            f"{least} --restart on its server"
         )
 
     def _of_runtime(self, runtime: str) -> PyMWError | None:

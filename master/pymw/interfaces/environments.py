@@ -142,9 +142,9 @@ class Environments:
             yield []
             return
         try:
-            before = {task: self._platforms(task) for task in tasks}
+            before = {task: self.platforms(task) for task in tasks}
             self._plans = _Plans(targets)
-            yield [task for task in tasks if self._platforms(task) - before[task]]
+            yield [task for task in tasks if self.platforms(task) - before[task]]
         except BaseException:
             self._plans = old
             raise
@@ -214,7 +214,7 @@ class Environments:
             plans.failures[request] = _Failure(error, delay, time.monotonic() + delay)
             raise error from cause
 
-    def _platforms(self, task: Task) -> set[str]:
+    def platforms(self, task: Task) -> set[str]:
         """Return the platforms of a task's layers. Raises NotReadyError."""
         if task.bundle is None:
             return set()

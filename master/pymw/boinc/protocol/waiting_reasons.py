@@ -411,21 +411,23 @@ class Delays:
         self._until = 0.0
         self.fixable = ""
 
-    def look(self, names: Sequence[str]) -> None:
-        """Check some of the jobs that have not ended, if the last check is old enough."""
-        now = time.monotonic()
+    def look(self, names: Sequence[str]) -> dict[str, Reason]:
+        """Check some unfinished jobs, if the last check is old enough, and return their reasons."""
+        now, checked = time.monotonic(), {}
         if not names:
             self._next = now + _CHECK_PERIOD
             self.fixable = ""
         elif now >= self._next:
             self._next = now + _CHECK_PERIOD
-            reasons = self.of(names[:_CHECKED_JOBS]).values()
+            checked = self.of(names[:_CHECKED_JOBS])
+            reasons = checked.values()
             texts_by_kind = {reason.kind: reason.text for reason in reasons if reason.is_fixable}
             self.fixable = "\n".join(texts_by_kind.values())
             for reason in reasons:
                 # A program that seems to hang must say why, even if waiting is all that helps.
                 if reason.is_fixable or reason.kind == BUILDING:
                     self._warnings.warn(f"tasks are waiting: {reason.text}", topic=reason.kind)
+        return checked
 
     def of(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why these jobs are waiting, as far as the project knows."""

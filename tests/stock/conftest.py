@@ -9,6 +9,7 @@ from pymw.boinc.stock.backend import ServerBackend
 from pymw.tasks import task_keys
 
 from tests.bench.mariadb import MariaDB
+from tests.layers.index import as_only_index
 from tests.stock.fake_job_file import JobFiles
 from tests.stock.fresh_project import FreshProject
 from tests.stock.stock_project import StockProject, install_create_work
@@ -67,3 +68,13 @@ def backend(project: StockProject) -> Iterator[ServerBackend]:
     made = ServerBackend(project.home)
     yield made
     made.close()
+
+
+@pytest.fixture
+def fitter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The option `packages` for the tasks of fitter.py."""
+    index = as_only_index(tmp_path, monkeypatch)
+    for bits, machine in ((64, "x86_64"), (32, "i686")):
+        files = {"fitter/__init__.py": f"BITS = {bits}"}
+        index.add("fitter", files=files, tag=f"py3-none-manylinux2014_{machine}")
+    return ["fitter"]

@@ -6,8 +6,8 @@ import os
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pymw_platforms
@@ -41,6 +41,7 @@ class RealServer:
         self.clients: list[Volunteer] = []
         self._running = ExitStack()
         self._running.callback(self.stop)
+        self.database.change("UPDATE host SET rpc_time = 0")  # the clients of earlier tests are gone
         self._closing = threading.Event()
         platform = pymw_platforms.this_host()
         assert platform is not None
@@ -60,11 +61,11 @@ class RealServer:
         """The key of the project's first account."""
         return str(self.database.rows("SELECT authenticator FROM user ORDER BY id LIMIT 1")[0][0])
 
-    def start_clients(self, number: int, gpus: bool = False) -> None:
+    def start_clients(self, number: int, gpus: bool = False, processors: int = 1) -> None:
         """Start clients of the project's first account, and let them ask for work again and again."""
         for _ in range(number):
             folder = self.folder / f"client{len(self.clients)}"
-            self._start(Volunteer(folder, self.home.master_url, self.account, gpus=gpus))
+            self._start(Volunteer(folder, self.home.master_url, self.account, processors, gpus=gpus))
 
     def start_32_bit_client(self, chroot: Chroot) -> None:
         """Start a client for i686-pc-linux-gnu."""
@@ -81,6 +82,18 @@ class RealServer:
             thread.start()
             self._running.callback(thread.join)
             self._running.callback(self._closing.set)
+
+    @contextmanager
+    def only_for(self, client: Volunteer | None) -> Iterator[None]:
+        """Let the other clients ask for no work during the block."""
+        others = [each for each in self.clients if each is not client]
+        for each in others:
+            each.answer("--project", each.url, "nomorework")
+        try:
+            yield
+        finally:
+            for each in others:
+                each.answer("--project", each.url, "allowmorework")
 
     def setup(self, *options: object, release: Mapping[str, str] | None = None) -> str:
         """Run pymw_setup, and start the daemons again; returns what it says."""

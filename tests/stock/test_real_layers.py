@@ -8,11 +8,11 @@ from pathlib import Path
 import numpy
 import pymw
 import pytest
-from pymw.interfaces.boinc import BOINCInterface
+from pymw.boinc.stock import plan_classes
 
 from tests.bench.chroot import Chroot
 from tests.docs.blocks import blocks_of
-from tests.layers.index import as_only_index
+from tests.stock.fitter import has_the_right_wheel, word_sizes
 from tests.stock.real_conformance import needs_server
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
 from tests.stock.real_server import ROOT, RealServer
@@ -30,6 +30,10 @@ if __name__ == "__main__":
     with pymw.Master("boinc", project=sys.argv[1], packages=[f"numpy=={sys.argv[2]}"]) as master:
         print(*{future.result() for future in [master.submit(version) for _ in range(3)]})
 """
+_ADD_VERSION_WITH_THREADS = """
+INSERT INTO app_version (create_time, appid, version_num, platformid, plan_class, xml_doc)
+SELECT 0, appid, 1, platformid, 'mt', xml_doc FROM app_version v JOIN app a ON a.id = v.appid
+WHERE a.name = 'example_app' LIMIT 1"""
 
 
 @pytest.fixture(scope="module")
@@ -40,26 +44,6 @@ def server(tmp_path_factory: pytest.TempPathFactory, chroot: Chroot) -> Iterator
         made.start_32_bit_client(chroot)
         with example_application(made):
             yield made
-
-
-@pytest.fixture
-def fitter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The option `packages` for a package that knows the word size of its wheel."""
-    index = as_only_index(tmp_path, monkeypatch)
-    for bits, machine in ((64, "x86_64"), (32, "i686")):
-        index.add(
-            "fitter", files={"fitter/__init__.py": f"BITS = {bits}"}, tag=f"py3-none-manylinux2014_{machine}"
-        )
-    return ["fitter"]
-
-
-def word_sizes(seconds: float = 0) -> tuple[int, int]:
-    import importlib
-    import struct
-    import time
-
-    time.sleep(seconds)
-    return importlib.import_module("fitter").BITS, 8 * struct.calcsize("P")
 
 
 def test_monte_pi_runs_and_the_check_finds_nothing(server: RealServer) -> None:
@@ -93,30 +77,16 @@ def test_two_programs_have_different_versions_of_numpy_at_once(server: RealServe
 
 
 def test_each_platform_gets_its_own_layers(server: RealServer, fitter: list[str]) -> None:
+    """The 32-bit computer looks like a 64-bit one until it has had a job."""
+    wide, narrow = server.clients
     with pymw.Master("boinc", project=server.home.master_url, packages=fitter) as master:
-        futures = [master.submit(word_sizes, 3) for _ in range(10)]
-        assert {future.result(LONG) for future in futures} == {(64, 64), (32, 32)}
-
-
-def test_a_quorum_spans_platforms(server: RealServer, fitter: list[str]) -> None:
-    server.setup("-p", server.task_dir, "--quorum", 2)
-    try:
-        interface = BOINCInterface(server.home.folder)
-        with pymw.Master(interface, packages=fitter) as master:
-            assert master.submit(has_the_right_wheel).result(LONG) is True
-            hosts = server.database.rows(
-                "SELECT DISTINCT r.hostid FROM result r JOIN workunit w ON w.id = r.workunitid"
-                " WHERE w.name LIKE %s AND r.validate_state = 1",
-                (f"{interface._batch}%",),
-            )
-        assert len(hosts) == 2
-    finally:
-        server.setup("-p", server.task_dir, "--quorum", 1)
-
-
-def has_the_right_wheel() -> bool:
-    wheel, python = word_sizes()
-    return wheel == python
+        with server.only_for(narrow):
+            assert master.submit(word_sizes).result(LONG) == (32, 32)
+        with server.only_for(wide):
+            # It can also run the 32-bit application.
+            futures = [master.submit(word_sizes) for _ in range(4)]
+            sizes = {future.result(LONG) for future in futures}
+    assert (64, 64) in sizes and sizes <= {(64, 64), (32, 32)}
 
 
 def test_tasks_with_layers_that_fit_no_computer_delay_no_others(
@@ -142,3 +112,35 @@ def test_a_full_feeder_is_noticed_and_cancelling_frees_it(server: RealServer) ->
         for future in huge:
             future.cancel()
         assert waiting.result(LONG) == 3
+
+
+def test_a_scheduler_that_answers_with_errors_is_noticed(server: RealServer) -> None:
+    stop = server.home.folder / "stop_sched"
+    stop.touch()
+    try:
+        with pymw.Master("boinc", project=server.home.master_url) as master:
+            waiting = master.submit(abs, -3)
+            assert "the scheduler gives no tasks" in server.check()
+            server.wait_for(lambda: "the scheduler gives no tasks" in master.why(), LONG, "the reason")
+            stop.unlink()
+            assert waiting.result(LONG) == 3
+    finally:
+        stop.unlink(missing_ok=True)
+
+
+def test_a_plan_class_that_another_application_has_lost_is_noticed(server: RealServer) -> None:
+    path = server.home.folder / plan_classes.NAME
+    had_classes = path.exists()
+    server.database.change(_ADD_VERSION_WITH_THREADS)
+    plan_classes.add(server.home.folder, {})
+    words = "lacks the plan class mt, so those versions of example_app are never sent"
+    try:
+        assert words in server.check()
+        with server.only_for(None), pymw.Master("boinc", project=server.home.master_url) as master:
+            waiting = master.submit(abs, -3)
+            server.wait_for(lambda: words in master.why(), LONG, "the note")
+            waiting.cancel()
+    finally:
+        server.database.change("DELETE FROM app_version WHERE plan_class = 'mt' AND version_num = 1")
+        if not had_classes:
+            path.unlink()

@@ -18,6 +18,8 @@ BLOCK = 1 << 22  # bytes
 
 _SAMPLES, _SAMPLE = 16, 1 << 12  # how many parts of a block are tried, and their bytes
 _WORTHWHILE = 0.85  # of its size; floating-point numbers stay above it
+# Two thirds of the time of xz's lowest level, for a sixth more bytes: still fewer than the wheels have.
+_QUICKEST = {"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << 16, "depth": 1, "nice_len": 3}
 _LZMA2_CHUNK = 1 << 16
 _NO_CHECK = b"\0\0"  # the flags of a stream; the worker checks the SHA-256 of the whole file
 _BLOCK_HEADER = b"\x02\x00\x21\x01\x08\0\0\0"  # 12 bytes with its CRC; one filter, LZMA2; 64 kB of dictionary
@@ -52,7 +54,7 @@ def _blocks(pieces: Iterable[bytes], advance: Callable[[int], None]) -> Iterator
 def _stream(block: bytes, for_x86: bool) -> bytes:
     if not _shrinks(block):
         return _stored(block)
-    filters = [{"id": lzma.FILTER_LZMA2, "preset": 0, "dict_size": 1 << 20}]
+    filters = [_QUICKEST]
     if for_x86:
         filters.insert(0, {"id": lzma.FILTER_X86})
     return lzma.compress(block, check=lzma.CHECK_NONE, filters=filters)

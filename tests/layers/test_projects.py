@@ -4,6 +4,7 @@ import errno
 import os
 import time
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import closing
 from importlib import metadata
 from pathlib import Path
@@ -22,10 +23,11 @@ from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
 from pymw.boinc.remote import account_key
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.cli.main import main
-from pymw.interfaces import boinc, environments, held_tasks
+from pymw.interfaces import boinc, environments, held_tasks, preparation
 from pymw.programs.own_modules import module_origin
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
+from pymw_packager.layers import xz
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
@@ -189,7 +191,7 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
         future = master.submit(abs, -1)
         wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
         fail_once(monkeypatch, pip, "run", NetworkError("the index does not answer"))
-        fail_once(monkeypatch, RemoteBackend, "stage", OSError(errno.ENOSPC, "No space left on device"))
+        fail_once(monkeypatch, RemoteBackend, "stage_files", OSError(errno.ENOSPC, "No space left on device"))
         for method in ("submit", "cancel"):
             fail_once(monkeypatch, RemoteBackend, method, Unreachable("the network is down"))
         wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
@@ -228,6 +230,35 @@ def test_a_started_task_gets_a_new_platform_only_when_its_quorum_needs_it(
         linux.ask()
         wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
         future.cancel()
+
+
+def test_packing_and_uploading_are_in_the_task_s_account_with_their_megabytes(
+    project: Project,  # noqa: F811
+    http: httpx.Client,  # noqa: F811
+    index: Index,
+    site: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Layout, "is_served", lambda self: True)
+    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
+    monkeypatch.setattr(xz, "BLOCK", 300_000)
+    install(site, index.add("fitter", files=BALLAST))
+    submitted = Future()
+    states = []
+    advance = preparation._Transfer.advance
+
+    def advance_and_look(transfer, nbytes):
+        advance(transfer, nbytes)
+        states.append(submitted.result(SOON).state)
+
+    monkeypatch.setattr(preparation._Transfer, "advance", advance_and_look)
+    with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="fitter") as master:
+        submitted.set_result(master.submit(abs, -1))
+        wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
+        submitted.result().cancel()
+    packing = f"waiting: preparing packages: packing fitter for {LINUX}, 0.3 of 1.0 MB"
+    assert states[0].startswith(packing)
+    assert any(state.startswith("waiting: uploading: packages and files, 0.3 of 0.") for state in states)
 
 
 def test_a_server_from_before_layers_gets_no_jobs_with_them(project: Project, packages: Packages) -> None:  # noqa: F811

@@ -313,9 +313,9 @@ def test_files_are_uploaded_once_and_in_groups(
     sent: list[list[str]] = []
     upload = backend._rpc.upload_files
 
-    def seen(files: Mapping[str, bytes], until: float) -> None:
+    def seen(files: Mapping[str, bytes], *others: Any) -> None:
         sent.append(list(files))
-        upload(files, until)
+        upload(files, *others)
 
     monkeypatch.setattr(backend._rpc, "upload_files", seen)
     backend.submit(jobs(backend, 45), BATCH)

@@ -29,7 +29,7 @@ class Php:
     def absent_files(self, names: Sequence[str], keep_until: float) -> list[str]:
         return [name for name in names if name not in self.files]
 
-    def upload_files(self, files: Mapping[str, Content], keep_until: float) -> None:
+    def upload_files(self, files: Mapping[str, Content], keep_until: float, advance: Any) -> None:
         sizes = list(map(contents.size, files.values()))
         assert max(sizes) <= 2 << 20 and sum(sizes) < 8 << 20 and len(sizes) <= 20
         for name, content in files.items():

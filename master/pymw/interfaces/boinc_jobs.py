@@ -25,7 +25,7 @@ from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMisma
 from pymw.interfaces import environments, publishing
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
-from pymw.interfaces.preparation import Preparation
+from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
 from pymw.results import Reader
@@ -211,7 +211,7 @@ class JobMaker:
         self._arguments = arguments
         self._refusals = Refusals(backend)
         self.environments = environments.Environments(self._targets, backend.packaging_command, preparation)
-        self._preparation = preparation
+        backend.progress = Uploads(preparation)
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
         # files' names in the project.
         self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
@@ -338,13 +338,8 @@ class JobMaker:
 
     def _stage_layers(self, plan: Plan, batch: str) -> None:
         new = [layer for layer in plan.users if layer.sha256 not in self._layers]
-        if not new:
-            return
-        total = sum(layer.size for layer in new)
-        with self._preparation.stage("uploading"), self._preparation.bar("packages", total) as advance:
-            for layer in new:
-                self._layers[layer.sha256] = self._backend.stage(layer.path, batch)
-                advance(layer.size)
+        staged = self._backend.stage_files([layer.path for layer in new], batch)
+        self._layers.update(zip((layer.sha256 for layer in new), staged, strict=True))
 
     def _stage(
         self, bundle: CodeBundle, options: Options, plan: Plan, batch: str
@@ -360,7 +355,7 @@ class JobMaker:
                 bundle.entry,
             )
         staged = self._backend.stage(self._signed(packed.data), batch)
-        data = tuple(self._backend.stage(file.path, batch) for file in bundle.large)
+        data = tuple(self._backend.stage_files([file.path for file in bundle.large], batch))
         return dataclasses.replace(packed, data=b""), staged, data
 
     def _signed(self, data: bytes) -> bytes:

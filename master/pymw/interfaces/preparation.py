@@ -24,6 +24,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.durations import duration
 
 _MEGABYTE = 1e6
+_LEAST_UPLOAD = 100_000  # bytes; less is not a step of its own
 _SECONDS_TO_MEASURE = 1.0  # before that, the rate of a transfer says little about its end
 
 
@@ -127,3 +128,18 @@ class Preparation(Progress):
         text = f"{stage.text}: {step}" if step else stage.text
         fraction = transfer.fraction if transfer else None
         return Reason(stage.text, text, stage.is_fixable, fraction, is_running=False)
+
+
+class Uploads(Progress):
+    """Shows each large upload of a backend as a stage."""
+
+    def __init__(self, preparation: Preparation) -> None:
+        self._preparation = preparation
+
+    @contextmanager
+    def bar(self, text: str, total: int | None) -> Iterator[Callable[[int], None]]:
+        if total is not None and total < _LEAST_UPLOAD:
+            yield lambda nbytes: None
+            return
+        with self._preparation.stage("uploading"), self._preparation.bar(text, total) as advance:
+            yield advance

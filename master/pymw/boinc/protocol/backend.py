@@ -10,6 +10,7 @@ from typing import Any
 
 from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
+from pymw_packager.progress import Progress
 from pymw_worker import names
 
 from pymw.boinc.protocol import layer_list
@@ -31,9 +32,11 @@ from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import NEW, Reason
 from pymw.errors import ProjectError, PyMWError
+from pymw.system.files import error_context
 from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
 from pymw.tasks.counts import FunctionCounts
 
+UPLOAD_TITLE = "packages and files"  # of the progress bar
 _NO_JOB = "pymw_none"  # a name that no program gives to a job
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
@@ -197,6 +200,9 @@ class Backend(ABC):
     takes_messages: bool = False
     """Whether running tasks can send messages from volunteers' computers through it."""
 
+    progress: Progress = Progress()
+    """Shows large uploads."""
+
     @abstractmethod
     def task_keys(self) -> tuple[tuple[bytes, ...], Path | None]:
         """Return the public keys that volunteers trust, and the file of a secret key for one of them.
@@ -244,6 +250,17 @@ class Backend(ABC):
     @abstractmethod
     def stage(self, data: bytes | Path, batch: str) -> str:
         """Make a code bundle or a large file available to volunteers until `forget`; return its name."""
+
+    def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:
+        """Stage several large files with one progress bar, and return their names."""
+        with error_context(Path(), "read"):
+            sizes = [path.stat().st_size for path in paths]
+        staged = []
+        with self.progress.bar(UPLOAD_TITLE, sum(sizes)) as advance:
+            for path, size in zip(paths, sizes, strict=True):
+                staged.append(self.stage(path, batch))
+                advance(size)
+        return staged
 
     @abstractmethod
     def submit(self, jobs: Sequence[Job], batch: str) -> None:

@@ -111,16 +111,27 @@ class RemoteBackend(DescribedBackend):
         self._last_status = Status()
 
     def stage(self, data: bytes | Path, batch: str) -> str:
-        with error_context(data if isinstance(data, Path) else Path(), "read"):
-            if isinstance(data, Path) and self.learns:  # as for programs on the project's computer
-                name = f"large_{hashing.sha256(data)[:32]}"
-            else:
-                name = job_names.remote_file("bundle", data)
-        # A file may be a layer, which a stock server gets in pieces; only its job will tell.
-        if self.learns or not isinstance(data, Path):
-            self._submission.upload({name: data})
+        if isinstance(data, Path):
+            return self.stage_files([data], batch)[0]
+        name = job_names.remote_file("bundle", data)
+        self._submission.upload({name: data}, self.progress)
         self._bundles[name] = data
         return name
+
+    def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:
+        staged = [self._name_of(path) for path in paths]
+        files = dict(zip(staged, paths, strict=True))
+        # A file may be a layer, which a stock server gets in pieces; only its job will tell.
+        if self.learns:
+            self._submission.upload(files, self.progress)
+        self._bundles.update(files)
+        return staged
+
+    def _name_of(self, path: Path) -> str:
+        with error_context(path, "read"):
+            if self.learns:  # as for programs on the project's computer
+                return f"large_{hashing.sha256(path)[:32]}"
+            return job_names.remote_file("bundle", path)
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         """Submit jobs as BOINC batches, which are named after the batch, with a number."""
@@ -133,7 +144,7 @@ class RemoteBackend(DescribedBackend):
 
     def _for_layers_app(self, jobs: Sequence[Job], batch: str) -> list[Job]:
         layers = {layer.file: self._bundles[layer.file] for job in jobs for layer in job.layers}
-        return self._with_layer_lists(jobs, batch, self._submission.upload_in_pieces(layers))
+        return self._with_layer_lists(jobs, batch, self._submission.upload_in_pieces(layers, self.progress))
 
     def _submit(self, jobs: Sequence[Job], batch: str, app: str) -> None:
         arguments = [job_names.remote_file("arguments", job.arguments) for job in jobs]
@@ -143,7 +154,7 @@ class RemoteBackend(DescribedBackend):
             name for job in jobs for name in (job.bundle, *job.data, *(layer.file for layer in job.layers))
         }
         bundles = {name: self._bundles[name] for name in used if name in self._bundles}
-        self._submission.upload({**bundles, **files})
+        self._submission.upload({**bundles, **files}, self.progress)
         with self._lock:
             self._last_numbers[batch] += 1
             name = f"{batch}_{self._last_numbers[batch]}"

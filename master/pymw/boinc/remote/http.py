@@ -7,7 +7,7 @@ import logging
 import os
 import ssl
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import IO, Any
@@ -31,6 +31,7 @@ _LARGEST = 16 << 20  # bytes of a reply that is read into memory
 _MOVED = (301, 308)
 _PASSING = (408, 429, 502, 503, 504)  # statuses of a server that may recover
 
+Advance = Callable[[int], None]
 _Body = bytes | Iterable[bytes] | None
 
 
@@ -45,6 +46,19 @@ class Reply:
     status: int
     type: str
     body: bytes
+
+
+@dataclass(frozen=True)
+class _Counted:
+    """A request's body that reports its progress."""
+
+    parts: Iterable[bytes]
+    advance: Advance
+
+    def __iter__(self) -> Iterator[bytes]:
+        for part in self.parts:
+            yield part
+            self.advance(len(part))
 
 
 class HttpClient:
@@ -88,10 +102,10 @@ class HttpClient:
         with self._request(method, path, body, headers) as response:
             return Reply(response.status_code, _media_type(response), b"".join(_read(response, _LARGEST)))
 
-    def upload(self, path: str, request: str, files: Mapping[str, Content]) -> Reply:
+    def upload(self, path: str, request: str, files: Mapping[str, Content], advance: Advance) -> Reply:
         """Post a request, and files in their order, without holding large ones in memory.
 
-        Raises Unreachable, ProjectError.
+        `advance` is called with the size of each part that has been sent. Raises Unreachable, ProjectError.
         """
         with ExitStack() as opened:
             parts: dict[str, Any] = {"request": (None, request.encode())}
@@ -100,7 +114,7 @@ class HttpClient:
             form = httpx.Request("POST", "", files=parts)
             headers = {key: form.headers[key] for key in ("Content-Type", "Content-Length")}
             assert isinstance(form.stream, httpx.SyncByteStream)
-            return self.ask("POST", path, form.stream, headers)
+            return self.ask("POST", path, _Counted(form.stream, advance), headers)
 
     def download(self, path: str, file: IO[bytes], max_nbytes: int) -> Reply:
         """Write one of the project's files into `file`. Raises Unreachable, ProjectError.

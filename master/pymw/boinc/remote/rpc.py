@@ -24,7 +24,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.contents import Content
-from pymw.boinc.remote.http import HttpClient, Reply
+from pymw.boinc.remote.http import Advance, HttpClient, Reply
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.tasks.counts import FunctionCounts, total
@@ -291,10 +291,10 @@ class Rpc:
         numbers = [int(text) for tag, text in absent if tag == "file" and text.isdecimal()]
         return [names[number] for number in numbers if number < len(names)]
 
-    def upload_files(self, files: Mapping[str, Content], keep_until: float) -> None:
+    def upload_files(self, files: Mapping[str, Content], keep_until: float, advance: Advance) -> None:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))
-        reply = self._without_key(self._http.upload(JOB_FILE, request, files))
+        reply = self._without_key(self._http.upload(JOB_FILE, request, files, advance))
         self._content(reply, "upload_files")
 
     def counts(self) -> dict[str, int]:

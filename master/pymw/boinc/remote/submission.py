@@ -6,13 +6,17 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor
+from contextlib import contextmanager
 from pathlib import Path
 
+from pymw_packager.progress import Progress
+
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.protocol.backend import UPLOAD_TITLE, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.remote import contents
 from pymw.boinc.remote.contents import Content, Piece
+from pymw.boinc.remote.http import Advance
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError
@@ -27,6 +31,7 @@ _BUSY = 30.0  # seconds for which rejections may have this reason
 _FILES, _NBYTES = 20, 7_000_000
 _PIECE = 2_000_000
 _NAMES = 1000  # names of files in a request
+_SILENT = Progress()
 _LIMITS = ("upload_max_filesize", "can't parse request message", "doesn't agree with request")
 
 
@@ -40,32 +45,36 @@ class Submission:
         self._closing = closing
         self._pieces: dict[str, list[tuple[str, Piece]]] = {}  # with their names, by that of the whole file
 
-    def upload(self, files: Mapping[str, Content]) -> None:
+    def upload(self, files: Mapping[str, Content], progress: Progress = _SILENT) -> None:
         """Upload the input files that the project lacks, and extend the lifetime of the others.
 
         A name must always mean the same content. Raises ProjectError.
         """
         absent = {name: files[name] for name in self._absent(list(files))}
-        uploads = [self._executor.submit(self._upload, group) for group in _groups(absent)]
-        try:
-            for upload in uploads:
-                upload.result()
-        finally:
-            for upload in uploads:
-                upload.cancel()
+        with progress.bar(UPLOAD_TITLE, sum(map(contents.size, absent.values()))) as advance:
+            uploads = [self._executor.submit(self._upload, group, advance) for group in _groups(absent)]
+            try:
+                for upload in uploads:
+                    upload.result()
+            finally:
+                for upload in uploads:
+                    upload.cancel()
 
-    def upload_in_pieces(self, files: Mapping[str, bytes | Path]) -> dict[str, tuple[str, ...]]:
+    def upload_in_pieces(
+        self, files: Mapping[str, bytes | Path], progress: Progress = _SILENT
+    ) -> dict[str, tuple[str, ...]]:
         """Upload files of any size, for pymw_assimilator to join; return the names of the large ones' pieces.
 
         Raises ProjectError.
         """
         paths = {name: data for name, data in files.items() if isinstance(data, Path)}
         large = {name: path for name, path in paths.items() if contents.size(path) > _PIECE}
-        self.upload({name: data for name, data in files.items() if name not in large})
         for name in large.keys() - self._pieces.keys():
             self._pieces[name] = [(_name_of(piece), piece) for piece in contents.cut(large[name], _PIECE)]
+        parts: dict[str, Content] = {name: data for name, data in files.items() if name not in large}
         for name in self._absent(list(large)):
-            self.upload(dict(self._pieces[name]))
+            parts.update(self._pieces[name])
+        self.upload(parts, progress)
         return {name: tuple(piece_name for piece_name, _ in self._pieces[name]) for name in large}
 
     def submit(self, name: str, workunits: Sequence[Workunit], app: str) -> int:
@@ -100,22 +109,23 @@ class Submission:
         parts = [names[start : start + _NAMES] for start in range(0, len(names), _NAMES)]
         return [name for part in parts for name in self._rpc.absent_files(part, until)]
 
-    def _upload(self, files: Mapping[str, Content]) -> None:
+    def _upload(self, files: Mapping[str, Content], advance: Advance) -> None:
         try:
-            self._send(files)
+            self._send(files, advance)
         except (Unreachable, Rejected):
             # The project may have accepted some of them, or another program has just sent the same ones.
             if self._closing.wait(_PAUSE):
                 raise
-            self._rpc.again(lambda: self._send_absent(files), (Unreachable, Rejected), _BUSY)
+            self._rpc.again(lambda: self._send_absent(files, advance), (Unreachable, Rejected), _BUSY)
 
-    def _send_absent(self, files: Mapping[str, Content]) -> None:
+    def _send_absent(self, files: Mapping[str, Content], advance: Advance) -> None:
         if absent := self._absent(list(files)):
-            self._send({name: files[name] for name in absent})
+            self._send({name: files[name] for name in absent}, advance)
 
-    def _send(self, files: Mapping[str, Content]) -> None:
+    def _send(self, files: Mapping[str, Content], advance: Advance) -> None:
         try:
-            self._rpc.upload_files(files, _keep_until())
+            with _taken_back_on_error(advance) as count:
+                self._rpc.upload_files(files, _keep_until(), count)
         except Rejected as error:
             if not any(limit in error.reason for limit in _LIMITS):
                 raise
@@ -124,6 +134,23 @@ class Submission:
                 f"{error}; the largest file has {largest} bytes: the project's "
                 "php.ini sets upload_max_filesize, post_max_size and max_file_uploads"
             ) from error
+
+
+@contextmanager
+def _taken_back_on_error(advance: Advance) -> Iterator[Advance]:
+    """Yield a function that advances a bar. After an error the bar goes back: the bytes are sent again."""
+    sent = 0
+
+    def count(nbytes: int) -> None:
+        nonlocal sent
+        sent += nbytes
+        advance(nbytes)
+
+    try:
+        yield count
+    except ProjectError:
+        advance(-sent)
+        raise
 
 
 def _name_of(piece: Piece) -> str:

@@ -16,6 +16,7 @@ from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
+from pymw.dispatching.named_files import NamedFiles
 from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.errors import FunctionError, warn
 from pymw.future import Future
@@ -111,6 +112,7 @@ class Master(concurrent.futures.Executor):
         workers = Workers(is_local, run is not None, self._interface.in_process)
         workers.gets_environment = not self._interface.on_volunteers
         self._functions = UserFunctions(workers=workers)
+        self._named_files = NamedFiles(self._interface)
         self._warnings = WarnOnce()
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
@@ -171,20 +173,56 @@ class Master(concurrent.futures.Executor):
         self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
     ) -> Future[Any]:
         """Return a task that is not submitted yet. Raises FunctionError."""
-        keyed = None
         if isinstance(fn, Command) and not self._interface.in_process:
-            if self._interface.in_place and not (options.outputs or options.files):
-                fn = fn.in_place
-            elif fn.is_from_shell and options.in_place:  # it has versions, as its tasks change their files
-                keyed = tuple(map(str, args)), {name: str(value) for name, value in kwargs.items()}
-            args, kwargs, large = fn.sendable(args, kwargs)
-            options = options.changed(files=(*options.files, *large.items())) if large else options
+            return self._create_of_command(fn, args, kwargs, options)
+        in_place = options.sends_named_files and self._runs_in_place(options)
+        task = self._new_task(fn, args, kwargs, options.without_named_files if in_place else options)
+        files_key = b""
+        if self._looks_at_named_files(options):
+            files_key = self._named_files.add_to(task, args, kwargs, in_place)
+        self._dispatcher.identify(task, args, kwargs, files_key)
+        return task
+
+    def _create_of_command(
+        self, command: Command, args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
+    ) -> Future[Any]:
+        """Return a task of a program that is not submitted yet. Raises FunctionError."""
+        if options.sends_named_files:
+            args = tuple(self._named_files.as_paths(args))
+            kwargs = dict(zip(kwargs, self._named_files.as_paths(kwargs.values()), strict=True))
+            options = options.without_named_files
+        keyed = None
+        if self._runs_in_place(options):
+            command = command.in_place
+        elif command.is_from_shell and options.in_place:  # it has versions, as its tasks change their files
+            keyed = tuple(map(str, args)), {name: str(value) for name, value in kwargs.items()}
+        call = command.sendable(args, kwargs)
+        if keyed is None:
+            keyed = (call.args, call.kwargs) if self._run is None else call.for_key()
+        if call.files.large:
+            options = options.changed(files=(*options.files, *call.files.large.items()))
+        task = self._new_task(command, call.args, call.kwargs, options)
+        if call.files.small:
+            self._named_files.add_to_command(task, call.files.small)
+        self._dispatcher.identify(task, *keyed)
+        return task
+
+    def _new_task(
+        self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
+    ) -> Future[Any]:
         self._check_support(options)
         work = self._functions.get(self._as_sent(fn, options), options)
         bundle, call = self._interface.prepare(work, args, kwargs)
-        task = self._task_class(work, bundle, call, options, self._dispatcher)
-        self._dispatcher.identify(task, *keyed or (args, kwargs))
-        return task
+        return self._task_class(work, bundle, call, options, self._dispatcher)
+
+    def _runs_in_place(self, options: Options) -> bool:
+        """Return whether tasks run in the program's folder, and so have all files that they name."""
+        needs_own_folder = bool(options.outputs or options.listed_files)
+        return self._interface.in_process or (self._interface.in_place and not needs_own_folder)
+
+    def _looks_at_named_files(self, options: Options) -> bool:
+        """Return whether the files that calls name are needed: to send them, or for the keys of a run."""
+        return options.sends_named_files and (self._run is not None or not self._runs_in_place(options))
 
     def _as_sent(self, fn: Callable[..., Any], options: Options) -> Callable[..., Any]:
         """Return what tasks call for a function: a subclass may add to it. Raises FunctionError."""
@@ -246,6 +284,7 @@ class Master(concurrent.futures.Executor):
             and self._sees_each_call()
         ):
             return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
+        self._expect_files(iterables)
         source = CallSource(iterables, self._interface.store)
         return self._map(fn, source, end, chunksize, buffersize, errors, ordered)
 
@@ -258,8 +297,13 @@ class Master(concurrent.futures.Executor):
         errors: Literal["raise", "return"] = "raise",
     ) -> list[T]:
         """Return the list of fn(*arguments) for all items, as multiprocessing.Pool does. See `map`."""
+        self._expect_files([iterable])
         source = CallSource((iterable,), self._interface.store, star=True)
         return list(self._map(fn, source, None, chunksize, None, errors, True))
+
+    def _expect_files(self, iterables: Iterable[Any]) -> None:
+        if self._options.sends_named_files:
+            self._named_files.expect(iterables, self._options.outputs if self._options.in_place else ())
 
     def _map(
         self,
@@ -310,7 +354,9 @@ class Master(concurrent.futures.Executor):
         if in_chunks:
             chunk = SeveralCalls(self._as_sent(fn, self._options), stops)
             if not self._interface.in_process:
-                pack = partial(self._interface.pack_one, self._functions.get(chunk, self._options))
+                # With files=True, calls share a task only if they run in the program's folder.
+                work = self._functions.get(chunk, self._options.without_named_files)
+                pack = partial(self._interface.pack_one, work)
         return Tasks(partial(Master.submit, self), fn, chunk, pack, self._interface.read, returns_errors)
 
     def for_many_calls(self, shares_jobs: bool = True) -> Master:
@@ -321,6 +367,7 @@ class Master(concurrent.futures.Executor):
         """
         other = self.options()
         other._functions = UserFunctions(once=True, shares_jobs=shares_jobs, workers=self._functions.workers)
+        other._named_files = self._named_files.for_many_calls()
         return other
 
     def keep(self, name: str, text: str) -> None:
@@ -337,7 +384,8 @@ class Master(concurrent.futures.Executor):
 
     def _needs_task_for_each_call(self, fn: Callable[..., Any]) -> bool:
         """Return whether no task can make several calls, even if the user asks for it."""
-        return isinstance(fn, Command)  # it cannot be part of another function
+        # A command cannot be part of another function.
+        return isinstance(fn, Command) or self._looks_at_named_files(self._options)
 
     def _may_chunk(self) -> bool:
         """Return whether `map` may choose several calls for a task: not if each has limits, or is saved."""

@@ -229,7 +229,7 @@ class PyMW_Master(Master):
 
     def _script_task(self, path: str, input_data: Any, options: Options) -> PyMW_Task:
         name = Path(path).name
-        files = {**dict(options.files), name: path}
+        files = (*options.files, (name, path))
         # Protocol 2 is the newest that Python 2 reads.
         args = (name, pickle.dumps(input_data, 2))
         options = options.changed(files=files, portable=True, python=_versions(path))

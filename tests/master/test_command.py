@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 import sys
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
@@ -12,8 +13,10 @@ import pymw
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from pymw.programs.named_files import parcels
 from pymw_worker import bundle
 from pymw_worker import command as worker
+from pymw_worker import parcels as worker_parcels
 
 SHOW = [sys.executable, "-c", "import sys; print(sys.argv[1:])"]
 
@@ -154,8 +157,11 @@ def test_files_of_the_user_are_never_replaced_or_removed(
     Path("in.txt").write_text("mine", encoding="utf-8")
     with ProcessPoolExecutor(1) as processes, pymw.Master(processes) as master:
         assert master.submit(pymw.command("cat"), Path("in.txt")).result().stdout == "mine"
-    assert worker.Command(["cat", "{}"])("in.txt", pymw_files={"in.txt": b"other"}).stdout == "mine"
-    assert worker.Command(["cat", "{}"])("new/a", pymw_files={"new/a": b"sent"}).stdout == "sent"
+    Path("other").write_text("sent", encoding="utf-8")
+    monkeypatch.setitem(sys.modules, parcels.MODULE, worker_parcels)
+    parcel = parcels.Parcel({"in.txt": Path("other"), "new/a": Path("other")}, None)
+    pickle.loads(parcels.completed(parcels.added(pickle.dumps(None), [parcel])).call)
+    assert worker.Command(["cat"])("in.txt", "new/a").stdout == "minesent"
     assert Path("in.txt").read_text(encoding="utf-8") == "mine" and not Path("new/a").exists()
 
 

@@ -23,7 +23,6 @@ EXACT = "exact"  # in the place of is_text: output is text if it is UTF-8, and o
 _ARITHMETIC = re.compile(r"\(\(|\[\[|\$\[|\$\{\w+[:\[]|\]=|\b(let|declare|typeset|local|read|unset)\b|\s-v\s")
 _SUBSCRIPT = re.compile(r"\[.*(\$[({]|`)", re.DOTALL)
 _FOR_NUMBERS = re.compile(r"^(.?[<>^])?[-+ #0](?![<>^])|[=,_bdeEfFgGnoxX%]$")  # formats; see str.format
-_PROGRAMS = ("#!", "\x7fELF", "\xcf\xfa\xed\xfe", "\xca\xfe\xba\xbe")  # how scripts, ELF and Mach-O begin
 _OBEYED_BY_CMD = re.compile('["%!^&|<>\\r\\n]')
 # Parts before a field that are complete for a shell: escaped characters, quoted texts, comments.
 _CLOSED = re.compile("\\\\.|'[^']*'|\"(?:\\\\.|[^\"\\\\])*\"|(?<!\\S)#[^\\n]*", re.DOTALL)
@@ -66,15 +65,13 @@ class Command(object):
 
     def __call__(self, *args, **kwargs):
         """Run it in a task's folder; write its output to the task's own as well. See `run`."""
-        files = []
-        # Text is only a part of the task's key; None is a large file, which has come with the code bundle.
+        # None is a large file, which has come with the code bundle; text is only a part of the task's key.
         # These files are looked up with lexists, which places.py does not count as the task's own search.
         for name, content in kwargs.pop("pymw_files", {}).items():
             if content is None and os.path.islink(name):
                 _copy_link(name)
-            elif isinstance(content, text.BYTES) and not os.path.lexists(name):  # or it is the user's own
-                _write(name, content)
-                files.append((name, content))
+            elif name.endswith("/") and not os.path.lexists(name):  # an empty folder
+                os.makedirs(name)
         for name in self.runnable:
             mode = os.stat(name).st_mode
             if not mode & stat.S_IXUSR:  # the master runs on Windows, or this worker is older
@@ -82,9 +79,8 @@ class Command(object):
         try:
             return self.run(args, kwargs, True)
         finally:
-            for name, content in files:  # otherwise they would count as output files
-                if os.path.lexists(name) and _has(name, content):
-                    os.remove(name)
+            if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's small files here
+                sys.modules["pymw_parcels"].remove()
 
     def run(self, args, kwargs, to_repeat=False):
         """Run it; return its returncode, stdout and stderr.
@@ -259,32 +255,6 @@ def _here():
     kind = "%s %s" % (system, platform.machine().lower())
     fitting = [start for start in _PLATFORMS if kind.startswith(start)]
     return fitting and _PLATFORMS[max(fitting)].split() or []
-
-
-def _has(name, content):
-    """Return whether a file has this content."""
-    if not os.path.isfile(name):
-        return False
-    stream = open(name, "rb")
-    try:
-        return stream.read() == content
-    finally:
-        stream.close()
-
-
-def _write(name, content):
-    """Put a file that the call needs into the task's folder."""
-    if os.path.dirname(name) and not os.path.isdir(os.path.dirname(name)):
-        os.makedirs(os.path.dirname(name))
-    if name.endswith("/"):
-        return
-    stream = open(name, "wb")
-    try:
-        stream.write(content)
-    finally:
-        stream.close()
-    if content[:4].decode("latin-1").startswith(_PROGRAMS):
-        os.chmod(name, os.stat(name).st_mode | stat.S_IXUSR)
 
 
 def _copy_link(name):

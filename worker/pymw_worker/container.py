@@ -10,6 +10,7 @@ from pymw_worker import digests, durable, manifest, text
 from pymw_worker.errors import FormatError
 
 _CHUNK = 1 << 16
+_LARGE_SAMPLED, _SAMPLES, _SAMPLE = 1 << 20, 16, 1 << 12
 _LARGE_CHUNK = 1 << 22
 
 
@@ -204,6 +205,11 @@ def _compressed(data):
         import zlib
     except ImportError:  # some builds of Python lack zlib
         return None
+    if len(data) > _LARGE_SAMPLED:  # compressing photos and archives takes long, and saves nothing
+        starts = range(0, len(data), len(data) // _SAMPLES)
+        sample = data[:0].join([data[start : start + _SAMPLE] for start in starts])
+        if len(zlib.compress(sample, 1)) >= len(sample):
+            return None
     return zlib.compress(data, 6)  # level 9 takes 12 times as long for numbers, and saves a thousandth
 
 

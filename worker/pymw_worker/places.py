@@ -15,6 +15,7 @@ import sys
 
 from pymw_worker import names, text
 
+VERSION = 1  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line of stderr, which the master takes out
 _MAX_MISSED = 20
 _MAX_NOTED = 1000
@@ -116,6 +117,8 @@ class Places(object):
             if getattr(holder, name) == ours:
                 setattr(holder, name, before)
         _quietly(self._report)
+        if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's own files into the folder
+            sys.modules["pymw_parcels"].remove()
         for path, state in self._made[::-1]:  # or they would count as output files
             if state is None:
                 _quietly(os.rmdir, path)
@@ -173,7 +176,7 @@ class Places(object):
             root, last = root.rsplit("/", 1)
             rest = "/" + last + rest
         if root in self._roots and (_is_absolute(path) or _current_folder() == self._folder):
-            place = os.path.join(self._folder, self._roots[root] + rest)
+            place = os.path.normpath(os.path.join(self._folder, self._roots[root] + rest))
             if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
                 return os.path.join(os.path.dirname(place), os.readlink(place))
             if os.path.exists(place):

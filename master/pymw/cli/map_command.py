@@ -28,6 +28,7 @@ from pymw.interfaces import registry
 from pymw.interfaces.base import Interface
 from pymw.master import Master
 from pymw.programs.command import Command, FileName, is_file, is_folder
+from pymw.programs.named_files import parcels
 
 DESCRIPTION = """\
 Runs a program once for each argument after `:::`, or for all combinations if there are several `:::`.
@@ -207,6 +208,7 @@ class _Tasks:
             raise ArgumentError(str(error)) from error
         self.submitted += 1
         size = len(packed) if isinstance(packed := task.call, bytes) else 0
+        size += sum(parcel.size for parcel in parcels.of(packed))
         self._open[self.submitted] = call, size
         self._bytes += size
         task.add_done_callback(partial(self._hold, self.submitted, call))

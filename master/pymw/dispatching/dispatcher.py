@@ -387,8 +387,8 @@ class Dispatcher(Owner):
         """Return the text that `keep_text` saved, perhaps in an earlier program; or "". Raises RunError."""
         return ""
 
-    def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        """Complete a task that the master has just made. Raises FunctionError."""
+    def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
+        """Complete a new task; `files` is the key of the files that it names. Raises FunctionError."""
         options, work = task.options, task.work
         # Tasks of the worker, which has the runtimes, always run in another folder.
         if task.bundle is not None and (options.files or options.outputs or self._interface.has_runtimes):

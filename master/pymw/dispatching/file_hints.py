@@ -151,13 +151,13 @@ def _here(name: str) -> list[Path]:
 
 def _for_inputs(paths: list[Path], options: Options, as_flags: bool) -> str:
     """Return the hint for files of the program that a task has not found; "" if there are none."""
-    sent = [Path(path).resolve() for _, path in options.files]
+    sent = [Path(path).resolve() for _, path in options.listed_files]
     lacking = [path for path in paths if not any(map(path.resolve().is_relative_to, sent))]
     if not lacking:
         name = next((relative_name(str(path)) for path in paths if path.is_absolute()), None)
         advice = f"The task has this file, but compiled code finds it only by its relative path: {name!r}"
         return advice if name else ""
-    files = [(name, path) for name, path in options.files]
+    files = [(name, path) for name, path in options.listed_files]
     files += [(Path(path).name, path) for path in dict.fromkeys(map(_to_send, lacking))]
     line = _line("files", [path for _, path in files], as_flags)
     if any(name not in (Path(path).name, relative_name(path)) for name, path in files) and not as_flags:

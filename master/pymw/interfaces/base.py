@@ -100,6 +100,9 @@ class Interface(OriginalMethods, ABC):
     shares_arguments: bool = False
     """Whether large arguments that several calls have are moved into task.bundle, to be sent once."""
 
+    completes_calls: bool = False
+    """Whether it adds the contents of a call's files itself (parcels.completed), when they are needed."""
+
     width: int = 0
     """How many tasks run at once; 0 if unknown."""
 

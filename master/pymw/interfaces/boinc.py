@@ -26,7 +26,7 @@ from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.boinc.stock.manager import Manager
-from pymw.errors import InterfaceError, PyMWError
+from pymw.errors import ArgumentError, InterfaceError, PyMWError
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.boinc_jobs import JobMaker
@@ -65,7 +65,7 @@ class BOINCInterface(Interface):
 
     any_python = True
     kind_with_bundles = Interfaces.BOINC
-    has_runtimes = on_volunteers = shares_arguments = True
+    has_runtimes = on_volunteers = shares_arguments = completes_calls = True
     job_seconds: float = 600.0
     """Target run time in seconds for jobs with calls of a map."""
     message_seconds: float = 60.0
@@ -292,7 +292,10 @@ class BOINCInterface(Interface):
                 return None
             self._held.release(task)
             if not isinstance(demand, PyMWError):
-                return self._jobs.make(name, task, bundle, call, demand, self._live(task))
+                try:
+                    return self._jobs.make(name, task, bundle, call, demand, self._live(task))
+                except ArgumentError as error:  # one of its files has changed
+                    demand = error
         self.listener.ended([(task, Ending(ending.REFUSED, error=demand))])
         return None
 

@@ -28,6 +28,7 @@ from pymw.interfaces.packing.job import PackedJob
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.named_files import parcels
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
 from pymw.tasks import agreement as agreements
@@ -269,8 +270,10 @@ class JobMaker:
         )
         if task.options.runtime:
             line += f" --memory {demand.memory}"
-        for number, file in enumerate(bundle.large):
-            line += f' "--data={file.name}={data_name(number)}"'
+        call, shared_parcels = parcels.completed(call, may_separate=True)
+        data += tuple(self._backend.stage(parcel, batch_of(name)) for parcel in shared_parcels.values())
+        for number, file_name in enumerate([*(file.name for file in bundle.large), *shared_parcels]):
+            line += f' "--data={file_name}={data_name(number)}"'
         arguments = packed.arguments_file(
             name,
             call,

@@ -26,7 +26,7 @@ from pymw_worker import names
 from pymw_worker.arguments import Live
 
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.errors import InterfaceError, ModuleMissing
+from pymw.errors import ArgumentError, InterfaceError, ModuleMissing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
@@ -35,6 +35,7 @@ from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.named_files import parcels
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
 from pymw.tasks import checks, ending
@@ -87,7 +88,7 @@ class GenericInterface(Interface):
     """Runs each task in a new process, in the worker that volunteers run, under any Python."""
 
     kind_with_bundles = Interfaces.GENERIC
-    has_runtimes = shares_arguments = True
+    has_runtimes = shares_arguments = completes_calls = True
 
     def __init__(
         self,
@@ -193,7 +194,7 @@ class GenericInterface(Interface):
                 continue
             try:
                 self._hand_over(task, number)
-            except (InterfaceError, ModuleMissing) as error:
+            except (InterfaceError, ModuleMissing, ArgumentError) as error:
                 self._ended(number, Ending(ending.REFUSED, error=error))
             except OSError as error:
                 reason = f"the worker cannot be started with {self._python}: {error.strerror or error}"
@@ -322,7 +323,7 @@ class GenericInterface(Interface):
         if call is not None:
             arguments = task.bundle.arguments_file(
                 f"{task.work.name} {number}",
-                call,
+                parcels.completed(call).call,
                 live=Live(output=task.options.live_output),
                 **task.options.for_worker(),
             )

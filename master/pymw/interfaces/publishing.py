@@ -28,7 +28,7 @@ _SHOWN = 6  # names in a line
 def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBundle:
     """Return the bundle without secrets and unused tables, and warn of each. Files in `files=` stay."""
     box = container.read(code.data, bundle.KIND)
-    named = {PurePosixPath(name.replace("\\", "/")).name for pair in options.files for name in pair}
+    named = {PurePosixPath(name.replace("\\", "/")).name for pair in options.listed_files for name in pair}
     reasons: dict[str, str] = {}
     tables = []
     for member in box.members:

@@ -4,7 +4,8 @@
     future = master.submit(simulate, angle=5, input=Path("runs/a.dat"))
 
 A volunteer has none of these files. Those in the command line (sim, wing.msh) are sent in the code bundle,
-and those among the arguments (runs/a.dat) with their call. pymw_worker/command.py runs the program there.
+and those among the arguments (runs/a.dat) in a parcel of their call (named_files/parcels.py).
+pymw_worker/command.py runs the program there.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ import re
 import shlex
 import shutil
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from functools import cached_property
 from os import PathLike
 from pathlib import Path, PurePath
@@ -33,17 +35,49 @@ from pymw.programs.bundles.data_files import DataFiles
 from pymw.programs.bundles.older_workers import worker_source
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.named_files import parcels
 from pymw.tasks.file_names import name_inside
 
 _MODULE = "pymw_command"  # the name of the worker's module in a bundle
 _FILES_KEYWORD = "pymw_files"  # the argument in which a call has its files
 _PYTHON = "3.6-"
 _PLAIN_TYPES = (type(None), bool, int, float, str)
-_MAX_FOLDER = 1_000_000_000  # bytes of small files in an argument, which are all in memory at once
 
-# The files of a call by their names in the task. Each is its contents, the path of a large file to send
-# beside the call, or only a digest for the call's key if the task runs where the file is.
-_CallFiles = dict[str, bytes | Path | str]
+
+@dataclass
+class _CallFiles:
+    """The files that the arguments of a call name, by their names in the task.
+
+    Attributes:
+        listed: What the worker is told. None stands for a large file, b"" for a folder, and a digest for a
+            file that counts only for the call's key. A Path is a small file, which the worker is not told.
+        small: The small files of each argument, which form a parcel.
+        large: The files to send beside the call.
+    """
+
+    listed: dict[str, Path | bytes | str | None]
+    small: list[dict[str, Path]] = field(default_factory=list)
+    large: dict[str, Path] = field(default_factory=dict)
+
+
+class SendableCall(NamedTuple):
+    """A call in a form that any computer can read, and its files."""
+
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+    files: _CallFiles
+
+    def for_key(self) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        """Return the arguments with the contents of their small files, as runs have keys of them."""
+        if not self.files.listed:
+            return self.args, self.kwargs
+        contents = {}
+        for name, entry in self.files.listed.items():
+            try:
+                contents[name] = entry.read_bytes() if isinstance(entry, Path) else entry
+            except OSError as error:
+                raise _unreadable(error) from error
+        return self.args, {**self.kwargs, _FILES_KEYWORD: contents}
 
 
 class FileName(str):
@@ -120,9 +154,9 @@ class Command:
         """Return the names of the arguments in the command line, in order."""
         names = []
         for word in self._definition.words:
-            for field in worker.FIELD.finditer(word):
-                _escaped, name, _format = field.groups()
-                is_shell_variable = self._definition.shell and worker.is_variable(field)
+            for match in worker.FIELD.finditer(word):
+                _escaped, name, _format = match.groups()
+                is_shell_variable = self._definition.shell and worker.is_variable(match)
                 if name and not name.isdigit() and not is_shell_variable and name not in names:
                     names.append(name)
         return names
@@ -138,22 +172,19 @@ class Command:
         (line,) = self._definition.words
         return shlex.shlex(line, posix=True, punctuation_chars=True)
 
-    def sendable(
-        self, args: tuple[Any, ...], kwargs: dict[str, Any]
-    ) -> tuple[tuple[Any, ...], dict[str, Any], dict[str, Path]]:
-        """Return a call in a form that any computer can read, and the large files to send beside it.
+    def sendable(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> SendableCall:
+        """Return a call in a form that any computer can read, with the files that it names.
 
         Raises TypeError or ValueError for wrong arguments, FunctionError for a file that cannot be read.
         """
         kwargs = dict(kwargs)
-        files: _CallFiles = dict(kwargs.pop(_FILES_KEYWORD, {}))
+        files = _CallFiles(dict(kwargs.pop(_FILES_KEYWORD, {})))
         args = tuple(self._plain_argument(value, files) for value in args)
         kwargs = {name: self._plain_argument(value, files) for name, value in kwargs.items()}
         self._local.line(args, kwargs)  # raises if they don't fit the command line
-        large = {name: path for name, path in files.items() if isinstance(path, Path)}
-        if files:
-            kwargs[_FILES_KEYWORD] = files | dict.fromkeys(large)
-        return args, kwargs, large
+        if told := {name: entry for name, entry in files.listed.items() if not isinstance(entry, Path)}:
+            kwargs[_FILES_KEYWORD] = told
+        return SendableCall(args, kwargs, files)
 
     def _plain_argument(self, value: Any, files: _CallFiles) -> Any:
         """Return an argument without types that other computers may lack; add the files that it names."""
@@ -164,7 +195,7 @@ class Command:
                 return _add_digests(user_path(value), files)
             return _add_files(str(value), user_path(value), files)
         except OSError as error:
-            raise FunctionError(f"the file {error.filename} cannot be sent: {error.strerror}") from error
+            raise _unreadable(error) from error
 
     def bundle(self, files: Mapping[str, str]) -> CodeBundle:
         """Return the code bundle with the program, the files that its command line names, and `files`.
@@ -236,7 +267,10 @@ class Command:
                 entry,
                 _PYTHON,
                 source.encode(),
-                modules={f"{_MODULE}.py": worker_source("pymw_worker.command").encode()},
+                modules={
+                    f"{_MODULE}.py": worker_source("pymw_worker.command").encode(),
+                    f"{parcels.MODULE}.py": parcels.module_source(),
+                },
                 files=files.contents,
                 file_facts=files.facts,
             )
@@ -253,6 +287,10 @@ class Command:
             asked=_PYTHON,
             large=files.large,
         )
+
+
+def _unreadable(error: OSError) -> FunctionError:
+    return FunctionError(f"the file {error.filename} cannot be sent: {error.strerror}")
 
 
 def _words_of(line: str | Iterable[Any], shell: bool) -> list[str]:
@@ -307,30 +345,20 @@ def _plain_value(value: Any) -> Any:
 def _add_digests(path: Path, files: _CallFiles) -> str:
     """Add the digest of a file, or those of a folder, so that a run notices changes; return the path."""
     for name, file in data_files.all_files({str(path): path}):
-        files[name] = data_files.sha256(file)
+        files.listed[name] = data_files.sha256(file)
     return str(path)
 
 
 def _add_files(as_typed: str, path: Path, files: _CallFiles) -> str:
     """Add a file, or those of a folder; return its name in the task. Raises OSError, FunctionError."""
     name_in_task = name_inside(path)
-    small_files = {}
-    total_size = 0
-    for name, file in data_files.all_files({name_in_task: path}):
-        size = file.stat().st_size
-        if size >= data_files.LARGE:
-            files[name] = file
-            continue
-        small_files[name] = file
-        total_size += size
-        if total_size > _MAX_FOLDER:
-            raise FunctionError(
-                f"the folder {path} has more than 1 GB to send: name the files that tasks read"
-            )
-    for name, file in small_files.items():
-        files[name] = file.read_bytes()
+    small, large = parcels.by_size(dict(data_files.all_files({name_in_task: path})))
+    files.small.append(small)
+    files.large.update(large)
+    files.listed.update(dict.fromkeys(large))
+    files.listed.update(small)
     if path.is_dir():
-        files[f"{name_in_task}/"] = b""  # it may be empty
+        files.listed[f"{name_in_task}/"] = b""  # it may be empty
     # Programs such as rsync tell "./a" and "a/" from "a", so the user's spelling stays where it can.
     as_typed = as_typed.replace(os.sep, "/")
     if name_in_task == path.as_posix() and not as_typed.startswith("~"):

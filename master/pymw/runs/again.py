@@ -101,6 +101,8 @@ class Again(RunDispatcher):
                             "program again"
                         )
                     options = Options.from_kept(values)
+                    if options.sends_named_files:
+                        raise RunError(f"the run does not have the files of {name}: start its program again")
                     functions[function] = UserFunction(_Named(name), options), _read(row[0]), options
                 work, code, options = functions[function]
                 tasks.append(Future(work, code, arguments, options, self))

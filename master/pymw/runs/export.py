@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from pymw.programs.named_files import parcels
 from pymw.runs import json_values, store
 from pymw.runs.run_folder import error_context
 from pymw.tasks.ending import Ending
@@ -91,7 +92,7 @@ class Export:
     def _arguments(self, data: bytes) -> dict[str, Any]:
         """Return arguments by position and by name; those that JSON does not support as Python shows them."""
         try:
-            args, kwargs = json_values.load(data)
+            args, kwargs = json_values.load(parcels.plain(data))
             return {
                 "args": [_argument(each, len(data)) for each in args],
                 "kwargs": {str(name): _argument(each, len(data)) for name, each in kwargs.items()},

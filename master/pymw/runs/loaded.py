@@ -12,6 +12,7 @@ from typing import Any, overload
 
 from pymw import results
 from pymw.errors import TRUSTED_ADVICE, RunError, UntrustedResult
+from pymw.programs.named_files import parcels
 from pymw.runs import json_values, record, run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.tasks import ending
@@ -168,7 +169,7 @@ class Run(Sequence[KeptTask]):
         (data,) = self._row("SELECT arguments FROM tasks WHERE number = ?", number) or (b"",)
         for read in (self._read, json_values.load):
             try:
-                args, kwargs = read(data)
+                args, kwargs = read(parcels.plain(data))
                 kwargs.pop("pymw_files", None)  # added by pymw.command
                 return args, kwargs
             except Exception:

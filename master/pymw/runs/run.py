@@ -25,6 +25,7 @@ from pymw.interfaces.pool import returned
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.named_files import parcels
 from pymw.runs import live_account, record, run_folder, store
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
@@ -103,7 +104,7 @@ class RunDispatcher(Dispatcher):
     def may_have_values(self) -> bool:
         return not self._store.empty
 
-    def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Give a new task its key. Raises FunctionError if it cannot have one, or is too large to save."""
         super().identify(task, args, kwargs)
         bundle, call = task.bundle, task.call
@@ -111,6 +112,7 @@ class RunDispatcher(Dispatcher):
         # tasks have the same arguments.
         if bundle is None or not isinstance(call, bytes) or bundle.without_arguments:
             bundle, call = task.work.pack(args, kwargs)
+        call = parcels.completed(call).call  # a command's files are saved, for `pymw retry`
         if len(call) > store.LARGEST:
             raise ArgumentError(
                 f"the arguments of {bundle.entry} have {len(call):,} bytes, but a run can save only "
@@ -118,7 +120,7 @@ class RunDispatcher(Dispatcher):
             )
         with self._naming:
             key, function = self._function(bundle, task.options)
-        call_key = hashlib.sha256(key + fingerprint.of_call(args, kwargs)).digest()[:_SIZE]
+        call_key = hashlib.sha256(key + fingerprint.of_call(args, kwargs) + files).digest()[:_SIZE]
         with self._naming:
             if task.options.outputs and not self._has_files:
                 self._prepare_files()

@@ -4,7 +4,39 @@ from __future__ import annotations
 
 import hashlib
 import os
+import sys
 from pathlib import Path
+
+_SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
+
+
+def spellings(folder: Path) -> list[Path]:
+    """Return the current folder's real path, and the shell's path for it if that has links."""
+    in_shell = Path(os.environ.get("PWD", ""))
+    if in_shell.is_absolute() and in_shell != folder and in_shell.resolve() == folder:
+        return [folder, in_shell]
+    return [folder]
+
+
+def program_folders() -> dict[Path, str]:
+    """Return the current folder and the script's, by all their paths, with their names in the task."""
+    current = Path.cwd()
+    folders = dict.fromkeys(spellings(current), ".")
+    script = getattr(sys.modules["__main__"], "__file__", None)
+    if script and not _is_installed(Path(script)):
+        for folder in (Path(os.path.abspath(script)).parent, Path(script).resolve().parent):  # noqa: PTH100
+            is_inside = folder.is_relative_to(current)
+            folders.setdefault(
+                folder, folder.relative_to(current).as_posix() if is_inside else _SCRIPT_FOLDER
+            )
+    # In a program that runs in /, "/etc/hosts" would count as one of its files.
+    return {folder: name for folder, name in folders.items() if folder != folder.parent}
+
+
+def _is_installed(script: Path) -> bool:
+    """Return whether a script is a tool that runs the user's code, such as pytest or Jupyter's kernel."""
+    is_in_package = not {"site-packages", "dist-packages"}.isdisjoint(script.parts)
+    return is_in_package or script.is_relative_to(sys.prefix) or script.is_relative_to(sys.base_prefix)
 
 
 def name_inside(path: Path) -> str:

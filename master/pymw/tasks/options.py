@@ -16,7 +16,7 @@ from functools import cached_property
 from os import PathLike, fsencode, fspath
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypedDict
+from typing import Any, Literal, TypedDict
 
 from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
@@ -29,7 +29,8 @@ from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
 
 ModuleLike = str | PathLike[str] | ModuleType
-Files = Mapping[str, str | PathLike[str]] | Iterable[str | PathLike[str]]
+Files = Mapping[str, str | PathLike[str]] | Iterable[str | PathLike[str] | bool]
+ListedFiles = tuple[tuple[str, str], ...]
 
 HERE = "{}.{}".format(*sys.version_info[:2])
 _WASI_MEMORY = (4 << 30) - (64 << 10)  # bytes that a task can have in the wasi runtime
@@ -55,19 +56,28 @@ def _functions(name: str, value: Any) -> tuple[Callable[..., Any], ...]:
     return _several(name, value, "functions and classes", Callable)
 
 
-def _files(name: str, value: Any) -> tuple[tuple[str, str], ...]:
-    """Return pairs of a file's name in the task's folder and its path on this computer."""
+def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]:
+    """Return pairs of a file's name in the task's folder and its path here, after True if that is given."""
     if isinstance(value, Mapping):
         value = tuple(value.items())
+    what = "paths, or a mapping of names to paths, or True"
+    items = _several(name, value, what, str, PathLike, tuple, bool)
+    sends_named = any(item is True for item in items)
     pairs = []
-    for item in _several(name, value, "paths, or a mapping of names to paths", str, PathLike, tuple):
+    for item in items:
+        if isinstance(item, bool):
+            continue
         if isinstance(item, tuple):
             inside, path = item
+        elif sends_named:  # a short name could hide a file that a call names
+            path = _path(item)
+            inside = file_names.relative_name(path) or file_names.name_inside(Path(path))
         else:
             inside, path = fspath(item).replace("\\", "/").rstrip("/").split("/")[-1], item
-        _several(name, (inside, path), "paths, or a mapping of names to paths", str, PathLike)
+        _several(name, (inside, path), what, str, PathLike)
         pairs.append((fspath(inside), _path(path)))
-    return file_names.without_collisions(pairs)
+    listed = file_names.without_collisions(pairs)
+    return (True, *listed) if sends_named else listed
 
 
 def _outputs(name: str, value: Any) -> tuple[str, ...]:
@@ -185,7 +195,7 @@ class Options:
             program's own, also for generic.
         dep_funcs: With portable, functions and classes of the program that the function calls.
         files: Data files and folders for the task's current folder: paths, or a mapping of names there to
-            paths.
+            paths. True, also in a list: the files in the program's folder that each call names.
         outputs: Names of the files that come back from the task's folder (Future.files), such as "*.csv",
             "plots/" or "**/*.log".
         in_place: Put these files into the program's current folder, at the paths that the task wrote.
@@ -223,7 +233,7 @@ class Options:
     python: str = _of_bundle("", _python)
     modules: tuple[ModuleLike, ...] = _of_bundle((), _modules)
     dep_funcs: tuple[Callable[..., Any], ...] = _of_bundle((), _functions)
-    files: tuple[tuple[str, str], ...] = _of_bundle((), _files)
+    files: tuple[tuple[str, str] | Literal[True], ...] = _of_bundle((), _files)
     outputs: tuple[str, ...] = _option(
         (),
         _outputs,
@@ -319,6 +329,21 @@ class Options:
         return chosen
 
     @cached_property
+    def listed_files(self) -> ListedFiles:
+        """The files and folders that the user has listed, as pairs of the name in the task and the path."""
+        return tuple(item for item in self.files if item is not True)
+
+    @cached_property
+    def sends_named_files(self) -> bool:
+        """Whether each call gets the files that it names."""
+        return True in self.files
+
+    @cached_property
+    def without_named_files(self) -> Options:
+        """The same options with only the listed files."""
+        return self.changed(files=self.listed_files)
+
+    @cached_property
     def code(self) -> tuple[Any, ...]:
         """The options that a function's code bundle depends on: tasks that differ in others share one."""
         return tuple(self._given_with(Changes.CODE).items())
@@ -367,6 +392,8 @@ class Options:
     def to_keep(self) -> dict[str, Any]:
         """Return the options for a run's file, except those in the code bundle. `from_kept` reads them."""
         values = {name: value for name, value in self._given.items() if not DECLARATIONS[name].is_in_bundle}
+        if self.sends_named_files:  # the run's bundle lacks them
+            values["files"] = True
         if self.agreement is not None:
             values["agreement"] = agreement.to_text(self.agreement) or agreement.kind_of(self.agreement)
         return {
@@ -406,7 +433,7 @@ class TaskOptions(TypedDict, total=False):
     python: str
     modules: ModuleLike | Iterable[ModuleLike]
     dep_funcs: Callable[..., Any] | Iterable[Callable[..., Any]]
-    files: str | PathLike[str] | Files
+    files: bool | str | PathLike[str] | Files
     outputs: str | PathLike[str] | Iterable[str | PathLike[str]]
     fresh: bool
     live_output: bool

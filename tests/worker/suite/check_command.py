@@ -1,5 +1,6 @@
 """A program as a task: its command line, its output and its end are the same on every system."""
 
+import binascii
 import os
 import platform
 import shutil
@@ -8,7 +9,7 @@ import tempfile
 import unittest
 
 import running
-from pymw_worker import command, errors, text
+from pymw_worker import command, container, durable, errors, parcels, text
 
 SHOW = "import sys; sys.stdout.write(repr(sys.argv[1:])); sys.stderr.write('careful')"
 FAIL = "import sys; sys.stderr.write('the reason'); sys.exit(3)"
@@ -74,13 +75,14 @@ class CommandTest(unittest.TestCase):
         self.assertEqual([os.path.join(self.folder, name)], found)
         self.assertRaises(errors.ModuleMissing, command.Command(["show"], {"other": name}))
 
-    @running.only_if(text.PYTHON_3)
     def test_files_of_a_call_are_there_and_gone_afterwards(self):
-        read = "import sys; sys.stdout.write(open(sys.argv[1]).read())"
-        sent = {"data/in.txt": "sent".encode("ascii")}
-        ended = command.Command([sys.executable, "-c", read])("data/in.txt", pymw_files=sent)
-        self.assertEqual("sent", ended.stdout)
-        self.assertEqual([], os.listdir("data"))
+        members = {parcels.LIST: "1000000000 0 data/in.txt".encode("ascii"), "0": "sent".encode("ascii")}
+        parcel = binascii.b2a_base64(container.pack(parcels.KIND, {}, members))
+        parcels.receive("key", parcels.BASE64, parcel.decode("ascii"))
+        parcels.put("key")
+        self.assertEqual("sent".encode("ascii"), durable.read_bytes(os.path.join("data", "in.txt"), 100))
+        parcels.remove()
+        self.assertFalse(os.path.exists("data"))
 
     @running.only_if(text.PYTHON_3)
     def test_the_shell_interprets_no_argument(self):

@@ -10,6 +10,7 @@ from itertools import islice
 from pymw.interfaces.base import Task
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.named_files import parcels
 from pymw.tasks.options import Options
 from pymw.tasks.pace import Pace
 
@@ -154,11 +155,13 @@ class Group:
                 return tasks
         taken: list[Task] = []
         size = 0
-        while self.waiting and len(taken) < calls and size < _ARGUMENTS:
+        files = parcels.Load()
+        while self.waiting and len(taken) < calls and size + files.size < _ARGUMENTS:
             task = self.waiting.popleft()
             if not task.done():
                 taken.append(task)
                 size += len(task.call or b"")
+                files.add(task.call)
         return taken
 
     def _jobs_while_learning(self, computers: int) -> int:

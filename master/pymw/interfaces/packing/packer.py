@@ -19,10 +19,11 @@ from pymw_worker.errors import Unloadable
 
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.errors import InterfaceError, ResultsDisagree
+from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.packing.calls_per_job import FILLING, Group, Sizes
 from pymw.interfaces.packing.job import PackedJob
+from pymw.programs.named_files import parcels
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -32,6 +33,7 @@ _PROCESSORS = 2  # assumed for a computer if the number is unknown
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
+_FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
 _UNPACKED = Reason("unpacked", "it goes into a later job, as the computers have enough for now")
 
 log = logging.getLogger("pymw")
@@ -328,13 +330,27 @@ class Packer(Interface):
 
     def _start(self, group: Group | None, jobs: list[Task]) -> None:
         """Without the lock: start these jobs; those with several calls need their group."""
+        batch: list[Task] = []
+        size = 0
+        for job in jobs:
+            if size > _FILES_AT_ONCE:
+                self._start_batch(group, batch)
+                batch, size = [], 0
+            batch.append(job)
+            tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
+            size += sum(parcel.size for task in tasks for parcel in parcels.of(task.call))
+        self._start_batch(group, batch)
+
+    def _start_batch(self, group: Group | None, jobs: list[Task]) -> None:
+        """Without the lock: give the interface these jobs together."""
         try:
             for job in jobs:
                 if isinstance(job, PackedJob):
                     assert group is not None
                     job.bundle = group.bundle()
                     calls = self._number(job)
-                    job.call = job.bundle.pack((calls, group.time_limit(len(calls)))).pickle
+                    arguments = list(map(bytes, calls)), group.time_limit(len(calls))
+                    job.call = parcels.joined(job.bundle.pack(arguments).pickle, calls)
             self._interface.start(jobs)
         except Exception as error:
             self.ended([(job, Ending(ending.REFUSED, error=error)) for job in jobs])
@@ -390,7 +406,7 @@ class Packer(Interface):
 def _concerns_all_calls(end: Ending) -> bool:
     """Return whether a job has failed for a reason that smaller jobs would have, too."""
     if end.error is not None:
-        return not isinstance(end.error, ResultsDisagree)
+        return not isinstance(end.error, ResultsDisagree | ArgumentError)
     if end.is_function_unloadable:
         return True
     return end.status == ending.UNLOADABLE and end.type in (Unloadable.PYTHON, Unloadable.UNTRUSTED)

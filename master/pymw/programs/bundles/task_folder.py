@@ -19,12 +19,12 @@ from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from pymw_worker import bundle, container, outputs
+from pymw_worker import bundle, container, outputs, places
 
 from pymw.errors import FunctionError
 from pymw.programs.bundles.older_workers import calling_builtin, worker_source
 from pymw.programs.code_bundle import CodeBundle
-from pymw.tasks.file_names import is_short, relative_name
+from pymw.tasks.file_names import is_short, program_folders, relative_name, spellings
 from pymw.tasks.options import Options
 
 _OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
@@ -35,13 +35,16 @@ _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
 _LOOKS_FOR_FILES = re.compile(
     rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
 )
-# Defines `wrap`. A worker of an earlier release has no places.py, and gets its source.
+# Defines `wrap`. A worker of an earlier release has no places.py or another one, and gets its source.
 _SETUP = """
 import sys
 try:
     from pymw_worker import places
 except ImportError:
-    places = sys.modules["pymw_worker.places"] = type(sys)("pymw_worker.places")
+    places = None
+if getattr(places, "VERSION", None) != {version}:
+    import pymw_worker
+    places = pymw_worker.places = sys.modules["pymw_worker.places"] = type(sys)("pymw_worker.places")
     exec({source!a}, places.__dict__)
 wrap = places.Places(*{layout!a}).load()
 """
@@ -141,7 +144,7 @@ def _layout(options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _La
     links = []
     roots = {}
     known_folders = set(folders)
-    for name_in_bundle, path in dict(options.files).items():
+    for name_in_bundle, path in dict(options.listed_files).items():
         name = name_in_bundle
         relative_path = relative_name(path)
         if relative_path and relative_path != name and is_short(name, path):
@@ -151,24 +154,21 @@ def _layout(options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _La
             known_folders.update(_parents(name))
         for spelling in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
             roots[spelling.replace("\\", "/")] = name
+    if options.sends_named_files:
+        for folder, name in program_folders().items():
+            roots[folder.as_posix()] = name
+            if folder in wanted.home.parents:
+                roots[Path(os.path.relpath(folder)).as_posix()] = name
     for pattern in wanted.patterns:  # the task may create these folders
         known_folders.update(_parents(pattern))
     if options.files or wanted.patterns:
         known_folders.add(".")
-    return _Layout(links, roots, _spellings(wanted.home), folders, sorted(known_folders), wanted.patterns)
+    homes = [spelling.as_posix() for spelling in spellings(wanted.home)]
+    return _Layout(links, roots, homes, folders, sorted(known_folders), wanted.patterns)
 
 
 def _parents(path: str) -> list[str]:
     return [str(parent) for parent in PurePosixPath(path).parents]
-
-
-def _spellings(home: Path) -> list[str]:
-    """Return the current folder's real path, and the shell's path for it if that has links."""
-    spellings = [home.as_posix()]
-    in_shell = Path(os.environ.get("PWD", ""))
-    if in_shell.is_absolute() and in_shell != home and in_shell.resolve() == home:
-        spellings.append(in_shell.as_posix())
-    return spellings
 
 
 def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
@@ -223,7 +223,9 @@ def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
 
 
 def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
-    setup = _SETUP.format(source=worker_source("pymw_worker.places"), layout=tuple(layout))
+    setup = _SETUP.format(
+        version=places.VERSION, source=worker_source("pymw_worker.places"), layout=tuple(layout)
+    )
     for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
     for_pickle = calling_builtin("eval", f"exec({setup!a}) or wrap")
     return code.wrapped(for_source, for_pickle)

@@ -1,0 +1,341 @@
+"""Gives each task with `files=True` the files that it names, and tells the user how much that makes public.
+
+programs/named_files/ has the rules. The function's files go into the code bundle, and those of the call into
+parcels. Neither counts for the function's key in a run, only for the call's: so a run repeats only the calls
+whose files have changed, and has the same keys on every interface.
+"""
+
+from __future__ import annotations
+
+import copy
+import os
+import threading
+from collections import Counter, deque
+from collections.abc import Iterable, Mapping, Sized
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+from pymw_packager import private_files
+from pymw_packager.progress import PlainProgress
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker import bundle
+from pymw_worker.errors import FormatError
+
+from pymw import terminal
+from pymw.boinc.protocol.waiting_reasons import size
+from pymw.errors import ArgumentError, FunctionError
+from pymw.interfaces.base import Interface, Task
+from pymw.programs.bundles import data_files
+from pymw.programs.changes import fingerprint
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.command import FileName
+from pymw.programs.large_data import mapped_data
+from pymw.programs.named_files import parcels, strings
+from pymw.programs.named_files.parcels import Parcel
+from pymw.programs.named_files.search import NamedPath, Search, endings_among
+from pymw.programs.own_modules import named_modules
+from pymw.programs.user_function import UserFunction
+
+_SHOWN = 5  # names in a line
+_GROWTH = 10  # the user is told again when this many times more is public
+
+
+@dataclass
+class _Contents:
+    """Some files at one moment.
+
+    Attributes:
+        stamps: Differs after any change of them.
+        key: Depends on their names and contents.
+        parcel: The small ones; None if there are none, or if tasks read the originals.
+        large: The others.
+        modules: The program's modules that they name, as a file of settings may.
+    """
+
+    stamps: object
+    key: bytes = b""
+    parcel: Parcel | None = None
+    large: dict[str, Path] = field(default_factory=dict)
+    modules: frozenset[str] = frozenset()
+
+
+@dataclass
+class _Function:
+    """What is known of one code bundle.
+
+    Attributes:
+        digest: The bundle's.
+        present: The names of its modules, their data, and the files that the user has listed.
+        strings: The strings of its code and variables.
+        endings: Those that may complete an argument.
+        modules: The program's modules that they name.
+        files: The files that they name, by their names in the task.
+        contents: Their state; None before they are read.
+        with_modules: The bundle with more modules, by their names.
+        bundles: The bundle with these files, by the large arguments and files that calls add.
+    """
+
+    digest: str
+    present: set[str]
+    strings: set[str]
+    endings: set[str]
+    modules: frozenset[str]
+    files: dict[str, Path] = field(default_factory=dict)
+    contents: _Contents | None = None
+    with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
+    bundles: dict[tuple[Any, ...], CodeBundle] = field(default_factory=dict)
+
+
+class NamedFiles:
+    """Finds the files of one master's tasks. Any thread may use it."""
+
+    def __init__(self, interface: Interface) -> None:
+        self._interface = interface
+        self._lock = threading.RLock()
+        self._warnings = WarnOnce()
+        self._public = _Public()
+        self._memory = parcels.Memory()
+        self._functions: WeakKeyDictionary[UserFunction, _Function] = WeakKeyDictionary()
+        self._parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # of unfinished calls, by key
+        self._recent: deque[_Contents] = deque(maxlen=4 * parcels.MAX_SEPARATE)
+        self._folders_of_map: dict[NamedPath, _Contents] | None = None
+
+    def for_many_calls(self) -> NamedFiles:
+        """Return the same for a map, which reads folders and the function's files only once."""
+        other = copy.copy(self)
+        other._folders_of_map = {}
+        return other
+
+    def expect(self, iterables: Iterable[Any], written: Iterable[str]) -> None:
+        """Count the files in a map's lists, so that its first task can say how much all will publish."""
+        if not self._interface.on_volunteers:
+            return
+        search = Search(written)
+        lists = [iterable for iterable in iterables if isinstance(iterable, Sized)]
+        for named in search.of_call(strings.in_values(lists), (), set()):
+            files = _files_of(search, [named])
+            with self._lock:
+                self._public.add(self._without_secrets(files))
+
+    def add_to(self, task: Task, args: tuple[Any, ...], kwargs: Mapping[str, Any], in_place: bool) -> bytes:
+        """Give a new task its files; return their key, which is b"" for none. Raises FunctionError.
+
+        With `in_place`, the task runs in the program's folder, and only the key is needed.
+        """
+        code = task.bundle or task.work.pack(args, dict(kwargs))[0]
+        search = Search(task.options.outputs if task.options.in_place else ())
+        plain = code.without_arguments or code
+        arguments = [*args, *kwargs.values()]
+        texts = set(strings.in_values(arguments))
+        numbers = [argument for argument in arguments if type(argument) is int]
+        with self._lock:
+            function = self._function(task.work, plain, search, in_place)
+            named = search.of_call(texts, numbers, function.endings)
+            of_call = [self._contents_of(each, search, function, in_place) for each in named]
+            assert function.contents is not None
+            keys = [contents.key for contents in (function.contents, *of_call) if contents.key]
+            in_files = [contents.modules for contents in (function.contents, *of_call)]
+            modules = function.modules.union(named_modules.find(texts, (), plain.mentions), *in_files)
+            if modules := modules - code.modules:
+                keys.append(_with_modules(plain, modules, function).key)
+                code = _with_modules(code, modules, function)
+            if not in_place:
+                task.bundle = self._bundle(code, function, of_call)
+                self._add_parcels(task, [contents.parcel for contents in of_call if contents.parcel])
+            if self._interface.on_volunteers:
+                self._public.announce(task.work.name)
+        return fingerprint.of_parts(keys) if keys else b""
+
+    def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
+        """Return the arguments of a command, with a FileName for each string that names a file to send."""
+        search = Search()
+        converted = []
+        for argument in arguments:
+            files = _files_of(search, search.of_call([argument], (), set())) if type(argument) is str else {}
+            is_sent = files and len(self._without_secrets(files)) == len(files)
+            converted.append(FileName(argument) if is_sent else argument)
+        return converted
+
+    def add_to_command(self, task: Task, of_arguments: Iterable[Mapping[str, Path]]) -> None:
+        """Give a command's new task the small files of each argument. Raises ArgumentError."""
+        present = bundle.read(task.bundle.data).inputs() if task.bundle else {}
+        own = []
+        for files in of_arguments:
+            if missing := {name: path for name, path in files.items() if name not in present}:
+                # It keeps their contents: commands such as gzip change or remove their input.
+                own.append(Parcel(missing, None))
+        with self._lock:
+            self._add_parcels(task, [self._parcels.setdefault(each.key, each) for each in own])
+
+    def _function(self, work: UserFunction, code: CodeBundle, search: Search, in_place: bool) -> _Function:
+        """Return the function with its files as they are now."""
+        function = self._functions.get(work)
+        if function is None or function.digest != code.digest:
+            found = strings.of_function(code)
+            present = set(bundle.read(code.data).inputs())
+            modules = named_modules.find(found, (), code.mentions)
+            function = _Function(code.digest, present, found, endings_among(found), modules)
+            self._functions[work] = function
+        elif self._folders_of_map is not None and function.contents is not None:
+            return function
+        files = _files_of(search, search.of_function(function.strings))
+        contents = self._contents(files, function.contents, only_key=True, is_sent=not in_place)
+        if contents is not function.contents:
+            missing = {name: path for name, path in files.items() if name not in function.present}
+            function.files = self._without_secrets(missing, warns=False)
+            if function.contents is None or contents.key != function.contents.key:
+                function.bundles = {}
+            function.contents = contents
+        return function
+
+    def _contents_of(
+        self, named: NamedPath, search: Search, function: _Function, in_place: bool
+    ) -> _Contents:
+        """Return the files that one argument names, except those that the function has."""
+        is_read_once = named.is_folder and self._folders_of_map is not None
+        cache = self._folders_of_map if is_read_once and self._folders_of_map is not None else {}
+        if named not in cache:
+            files = _files_of(search, [named])
+            for name in [name for name in files if name in function.files or name in function.present]:
+                del files[name]
+            cache[named] = self._contents(files, None, only_key=in_place, is_sent=not in_place)
+        return cache[named]
+
+    def _contents(
+        self, files: dict[str, Path], last: _Contents | None, only_key: bool, is_sent: bool
+    ) -> _Contents:
+        """Return the present state of files. They are read only if `last` and recent states don't match."""
+        stamps = tuple(files), only_key, is_sent, data_files.stamps(files.values())
+        for earlier in (last, *self._recent):
+            if earlier is not None and earlier.stamps == stamps:
+                return earlier
+        sent = self._without_secrets(files, warns=is_sent)
+        contents = _Contents(stamps, modules=named_modules.find((), sent.values()))
+        if is_sent:
+            small, contents.large = parcels.by_size(sent)
+            self._public.add(sent)
+            if small and not only_key:
+                parcel = Parcel(small, self._memory)
+                contents.parcel = self._parcels.setdefault(parcel.key, parcel)
+        # Secrets count: tasks in the program's folder read them.
+        contents.key = _key_of(files, contents.parcel.digests if contents.parcel else {})
+        self._recent.append(contents)
+        return contents
+
+    def _without_secrets(self, files: dict[str, Path], warns: bool = True) -> dict[str, Path]:
+        secrets = {name: private_files.SECRET for name, path in files.items() if _is_secret(name, path)}
+        if secrets and warns:
+            self._warnings.warn(private_files.warning(secrets))
+        return {name: path for name, path in files.items() if name not in secrets}
+
+    def _bundle(self, code: CodeBundle, function: _Function, of_call: list[_Contents]) -> CodeBundle:
+        """Return the code bundle with the function's files, and with the call's large ones."""
+        with_large = [contents for contents in of_call if contents.large]
+        key = code.digest, *(contents.key for contents in with_large)
+        if key not in function.bundles:
+            files = dict(function.files)
+            for contents in with_large:
+                files.update(contents.large)
+            if len(function.bundles) > parcels.MAX_SEPARATE:
+                function.bundles = {}
+            function.bundles[key] = _with_files(code, files, has_own_folder=self._interface.has_runtimes)
+        return function.bundles[key]
+
+    def _add_parcels(self, task: Task, of_call: list[Parcel]) -> None:
+        own = list(dict.fromkeys(of_call))
+        if not own or task.bundle is None:
+            return
+        for parcel in own:
+            parcel.calls += 1
+        stored = list(getattr(task.call, "stored", ()))
+        task.call = parcels.added(task.call, own, is_for_python_2=task.bundle.python.startswith("2."))
+        if not self._interface.completes_calls:
+            task.call = mapped_data.pickled(parcels.completed(task.call).call, stored)
+
+
+class _Public:
+    """The files that volunteers can read."""
+
+    def __init__(self) -> None:
+        self._sizes: dict[str, int] = {}
+        self._total = 0
+        self._announced = 0
+
+    def add(self, files: Mapping[str, Path]) -> None:
+        for name, path in files.items():
+            if name not in self._sizes:
+                self._sizes[name] = parcels.size_of(path)
+                self._total += self._sizes[name]
+
+    def announce(self, function: str) -> None:
+        """Say how much it is: for the first task, and again whenever it has grown far beyond that."""
+        if self._total <= _GROWTH * self._announced:
+            return
+        self._announced = self._total
+        counts = Counter("".join(name.partition("/")[:2]) for name in self._sizes)
+        names = [f"{top} ({count:,})" if top.endswith("/") else top for top, count in sorted(counts.items())]
+        more = f" and {len(names) - _SHOWN:,} more" if len(names) > _SHOWN else ""
+        files = "1 file" if len(self._sizes) == 1 else f"{len(self._sizes):,} files"
+        PlainProgress().say(
+            f"pymw: files=True makes {files} with {size(self._total)} public for {function}: "
+            f"{terminal.visible(', '.join(names[:_SHOWN]))}{more}"
+        )
+
+
+def _files_of(search: Search, named: Iterable[NamedPath]) -> dict[str, Path]:
+    files = {}
+    for each in named:
+        try:
+            files.update(search.files_of(each))
+        except OSError as error:
+            raise ArgumentError(f"the folder {error.filename} cannot be read: {error.strerror}") from error
+    return files
+
+
+def _key_of(files: Mapping[str, Path], known: Mapping[str, str]) -> bytes:
+    """Return the key of files, given the SHA-256 of those that have just been read; b"" for no files."""
+    try:
+        digests = {name: known.get(name) or data_files.sha256(path) for name, path in files.items()}
+    except OSError as error:
+        raise ArgumentError(f"the file {error.filename} cannot be read: {error.strerror}") from error
+    return parcels.key_of(digests) if digests else b""
+
+
+def _is_secret(name: str, path: Path) -> bool:
+    try:
+        with path.open("rb") as file:
+            head = file.read(private_files.HEAD)
+    except OSError:  # reading it for the task reports that
+        head = b""
+    target = Path(os.path.realpath(path)).as_posix()  # a link may have a harmless name
+    return private_files.is_secret(name, head) or private_files.is_secret(target, b"")
+
+
+def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) -> CodeBundle:
+    """Return a bundle that also has these modules. Raises FunctionError."""
+    key = code.digest, names
+    if key not in function.with_modules:
+        larger = code.with_modules(names)
+        function.with_modules[key] = replace(larger, without_arguments=code.without_arguments or code)
+    return function.with_modules[key]
+
+
+def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: bool) -> CodeBundle:
+    """Return a bundle that also has these files, and can unpack parcels. Raises FunctionError."""
+    before = bundle.read(code.data)
+    present = before.inputs()
+    added = data_files.read({name: path for name, path in files.items() if name not in present})
+    members = {bundle.FILES + name: content for name, content in added.contents.items()}
+    members[f"{bundle.MODULES}{parcels.MODULE}.py"] = parcels.module_source()
+    if not has_own_folder:  # a process pool gives a task a separate folder only if its bundle has a file
+        members[f"{bundle.FILES}__pycache__/pymw_folder"] = b""
+    facts = dict(before.file_facts)
+    for fact, lines in added.facts.items():
+        facts[fact] = "\n".join(filter(None, [facts.get(fact), lines]))
+    try:
+        larger = code.changed(members, facts)
+    except FormatError as error:
+        raise FunctionError(f"the files of {code.entry} cannot be sent: {error}") from error
+    return replace(larger, large=code.large + added.large, without_arguments=code.without_arguments or code)

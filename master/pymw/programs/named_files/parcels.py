@@ -1,0 +1,257 @@
+"""Packs the files that a call names, and adds them to its arguments when a worker is about to get them.
+
+    master.map(measure, glob("photos/*.jpg"), repeat("flat_field.tif"))     # 10,000 photos of 5 MB
+
+A *parcel* is one file or folder that an argument of a function or a command names. A waiting call only
+refers to its parcels, or this map would need 50 GB of memory. A parcel that many calls have is a separate
+file of their jobs, which a volunteer downloads once. pymw_worker/parcels.py unpacks them.
+"""
+
+from __future__ import annotations
+
+import base64
+import os
+import pickle
+import stat
+import threading
+import weakref
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from pymw_worker import container
+from pymw_worker import parcels as worker
+
+from pymw.errors import ArgumentError
+from pymw.programs.bundles import data_files
+from pymw.programs.bundles.older_workers import worker_source
+from pymw.programs.changes import fingerprint
+
+MODULE = "pymw_parcels"  # the name of the worker's module in a bundle
+MAX_SEPARATE = 8  # parcels of one job that are separate files: each takes room in its command line
+
+_END_OF_CALL = pickle.TUPLE + pickle.REDUCE + pickle.POP
+_LEAST_SEPARATE = 1 << 16  # bytes; a smaller parcel costs less in each job than one more request does
+_PROGRAMS = (b"#!", b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe")  # scripts, ELF and Mach-O
+_ALWAYS_IN_MEMORY = 1 << 13  # bytes of a parcel
+_MAX_SMALL_FILES = 1_000_000_000  # bytes of a function or an argument, which are in memory at once
+_MAX_IN_MEMORY = 64 << 20  # bytes of all waiting parcels; the others are read again for their jobs
+
+
+class Memory:
+    """Counts the bytes that the parcels of one master keep."""
+
+    def __init__(self) -> None:
+        self._used = 0
+        self._lock = threading.RLock()  # a parcel may be collected by a thread that holds it
+
+    def reserve(self, parcel: Parcel) -> bool:
+        """Return whether a parcel may keep its bytes; if so, they count until it is collected."""
+        if parcel.size > _ALWAYS_IN_MEMORY and self._used + parcel.size > _MAX_IN_MEMORY:
+            return False
+        self._add(parcel.size)
+        weakref.finalize(parcel, self._add, -parcel.size)
+        return True
+
+    def _add(self, nbytes: int) -> None:
+        with self._lock:
+            self._used += nbytes
+
+
+class Parcel:
+    """A file, or the files of a folder, as they were when a call was submitted.
+
+    Attributes:
+        digests: The SHA-256 of each file, by its name.
+        key: Depends on the names and contents of its files, but not on their times.
+        size: Its bytes.
+        calls: How many calls have named it.
+    """
+
+    def __init__(self, files: Mapping[str, Path], memory: Memory | None) -> None:
+        """Read files, given by their names in the task. Without `memory`, it always keeps their bytes.
+
+        Raises ArgumentError.
+        """
+        self._files = files
+        data, self.digests = self._read()
+        self.key = key_of(self.digests).hex()
+        self.size = len(data)
+        self.calls = 0
+        # Many programs write the same small file again for each call.
+        self._data = data if memory is None or memory.reserve(self) else None
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether volunteers should keep it for other jobs."""
+        return self.calls > 1 and self.size >= _LEAST_SEPARATE
+
+    def data(self) -> bytes:
+        """Return its bytes. Raises ArgumentError if its files have changed."""
+        if self._data is not None:
+            return self._data
+        data, digests = self._read()
+        if digests != self.digests:
+            raise ArgumentError(
+                f"{next(iter(self._files))}, or a file beside it, has changed while its task was waiting "
+                "to be sent: give each version of a file its own name"
+            )
+        return data
+
+    def _read(self) -> tuple[bytes, dict[str, str]]:
+        """Return the container, and the digests of its files."""
+        members = {}
+        entries = []
+        for number, (name, path) in enumerate(self._files.items()):
+            try:
+                status = path.stat()
+                content = members[str(number)] = path.read_bytes()
+            except OSError as error:
+                raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
+            has_permission = status.st_mode & stat.S_IXUSR and os.name != "nt"
+            is_executable = bool(has_permission or content.startswith(_PROGRAMS))
+            entry = f"{int(status.st_mtime)} {is_executable:d} {name}"
+            entries.append(entry.encode("utf-8", "surrogateescape"))
+        data = bytes(container.pack(worker.KIND, {}, {worker.LIST: b"\0".join(entries), **members}))
+        packed = container.read(data, worker.KIND).members
+        return data, {name: packed[str(number)].digest for number, name in enumerate(self._files)}
+
+
+class _CallWithParcels(bytes):
+    """Pickled arguments that lack the contents of their parcels; `completed` adds them."""
+
+    parcels: tuple[Parcel, ...]
+    is_for_python_2: bool  # whose pickle has no bytes
+
+
+class Completed(NamedTuple):
+    """The arguments that a worker gets, and the parcels beside them by their names in the task's folder."""
+
+    call: bytes
+    separate: dict[str, bytes]
+
+
+class Load:
+    """The parcels of the calls that are being put into one job.
+
+    Attributes:
+        size: The bytes that go into the job's arguments.
+    """
+
+    def __init__(self) -> None:
+        self.size = 0
+        self._parcels: set[Parcel] = set()
+        self._separate = 0
+
+    def add(self, call: Any) -> None:
+        """Count the parcels of one more call."""
+        for parcel in set(of(call)) - self._parcels:
+            self._parcels.add(parcel)
+            if parcel.is_shared and self._separate < MAX_SEPARATE:
+                self._separate += 1
+            else:
+                self.size += parcel.size
+
+
+def key_of(digests: Mapping[str, str]) -> bytes:
+    """Return the key of files, given their SHA-256 by their names."""
+    return fingerprint.of_parts(os.fsencode(part) for pair in sorted(digests.items()) for part in pair)
+
+
+def module_source() -> bytes:
+    """Return the module that a code bundle needs for calls with parcels; older workers lack it."""
+    return worker_source("pymw_worker.parcels").encode()
+
+
+def by_size(files: Mapping[str, Path]) -> tuple[dict[str, Path], dict[str, Path]]:
+    """Return the files that are sent in a parcel or a bundle, and the large ones that are sent beside it.
+
+    Raises ArgumentError if the first ones are too much.
+    """
+    sizes = {name: size_of(path) for name, path in files.items()}
+    small = {name: path for name, path in files.items() if sizes[name] < data_files.LARGE}
+    if sum(sizes[name] for name in small) > _MAX_SMALL_FILES:
+        folder = max(small, key=sizes.__getitem__).rpartition("/")[0] or "."
+        raise ArgumentError(
+            f"a task has more than 1 GB of files to send, as in the folder {folder}: give each call the "
+            "paths of its own files as arguments, and keep the folder's name out of the function"
+        )
+    return small, {name: path for name, path in files.items() if name not in small}
+
+
+def size_of(path: Path) -> int:
+    """Return the bytes of a file. Raises ArgumentError."""
+    try:
+        return path.stat().st_size
+    except OSError as error:
+        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
+
+
+def of(call: Any) -> tuple[Parcel, ...]:
+    """Return the parcels whose contents the arguments of a task lack."""
+    return call.parcels if isinstance(call, _CallWithParcels) else ()
+
+
+def added(call: bytes, parcels: list[Parcel], is_for_python_2: bool = False) -> bytes:
+    """Return pickled arguments that first put the files of these parcels into the task's folder."""
+    keys = " ".join(parcel.key for parcel in parcels)
+    return _needing(_calling_first("put", [keys], call), parcels, is_for_python_2)
+
+
+def joined(job: bytes, calls: Iterable[bytes]) -> bytes:
+    """Return the pickled arguments of a job that makes these calls, with the parcels of all of them."""
+    with_parcels = [call for call in calls if isinstance(call, _CallWithParcels)]
+    if not with_parcels:
+        return job
+    parcels = dict.fromkeys(parcel for call in with_parcels for parcel in call.parcels)
+    return _needing(job, parcels, with_parcels[0].is_for_python_2)
+
+
+def completed(call: bytes, may_separate: bool = False) -> Completed:
+    """Return arguments with the contents of their parcels. Raises ArgumentError if a file has changed."""
+    if not isinstance(call, _CallWithParcels):
+        return Completed(call, {})
+    shared = [parcel for parcel in call.parcels if may_separate and parcel.is_shared]
+    separate = shared[:MAX_SEPARATE]
+    files: dict[str, bytes] = {}
+    arguments: list[str | bytes] = []
+    for parcel in call.parcels:
+        data = parcel.data()
+        if parcel in separate:
+            name = f"{worker.FOLDER}/pymw_{len(files)}"
+            files[name] = data
+            arguments += parcel.key, worker.BESIDE, f"{name} {container.read(data, worker.KIND).digest}"
+        elif call.is_for_python_2:
+            arguments += parcel.key, worker.BASE64, base64.b64encode(data).decode()
+        else:
+            arguments += parcel.key, worker.BYTES, data
+    return Completed(_calling_first("receive", arguments, call), files)
+
+
+def plain(call: bytes) -> bytes:
+    """Return completed arguments without their parcels, for readers that run no code."""
+    protocol, rest = call[:2], call[2:]
+    while rest.startswith(pickle.GLOBAL + f"{MODULE}\n".encode()):
+        position = rest.find(b"\n" + pickle.MARK) + 2
+        while rest[position : position + 1] in (pickle.BINUNICODE, pickle.BINBYTES):
+            position += 5 + int.from_bytes(rest[position + 1 : position + 5], "little")
+        rest = rest[position + len(_END_OF_CALL) :]
+    return protocol + rest
+
+
+def _needing(pickled: bytes, parcels: Iterable[Parcel], is_for_python_2: bool) -> bytes:
+    call = _CallWithParcels(pickled)
+    call.parcels = tuple(parcels)
+    call.is_for_python_2 = is_for_python_2
+    return call
+
+
+def _calling_first(function: str, arguments: list[str | bytes], pickled: bytes) -> bytes:
+    """Return a pickle that calls a function of the worker's module before it loads its value."""
+    protocol, rest = pickled[:2], pickled[2:]
+    pieces = [protocol, pickle.GLOBAL + f"{MODULE}\n{function}\n".encode(), pickle.MARK]
+    for argument in arguments:
+        instruction = pickle.BINUNICODE if isinstance(argument, str) else pickle.BINBYTES
+        content = argument.encode() if isinstance(argument, str) else argument
+        pieces += instruction, len(content).to_bytes(4, "little"), content
+    return b"".join([*pieces, _END_OF_CALL, rest])

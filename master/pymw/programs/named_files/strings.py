@@ -1,0 +1,166 @@
+"""Collects the strings that a task has, any of which may be a path.
+
+    CONFIG = Config(table=Path("tables/a.csv"))         # "tables/a.csv", but not the field's name "table"
+    def simulate(seed):
+        return load(CONFIG.table, f"runs/{seed}.npy")   # "runs/" and ".npy"
+
+Volunteers can read every file that these name, so strings that only a library has inside do not count.
+"""
+
+from __future__ import annotations
+
+import ast
+import dataclasses
+import functools
+import os
+import sys
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from pymw_worker import bundle
+
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.graph.names import names_of
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.pickles.pickled_call import PickledCall
+from pymw.programs.settings import handles
+
+_WITHOUT_STRINGS = frozenset([type(None), bool, int, float, complex, bytes, bytearray, range])
+# Modules whose classes only hold the program's values.
+_OF_HOLDERS = frozenset(["argparse", "joblib", "pymw", "types"])
+# Code with these names starts programs, so each word of a string may be a path: "./sim -i input.dat".
+_STARTS_PROGRAMS = frozenset(["subprocess", "system", "popen", "Popen", "check_call", "check_output"])
+
+
+def of_function(code: CodeBundle) -> set[str]:
+    """Return the strings in the code that a task can run, and in the variables that it can read."""
+    contents = bundle.read(code.data)
+    strings: set[str] = set()
+    if code.program is None:
+        strings.update(_literals(contents.function(), with_functions=True))
+    else:
+        snapshot = code.program.snapshot
+        values = [reached.code for reached in snapshot.reached.codes]
+        for variable, value in code.program.sent.items():
+            if variable in snapshot.variables.readable and variable.name != "__file__":
+                values.append(value)
+        strings.update(in_values([code.function, *values]))
+    for path in contents.modules():
+        module = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+        if module in code.modules:  # the worker imports it, and may read files then
+            strings.update(_literals(contents.module(path), with_functions=code.program is None))
+    if code.program is None or not _STARTS_PROGRAMS.isdisjoint(code.program.snapshot.code.names):
+        words = [word for string in strings for word in string.replace("=", " ").split()]
+        strings.update(filter(_looks_like_path, words))
+    return strings
+
+
+def in_values(values: Iterable[Any]) -> Iterator[str]:
+    """Yield the strings and paths in these values, and in everything that they hold."""
+    pending = list(values)
+    seen: dict[int, Any] = {}  # keeping the objects reserves their ids
+    while pending:
+        value = pending.pop()
+        if type(value) in _WITHOUT_STRINGS or id(value) in seen:
+            continue
+        if isinstance(value, str):
+            yield value
+            continue
+        seen[id(value)] = value
+        with suppress(Exception):  # an object's own code may raise anything
+            pending.extend(_parts(value))
+
+
+def _parts(value: Any) -> Iterable[Any]:
+    """Return the values that an object holds for the program."""
+    if isinstance(value, os.PathLike):
+        return [os.fspath(value)]
+    if isinstance(value, list | tuple | set | frozenset | deque):
+        return list(value)
+    if isinstance(value, type | ModuleType):  # the snapshot has the variables that tasks read of them
+        return ()
+    if callable(value) or isinstance(value, CodeType):
+        return _parts_of_callable(value)
+    if reduction := handles.reduced(value):  # the code that opens it again has its path
+        _, (opener, _name) = reduction
+        return [opener]
+    if isinstance(value, Mapping) and not isinstance(value, type(os.environ)):
+        # In {"data": 1}, the key does not mean the folder of that name.
+        keys = [key for key in value if not isinstance(key, str) or _looks_like_path(key)]
+        return [*keys, *value.values()]
+    return _parts_of_library_object(value) or _attributes(value)
+
+
+def _parts_of_callable(value: Any) -> Iterable[Any]:
+    if isinstance(value, CodeType):
+        return list(value.co_consts)
+    if isinstance(value, PickledCall):
+        return value.__reduce__()  # type: ignore[no-any-return]
+    if isinstance(value, functools.partial):
+        return value.func, value.args, value.keywords
+    if isinstance(value, MethodType):
+        return value.__func__, value.__self__
+    if not isinstance(value, FunctionType):
+        return _parts_of_library_object(value) or _attributes(value)
+    if not is_own(value.__module__):
+        return ()
+    names = names_of(value.__code__).read - {"__file__"}
+    variables = [value.__globals__.get(name) for name in names]
+    for cell in value.__closure__ or ():
+        with suppress(ValueError):  # it is empty
+            variables.append(cell.cell_contents)
+    return value.__code__, value.__defaults__, value.__kwdefaults__, variables
+
+
+def _parts_of_library_object(value: Any) -> list[Any]:
+    """Return the texts in an array or a table, or the path of a compiled library."""
+    if _is_of(value, "numpy", "ndarray"):
+        may_have_text = value.dtype.kind in "UOTV"
+        return [value.tolist()] if may_have_text else []
+    if _is_of(value, "pandas", "Series") or _is_of(value, "pandas", "Index"):
+        return [value.to_numpy()]
+    if _is_of(value, "pandas", "DataFrame"):
+        return [value.index, *(column for _, column in value.items())]
+    if _is_of(value, "ctypes", "CDLL"):
+        return [value._name]
+    if _is_of(value, "ctypes", "_CFuncPtr"):
+        return [value._objects]  # these have its library
+    return []
+
+
+def _is_of(value: Any, module: str, class_name: str) -> bool:
+    return isinstance(value, getattr(sys.modules.get(module), class_name, ()))
+
+
+def _attributes(value: Any) -> list[Any]:
+    """Return the attributes of an instance of the program's classes, or of a class that only holds values."""
+    module = type(value).__module__
+    if not (is_own(module) or top_of(module) in _OF_HOLDERS or dataclasses.is_dataclass(value)):
+        return []
+    attributes = list(getattr(value, "__dict__", {}).values())
+    for cls in type(value).__mro__:
+        attributes += [getattr(value, name, None) for name in vars(cls).get("__slots__", ())]
+    return attributes
+
+
+def _looks_like_path(string: str) -> bool:
+    return "." in string or "/" in string
+
+
+def _literals(source: bytes, with_functions: bool) -> Iterator[str]:
+    """Yield the string literals that importing a module uses; `with_functions`, those in functions too."""
+    try:
+        pending: list[ast.AST] = [ast.parse(source)]
+    except (SyntaxError, ValueError):  # it is for another version of Python
+        return
+    while pending:
+        node = pending.pop()
+        if isinstance(node, ast.Constant) and isinstance(node.value, str):
+            yield node.value
+        is_function = isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
+        is_main_part = isinstance(node, ast.If) and "__main__" in ast.unparse(node.test)
+        if not is_main_part and (with_functions or not is_function):
+            pending += ast.iter_child_nodes(node)

@@ -14,10 +14,10 @@ import pytest
 
 from tests.bench import soak
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own")
 
 HERE = Path(__file__).parent
-INTERFACES = ("multicore", "generic")
+INTERFACES = ("multicore", pytest.param("generic", marks=pytest.mark.slow))  # a process for each task
 
 
 def run(folder: Path, program: str, *words: str, cwd: Path | None = None, more: str | None = None) -> None:
@@ -78,6 +78,7 @@ def test_generators_shared_arrays_and_caches_give_warnings_on_evidence(
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
+@pytest.mark.slow
 def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
     tmp_path: Path, interface: str
 ) -> None:
@@ -131,6 +132,7 @@ def test_written_or_ambiguous_handles_are_not_reopened(tmp_path: Path, statement
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
+@pytest.mark.slow
 def test_a_module_that_imports_pymw_finds_its_definitions_as_well(tmp_path: Path, interface: str) -> None:
     (tmp_path / "study").mkdir()
     (tmp_path / "study" / "__init__.py").touch()
@@ -141,7 +143,7 @@ def test_a_module_that_imports_pymw_finds_its_definitions_as_well(tmp_path: Path
 @pytest.mark.parametrize(
     ("words", "interface"),
     [
-        (["-m", "cProfile", "-o", os.devnull], "generic"),
+        pytest.param(["-m", "cProfile", "-o", os.devnull], "generic", marks=pytest.mark.slow),
         (["-m", "cProfile", "-o", os.devnull], "multicore"),
         pytest.param(
             ["-m", "trace", "--trackcalls"], "multicore", marks=soak.only_soaking("traces every line")
@@ -171,6 +173,7 @@ def test_tasks_work_with_sigchld_ignored(tmp_path: Path, interface: str) -> None
         signal.signal(signal.SIGCHLD, before)
 
 
+@pytest.mark.slow
 def test_a_worker_without_pymw_misses_it_when_a_task_uses_it(
     tmp_path: Path, find_python: Callable[[str], Path]
 ) -> None:

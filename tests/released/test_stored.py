@@ -12,6 +12,7 @@ import sys
 import tarfile
 from pathlib import Path
 
+import pymw_worker
 import pytest
 from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.programs import code_bundle
@@ -65,10 +66,15 @@ def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytes
     assert list(map(json.loads, run("pymw", "export", "half").splitlines()))[:5] == finished
 
 
-@pytest.mark.parametrize("portable", [True, False])
-def test_its_app_version_runs_functions_that_report(stored: Path, portable: bool) -> None:
+@pytest.mark.parametrize("form", ["source", "pickle", "pickle with an alias"])
+def test_its_app_version_runs_functions_that_report(stored: Path, form: str) -> None:
     (worker,) = (stored / "lab" / "apps").rglob("pymw_worker_*.zip")
-    code = code_bundle.from_source(reporting) if portable else code_bundle.pickled(reporting)
+    if form == "source":
+        code = code_bundle.from_source(reporting)
+    elif form == "pickle":
+        code = code_bundle.pickled(reporting)
+    else:
+        code = code_bundle.pickled(lambda steps, tell=pymw_worker.report: tell(steps) or steps)
     slot = stored / "slot"
     slot.mkdir()
     (slot / names.BUNDLE).write_bytes(code.data)

@@ -330,7 +330,7 @@ def pickled(
         raise _cannot_be_pickled(entry, error) from error
 
     _find_modules(needed, program, sent_settings)
-    data = _for_older_workers(data, needed, workers)
+    data = _for_older_workers(data, program, needed, workers)
     packed = _pack(needed, data_files.read(files), entry, bundle.PICKLE, python, data)
 
     settings_in_key = values.that_matter(sent_settings.settings)
@@ -382,9 +382,10 @@ def _find_modules(needed: Modules, program: Program, settings: PackedSettings) -
         needed.find(settings.imports.get(package, ()))
 
 
-def _for_older_workers(data: bytes, needed: Modules, workers: Workers) -> bytes:
+def _for_older_workers(data: bytes, program: Program, needed: Modules, workers: Workers) -> bytes:
     """Return a function's pickle with the parts of the worker that earlier releases lack."""
-    if older_workers.needs_more(data, needed.shipped.values()):
+    imported = [statement.module for statement in program.imports]
+    if older_workers.pickle_needs_more(imported) or older_workers.source_needs_more(needed.shipped.values()):
         data = older_workers.with_pickle(data)
     if not workers.is_private:
         data = older_workers.with_state(data)
@@ -417,7 +418,7 @@ def from_source(
     identity = fingerprint.of_parts([(_CODING + source).encode()])
     versions = python or _versions_for(source, needed)
     data = (_CODING + older_workers.adapted(source, versions)).encode()
-    if older_workers.needs_more(data, needed.shipped.values()):
+    if older_workers.source_needs_more([data, *needed.shipped.values()]):
         data = older_workers.with_source(data)
     packed = _pack(needed, data_files.read(files), name_of(function), bundle.SOURCE, versions, data)
     return replace(packed, identity=identity, asked=python)

@@ -18,6 +18,8 @@ from types import ModuleType
 
 from pymw_worker.task_process import call_checks, library_settings, program_state, unsent
 
+from pymw.programs.own_modules.module_origin import top_of
+
 _AS_PYTHON_3 = """\
 from __future__ import {features}
 __metaclass__ = type
@@ -75,10 +77,19 @@ def adapted(source: str, python: str) -> str:
     return _AS_PYTHON_3.format(features=features) + source
 
 
-def needs_more(function: bytes, modules: Iterable[bytes]) -> bool:
-    """Return whether a function's pickle or source, or its modules, may call what older workers lack."""
-    for content in (function, *modules):
-        if b"pymw_worker" in content and any(name in content for name in _NEWER_FUNCTIONS):
+def source_needs_more(sources: Iterable[bytes]) -> bool:
+    """Return whether the text of a function or of its modules may call what older workers lack."""
+    for source in sources:
+        if b"pymw_worker" in source and any(name in source for name in _NEWER_FUNCTIONS):
+            return True
+    return False
+
+
+def pickle_needs_more(imported_modules: Iterable[str]) -> bool:
+    """Return whether a pickled function that imports these modules may call what older workers lack."""
+    for module in imported_modules:
+        # Every pickle imports from task_process, which is not for tasks themselves.
+        if top_of(module) == "pymw_worker" and not module.startswith("pymw_worker.task_process"):
             return True
     return False
 

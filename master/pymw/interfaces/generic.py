@@ -7,6 +7,7 @@ for each task.
 
 from __future__ import annotations
 
+import os
 import sys
 import threading
 from collections.abc import Sequence
@@ -36,6 +37,7 @@ from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.named_files import parcels
+from pymw.programs.own_modules import module_origin
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
 from pymw.tasks import checks, ending
@@ -313,6 +315,9 @@ class GenericInterface(Interface):
             plan = self._plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
             options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
+        elif not task.options.runtime:  # the worker ignores PYTHONPATH, as it does for volunteers
+            folders = module_origin.added_package_folders(with_compiled=not self.any_python)
+            options += [f"--path={os.pathsep.join(folders)}"] if folders else []
         bundle = folder / task.bundle.digest
         if not bundle.exists():
             if task.bundle.without_arguments:

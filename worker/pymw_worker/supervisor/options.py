@@ -70,6 +70,7 @@ def _with_options(parser):
     parser.add_option(
         "--layers", metavar="FOLDER", default="", help="where the layers are, if there is no client"
     )
+    parser.add_option("--path", metavar="FOLDERS", help="the task's PYTHONPATH, if there is no client")
     parser.add_option(
         "--tidy", action="store_true", default=False, help="run no task, only remove unused layers"
     )

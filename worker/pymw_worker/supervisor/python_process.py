@@ -64,6 +64,9 @@ class PythonProcess(object):
             readable, python = layers.paths(), layers.command()
         if names.CARD_VARIABLE in variables:
             python = self._python_for_drivers(python, variables)
+        if self._options.path and not self._slot.has_client:  # a server writes the command line
+            variables["PYTHONPATH"] = self._options.path
+            python = python or [sys.executable]  # a fork would not read that variable
         if python:
             start = environment.Starter(python).start
         if portable.is_wanted(arguments):

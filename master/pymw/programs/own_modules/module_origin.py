@@ -6,14 +6,15 @@
     master.submit(labtools.fit, numpy.ones(3))
 
 Who put a module there decides whether it is installed, not its folder's name. The packages that this Python
-finds in its own folders are. A folder that the program adds, for example by PYTHONPATH, belongs to the user:
-its modules are sent. There, only a package with compiled parts that an installer put there, such as a
-cluster's numpy, counts as installed: it is large, and runs on few other computers.
+finds in its own folders are. In a folder that the program adds, for example by PYTHONPATH, so are those that
+an installer has listed, as for `pip install --target` and a cluster's environment modules. The rest is the
+user's.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import site
 import sys
 import sysconfig
@@ -25,10 +26,12 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw.system import interrupts
-
 _MASTER_PACKAGES = {"pymw", "pymw_packager", "pymw_platforms"}
 _IN_EVERY_WORKER = {"pymw_worker", "cloudpickle", "__main__", "__mp_main__"}
+# An installer's folder has the version in its name; the one that setuptools leaves among sources has not.
+_METADATA_FOLDER = re.compile(r".+-.+\.(dist|egg)-info")
+_TOP_IN_RECORD = re.compile(r"^(\w+)(?:/|\.py,|\.[\w.-]*(?:so|pyd),)", re.MULTILINE)
+_COMPILED_IN_RECORD = re.compile(r"\.(so|pyd),")
 
 
 def _standard_library_folders() -> tuple[str, ...]:
@@ -52,7 +55,7 @@ def root_folder(name: str, file: str) -> str:
 def is_installed(name: str, file: str) -> bool:
     """Return whether a module was installed, given its full name and its file or `__init__`."""
     folder = root_folder(name, file)
-    return _is_site_folder(folder) or top_of(name) in _installed_with_extensions(folder)
+    return _is_site_folder(folder) or top_of(name) in _installed_in(folder).modules
 
 
 @lru_cache(maxsize=1024)
@@ -68,20 +71,52 @@ def _is_site_folder(folder: str) -> bool:
     return any(Path(os.path.realpath(site_folder)) in candidates for site_folder in site_folders)
 
 
-@lru_cache(maxsize=256)
-def _installed_with_extensions(folder: str) -> frozenset[str]:
-    """Return the top-level names of packages with compiled parts that an installer put into a folder."""
-    packages = set()
-    with interrupts.delayed:  # Python drops a Ctrl-C that comes when an import ends
-        from importlib import metadata  # noqa: PLC0415  slow to import, and most programs never ask
+class _Installed(NamedTuple):
+    """The top-level modules that installers have put into a folder, and whether any is compiled."""
 
-        for distribution in metadata.distributions(path=[folder]):
-            if not distribution.read_text("RECORD"):  # only an installer writes this list
-                continue
-            files = distribution.files or []
-            if any(file.name.endswith(tuple(EXTENSION_SUFFIXES)) for file in files):
-                packages |= {file.parts[0].partition(".")[0] for file in files}
-    return frozenset(packages)
+    modules: frozenset[str]
+    has_compiled: bool
+
+
+@lru_cache(maxsize=256)
+def _installed_in(folder: str) -> _Installed:
+    """Read the installers' lists of files; importlib.metadata is slow for a cluster's packages."""
+    try:
+        names = os.listdir(folder or os.curdir)  # noqa: PTH208  a folder of data may have very many
+    except OSError:  # a zip file
+        names = []
+    modules = set()
+    has_compiled = False
+    for name in filter(_METADATA_FOLDER.fullmatch, names):
+        if record := _text_of(Path(folder, name, "RECORD")):
+            modules.update(_TOP_IN_RECORD.findall(record))
+            has_compiled = has_compiled or _COMPILED_IN_RECORD.search(record) is not None
+        else:  # `setup.py install` and Linux distributions write no such list
+            modules.update(_text_of(Path(folder, name, "top_level.txt")).split())
+    return _Installed(frozenset(modules), has_compiled)
+
+
+def _text_of(file: Path) -> str:
+    try:
+        return file.read_text("utf-8", "replace")
+    except OSError:
+        return ""
+
+
+def added_package_folders(with_compiled: bool) -> list[str]:
+    """Return the folders of sys.path that have installed packages, but that a new Python does not search.
+
+    Args:
+        with_compiled: Whether to include folders with compiled packages, which fit only this Python.
+    """
+    folders = []
+    for entry in sys.path:
+        if not isinstance(entry, str) or _is_site_folder(entry):
+            continue
+        installed = _installed_in(entry)
+        if installed.modules and (with_compiled or not installed.has_compiled):
+            folders.append(str(Path(entry).absolute()))
+    return folders
 
 
 class Owner(Enum):

@@ -37,7 +37,7 @@ _PYTHONS_OWN = re.compile(
 
 def versions_in_runtime(runtime: Path) -> dict[str, str]:
     """Return the version of each package in a runtime folder, by its normalized name."""
-    return _versions(path.relative_to(runtime).as_posix() for path in runtime.rglob("*-info"))
+    return versions_in(path.relative_to(runtime).as_posix() for path in runtime.rglob("*-info"))
 
 
 @cache
@@ -48,7 +48,7 @@ def versions_in_payload(path: Path) -> Mapping[str, str]:
         FormatError: it is damaged.
         StorageError: it cannot be read.
     """
-    return _versions(member.name for member, _ in payload.read(path))
+    return versions_in(member.name for member, _ in payload.read(path))
 
 
 def chosen_versions(version_folder: Path, platform_folder: Path, may_differ: bool) -> dict[str, str]:
@@ -99,7 +99,8 @@ def _of_app_version(folder: Path) -> Mapping[str, str]:
         return {}
 
 
-def _versions(paths: Iterable[str]) -> dict[str, str]:
+def versions_in(paths: Iterable[str]) -> dict[str, str]:
+    """Return the version of each package whose metadata is among these files, by its normalized name."""
     matches = filter(None, map(METADATA.fullmatch, paths))
     return dict(sorted((str(canonicalize_name(match["name"])), match["version"]) for match in matches))
 

@@ -6,7 +6,6 @@ import hashlib
 import socket
 import time
 from collections.abc import Iterator
-from dataclasses import asdict
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
@@ -17,7 +16,6 @@ from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
-from pymw_packager.layers.targets import Target
 
 from tests.master.interfaces.tasks import eventually
 from tests.remote.conftest import Site
@@ -167,7 +165,15 @@ def test_the_project_s_facts_are_public(http: httpx.Client, tmp_path: Path) -> N
         "cores": 0,
         "runtimes": ["", "wasi"],
         "gpus": ["", "opencl", "webgpu", "cuda"],
-        "targets": [asdict(Target("x86_64-pc-linux-gnu", takes_layers=True))],
+        "targets": [
+            {
+                "platform": "x86_64-pc-linux-gnu",
+                "python": "",
+                "is_lean": False,
+                "takes_layers": True,
+                "packages": {},
+            }
+        ],
     }
     assert http.get("pymw.json").json() == {**facts, **offered}
     assert "<results_in_progress>0</results_in_progress>" in http.get("server_status.php?counts=1").text

@@ -5,7 +5,7 @@ those of the operating system. Other Pythons for Linux also use the system's lib
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
@@ -20,6 +20,7 @@ IN_MACOS = ("/usr/lib/", "/System/Library/")
 # The loader is already running when it loads a library; a runtime has it under another name.
 LINUX_LOADER = re.compile(r"ld[-\d].*\.so\.\d+|ld-musl-.*")
 GLIBC = "libc.so.6"
+_LIBRARY = re.compile(r"[\w.+-]{1,80}\.(dll|dylib)|lib[\w.+-]{1,80}\.so(\.\d{1,5}){0,3}", re.ASCII)
 # The folders of packages for the tasks. Some of these have optional parts that need uncommon libraries.
 PACKAGES = frozenset(["site-packages", "dist-packages"])
 
@@ -50,9 +51,9 @@ class LibrarySearch:
 
     def add(self, path: str, content: bytes) -> None:
         """Record a program or library, and the libraries that it needs."""
-        self._present.add(self._key(path))
+        self._present.add(library_key(path, self._platform))
         try:
-            names = _needed(content, path, self._platform)
+            names = needed(content, path, self._platform)
         except FormatError as error:
             self.damaged.append(str(error))
             return
@@ -66,21 +67,28 @@ class LibrarySearch:
         system = self._platform.system
         uses_system = system == "linux" and GLIBC not in self._present
         for name, user in sorted(self._users.items()):
-            if self._key(name) not in self._present and not uses_system:
+            if library_key(name, self._platform) not in self._present and not uses_system:
                 optional = system != "windows" and _is_in_package(user)
                 yield MissingLibrary(PurePosixPath(name).name, user, optional)
 
-    def _key(self, path: str) -> str:
-        """Normalize a file name the way the platform compares it."""
-        name = PurePosixPath(path).name
-        return name if self._platform.system == "linux" else name.lower()
+
+def library_key(path: str, platform: Platform) -> str:
+    """Return a file's name, normalized the way the platform compares it."""
+    name = path.rpartition("/")[2]
+    return name if platform.system == "linux" else name.lower()
+
+
+def libraries_among(paths: Iterable[str], platform: Platform) -> tuple[str, ...]:
+    """Return the `library_key` of each shared library among the files of a Python, sorted."""
+    keys = {library_key(path, platform) for path in paths}
+    return tuple(sorted(filter(_LIBRARY.fullmatch, keys)))
 
 
 def _is_in_package(path: str) -> bool:
     return not PACKAGES.isdisjoint(PurePosixPath(path).parts)
 
 
-def _needed(content: bytes, path: str, platform: Platform) -> list[str]:
+def needed(content: bytes, path: str, platform: Platform) -> list[str]:
     """Return the names of the required libraries, without those of the operating system."""
     if platform.system == "windows":
         return [name.lower() for name in pe.links(content, path).needed if NOT_IN_WINDOWS.fullmatch(name)]

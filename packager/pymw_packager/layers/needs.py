@@ -61,6 +61,13 @@ def with_conda(wanted: Wanted) -> Wanted | None:
     return replace(wanted, conda=conda, of_conda=frozenset(of_conda))
 
 
+def certain(wanted: Wanted) -> set[str]:
+    """Return the packages that a task imports or names, and those of their dependencies that are loaded."""
+    roots = {*wanted.imported, *wanted.named}
+    dependencies = closure(wanted.installed, map(Requirement, roots))
+    return roots | {name for name in dependencies if not wanted.installed[name].tops.isdisjoint(sys.modules)}
+
+
 def name_of(requirement: Requirement) -> str:
     """Return the normalized name of a requirement."""
     return str(canonicalize_name(requirement.name))

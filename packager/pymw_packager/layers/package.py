@@ -56,6 +56,13 @@ class Package:
         return self.metadata.requirements if isinstance(self.source, Path) else self.source.requirements
 
     @property
+    def is_pure(self) -> bool:
+        """Whether the same files serve all platforms."""
+        if isinstance(self.source, Path):
+            return self.source.name.endswith("-any.whl")
+        return self.source.is_pure
+
+    @property
     def digest(self) -> str:
         """A hash of all that decides its files in a layer."""
         content = self.source.parent.name if isinstance(self.source, Path) else self.source.digest

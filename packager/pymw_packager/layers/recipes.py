@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -17,9 +17,11 @@ from pymw_worker.layers.importing import PACKAGES
 
 from pymw_packager import private_files
 from pymw_packager.errors import IncompleteError, NoWheelError, UsageError
+from pymw_packager.executables.missing_libraries import GLIBC
 from pymw_packager.files import error_context
 from pymw_packager.layers import archives, needs, pythons, store
 from pymw_packager.layers.choosing import Choice, Chooser
+from pymw_packager.layers.links import Links
 from pymw_packager.layers.plan import Environment
 from pymw_packager.layers.releases import Releases
 from pymw_packager.layers.sources import Destination
@@ -58,6 +60,7 @@ class Recipe:
         warnings: how its tasks differ from the program.
         lacks_optional: why it cannot have a package that tasks may never import; "" if it has all.
         uses_volunteers_python: whether tasks may also find packages that a volunteer has installed.
+        required: the names of the packages that tasks are sure to load.
     """
 
     destination: Destination
@@ -68,11 +71,17 @@ class Recipe:
     warnings: list[str] = field(default_factory=list)
     lacks_optional: str = ""
     uses_volunteers_python: bool = False
+    required: Collection[str] = ()
 
     @property
     def brings_python(self) -> bool:
         """Whether the task's Python is a layer."""
         return self.needs_python or self.conda is not None
+
+    @cached_property
+    def links(self) -> Links:
+        """What its packages are linked to."""
+        return Links(self.choice.packages, self.destination.python.platform)
 
     @property
     def has_layers(self) -> bool:
@@ -88,7 +97,10 @@ class Recipe:
             python_layer = self.conda.layer
             versions = {**self.conda.versions, **versions}
         elif self.needs_python:
-            python_layer, versions["python"] = pythons.layer(python.platform, python.minor, progress)
+            python_layer, versions["python"], libraries = pythons.layer(
+                python.platform, python.minor, progress
+            )
+            self.links.check(libraries, self.required)  # 32-bit Pythons lack some of the usual ones
         versions |= {name: source.version for name, source in self.choice.sources.items()}
         with error_context(store.folder(), "read"):
             layers = archives.of_packages(self.choice.packages, python.platform, progress)
@@ -119,6 +131,9 @@ class RecipeWriter:
             recipe.uses_volunteers_python = not (target.python or recipe.conda or self._is_rehearsal)
             self._require_complete(recipe.choice)
             recipe.warnings += self._differences(recipe)
+            recipe.required = needs.certain(self._wanted)
+            if libraries := self._libraries(recipe, target):
+                recipe.warnings += recipe.links.check(libraries, recipe.required)
         recipe.lacks_optional = next(
             (why for failed in recipe.choice.left_out.values() for why in failed.lacking.values()), ""
         )
@@ -168,14 +183,25 @@ class RecipeWriter:
         if target.minor == minor:
             destination = Destination(TaskPython(platform, target.python, glibc), target.packages)
             recipe = Recipe(destination, self._choice(self._wanted, destination))
-            # A lean Python lacks modules that packages may need.
-            if not target.is_lean or not recipe.choice.packages:
+            if not recipe.choice.packages or _is_enough(target, recipe):
                 return recipe
         destination = Destination(TaskPython(platform, _release_of(minor), glibc), {}, self._is_rehearsal)
         return Recipe(destination, self._choice(self._wanted, destination), needs_python=bool(target.python))
 
     def _choice(self, wanted: Wanted, destination: Destination) -> Choice:
         return Chooser(wanted, destination, self._releases, self._progress).choose()
+
+    def _libraries(self, recipe: Recipe, target: Target) -> Collection[str]:
+        """Return the shared libraries that a task's Python has; none if it has the computer's."""
+        python = recipe.destination.python
+        usual = pythons.usual_libraries(python.platform, python.minor)
+        if self._is_rehearsal or recipe.uses_volunteers_python:
+            return ()
+        if recipe.conda is not None:  # on Linux it uses the volunteer's C library, with what belongs to that
+            return {*recipe.conda.libraries, *(usual if python.platform.system == "linux" else ())}
+        if recipe.needs_python or not target.libraries:
+            return usual
+        return () if _uses_system(target) else target.libraries
 
     def _require_complete(self, choice: Choice) -> None:
         if choice.withheld:
@@ -241,6 +267,22 @@ class RecipeWriter:
             yield f"{PACKAGES}/pymw_variables.pth", line.encode()
         if self._is_rehearsal and not recipe.brings_python:
             yield f"{PACKAGES}/sitecustomize.py", _SITECUSTOMIZE
+
+
+def _is_enough(target: Target, recipe: Recipe) -> bool:
+    """Return whether packages can run in an app version's Python, or need a layer with a better one."""
+    if target.is_lean:  # it lacks modules that packages may need
+        return False
+    if not target.libraries or _uses_system(target):
+        return True
+    # Earlier releases of PyMW have built Pythons with fewer libraries.
+    usual = pythons.usual_libraries(recipe.destination.python.platform, target.minor)
+    return recipe.links.lacking(target.libraries) <= recipe.links.lacking(usual)
+
+
+def _uses_system(target: Target) -> bool:
+    """Return whether it has a Python for Linux that uses the volunteer's libraries, as from --interpreter."""
+    return pymw_platforms.load(target.platform).system == "linux" and GLIBC not in target.libraries
 
 
 def _release_of(minor: str) -> str:

@@ -3,11 +3,12 @@
 import json
 import re
 import zipfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
+from typing import Any
 
 import pymw_platforms
 
@@ -27,6 +28,7 @@ class Target:
         is_lean: whether that Python lacks modules which packages may need.
         takes_layers: whether its worker and its server support layers.
         packages: the version of each package in it, by normalized name.
+        libraries: the file names of the shared libraries in it; none if they are unknown.
     """
 
     platform: str
@@ -34,6 +36,7 @@ class Target:
     is_lean: bool = False
     takes_layers: bool = False
     packages: Mapping[str, str] = field(default_factory=dict)
+    libraries: Sequence[str] = ()
 
     @property
     def minor(self) -> str:
@@ -61,11 +64,11 @@ def read(platform: str, launcher: Path, *others: Path) -> Target:
         if entry is None or entry.version is None:
             return Target(platform, takes_layers=takes_layers)
         named = _PAYLOAD.match(entry.name)
-        packages = _packages(files[entry.name], entry.sha256)
+        packages, libraries = _contents(files[entry.name], entry.sha256, platform)
     except (PackagerError, OSError, KeyError, zipfile.BadZipFile):
         return Target(platform)
     python = named["version"] if named else entry.version
-    return Target(platform, python, "_lean_" in entry.name, takes_layers, packages)
+    return Target(platform, python, "_lean_" in entry.name, takes_layers, packages, libraries)
 
 
 def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]:
@@ -81,24 +84,45 @@ def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]
     return tuple(found)
 
 
-def _packages(path: Path, sha256: str) -> Mapping[str, str]:
-    """Return the packages in a payload. They are cached: each program asks, and a payload takes seconds."""
+def _contents(path: Path, sha256: str, platform: str) -> tuple[Mapping[str, str], Sequence[str]]:
+    """Return a payload's packages and libraries. They are cached: each program asks, and it takes seconds."""
     from pymw_packager.layers import store  # noqa: PLC0415
 
-    packages: Mapping[str, str] | None = store.recall(sha256)
-    if packages is None:
-        from pymw_packager import earlier_builds  # noqa: PLC0415
+    key = f"{sha256}-contents"
+    contents = store.recall(key)
+    if contents is None:
+        from pymw_packager import earlier_builds, payload  # noqa: PLC0415
+        from pymw_packager.executables.missing_libraries import libraries_among  # noqa: PLC0415
 
-        packages = earlier_builds.versions_in_payload(path)
+        paths = [member.name for member, _ in payload.read(path)]
+        libraries = libraries_among(paths, pymw_platforms.load(platform))
+        contents = {"packages": earlier_builds.versions_in(paths), "libraries": libraries}
         with suppress(PackagerError):  # a server's user may have no cache
-            store.remember(sha256, packages)
-    return packages
+            store.remember(key, contents)
+    return contents["packages"], tuple(contents["libraries"])
 
 
-def parse(content: object) -> tuple[Target, ...]:
-    """Read the targets that a project has published as JSON. Raises ValueError."""
+def as_json(targets: Iterable[Target]) -> dict[str, object]:
+    """Return the keys under which a project publishes its targets.
+
+    The libraries have their own key, because earlier releases refuse a target with an unknown field.
+    """
+    entries = [asdict(each) for each in targets]
+    libraries = {}
+    for entry in entries:
+        if names := entry.pop("libraries"):
+            libraries[entry["platform"]] = " ".join(names)
+    return {key: value for key, value in {"targets": entries, "libraries": libraries}.items() if value}
+
+
+def parse(content: Mapping[str, Any]) -> tuple[Target, ...]:
+    """Read the targets among what a project has published as JSON. Raises ValueError."""
     try:
-        targets = tuple(Target(**entry) for entry in content)  # type: ignore[attr-defined]
+        libraries = content.get("libraries", {})
+        targets = tuple(
+            Target(**entry, libraries=tuple(libraries.get(entry.get("platform"), "").split()))
+            for entry in content.get("targets", [])
+        )
         for each in targets:
             words = [each.platform, *each.packages.keys(), *each.packages.values()]
             is_version = re.fullmatch(r"(\d\.\d{1,3}(\.\d{1,3})?)?", each.python, re.ASCII)

@@ -29,7 +29,7 @@ def make(
     needs: Sequence[str] = (),
     python: str = ">=3",
     tag: str = "py3-none-any",
-    files: Mapping[str, str] | None = None,
+    files: Mapping[str, str | bytes] | None = None,
     about: Sequence[str] = (),
 ) -> Path:
     """Write a wheel of a project and return its path.

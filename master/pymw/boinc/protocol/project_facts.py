@@ -142,10 +142,12 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        usual |= {"targets": (), "gpus": ("",), "gpu_memory": None, "layer_apps": ()}
+        usual |= {"gpus": ("",), "gpu_memory": None, "layer_apps": ()}
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
+        del content["targets"]
+        content |= targets.as_json(self.targets)
         return json.dumps(content, indent=2) + "\n"
 
     @property
@@ -214,7 +216,7 @@ def parse(data: bytes) -> Facts:
         content.get("output_files") is True,
         cores,
         tuple(runtimes),
-        targets.parse(content.get("targets", [])),
+        targets.parse(content),
         tuple(gpus),
         gpu_memory,
         tuple(layer_apps),

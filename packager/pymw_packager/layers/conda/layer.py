@@ -9,7 +9,7 @@ import re
 import shutil
 import tarfile
 import zipfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, NamedTuple
 
@@ -20,6 +20,7 @@ from pymw_worker.layers import relocation
 
 from pymw_packager import cache, earlier_builds
 from pymw_packager.errors import FormatError, NoWheelError
+from pymw_packager.executables.missing_libraries import libraries_among
 from pymw_packager.interpreters import installation, package_imports
 from pymw_packager.interpreters.conda import channel
 from pymw_packager.interpreters.runtime import layout
@@ -43,29 +44,34 @@ class CondaLayer(NamedTuple):
     Attributes:
         versions: of its packages and its Python, by conda's names.
         for_pip: the versions by pip's names, which may differ.
+        libraries: the file names of its shared libraries.
     """
 
     layer: Layer
     versions: Mapping[str, str]
     for_pip: Mapping[str, str]
+    libraries: Sequence[str]
 
 
 def make(request: CondaRequest, platform: Platform, minor: str, progress: Progress) -> CondaLayer:
     """Return the layer of an environment, from the cache or made now. Raises as `solving.archives`."""
     pins = solving.archives(request, platform, minor, progress.say)
 
-    def pack(work: Path) -> tuple[Layer, dict[str, str]]:
+    def pack(work: Path) -> tuple[Layer, dict[str, object]]:
         environment = _Environment(platform, minor, work)
         for pin, file in zip(pins, channel.fetch(pins, progress.say), strict=True):
             progress.say(f"unpacking {pin.package} for {platform.name}")
             environment.add(file)
         title = f"packing {len(pins)} packages of conda-forge for {platform.name}"
-        layer = archives.pack(environment.finished(), work, archives.is_x86(platform), title, progress)
-        return layer, earlier_builds.versions_in_runtime(work)
+        members = environment.finished()
+        layer = archives.pack(members, work, archives.is_x86(platform), title, progress)
+        for_pip = earlier_builds.versions_in_runtime(work)
+        return layer, {"for_pip": for_pip, "libraries": libraries_among(members, platform)}
 
-    key = cache.digest(["conda", archives.FORMAT, platform.name, *(pin.sha256 for pin in pins)])
-    layer, for_pip = workshop.made_once(key, pack)
-    return CondaLayer(layer, {pin.package: pin.version for pin in pins}, for_pip)
+    key = cache.digest(["conda layer", archives.FORMAT, platform.name, *(pin.sha256 for pin in pins)])
+    layer, facts = workshop.made_once(key, pack)
+    versions = {pin.package: pin.version for pin in pins}
+    return CondaLayer(layer, versions, facts["for_pip"], facts["libraries"])
 
 
 class _Environment:

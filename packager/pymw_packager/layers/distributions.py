@@ -387,7 +387,8 @@ def installed() -> dict[str, Distribution]:
     distributions: dict[str, Distribution] = {}
     for folder in map(Path, sys.path):
         for path in sorted([*folder.glob("*.dist-info"), *folder.glob("*.egg-info")]):
-            name = str(canonicalize_name(path.stem.partition("-")[0]))
+            # A private last part marks a distributor's variant, as Debian's h5py._debian_h5py_serial.
+            name = str(canonicalize_name(path.stem.partition("-")[0].partition("._")[0]))
             if not _is_left_by_build(path):
                 distributions.setdefault(name, Distribution(name, path.absolute(), distributions))
     return distributions

@@ -14,7 +14,7 @@ import re
 import tarfile
 import threading
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -72,6 +72,16 @@ class PublicIndex:
                 self._outage = error
                 raise
         return self._releases[name, version]
+
+    def versions_with_wheel(self, name: str, accepted: Collection[Tag]) -> set[Version]:
+        """Return the final releases of a project that have a wheel with one of these tags."""
+        versions = set()
+        for link in self._links(name):
+            with suppress(ValueError):  # an archive of sources
+                _, version, _, tags = parse_wheel_filename(_file_name(link))
+                if not version.is_prerelease and any(tag in accepted for tag in tags):
+                    versions.add(version)
+        return versions
 
     def hashes(self, file: IndexFile) -> dict[str, str]:
         """Return the SHA-256 of each member of a file, by name; none if it is damaged, or needs a login."""
@@ -176,13 +186,17 @@ def _joined(page: str, link: str) -> str:
     return "" if on_disk(url) and not on_disk(page) else url
 
 
+def _file_name(link: str) -> str:
+    return unquote(link.partition("#")[0].partition("?")[0].rpartition("/")[2])
+
+
 def _of_version(links: list[str], version: str) -> Iterator[IndexFile]:
     try:
         wanted = Version(version)
     except InvalidVersion:
         return
     for link in links:
-        name = unquote(link.partition("#")[0].partition("?")[0].rpartition("/")[2])
+        name = _file_name(link)
         if not _FILE_NAME.fullmatch(name):
             continue
         tags = frozenset[Tag]()

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from packaging.tags import Tag
+from packaging.version import Version
 
 from pymw_packager import cache
 from pymw_packager.errors import NoWheelError
@@ -97,9 +98,11 @@ class Releases:
         if store.recall(key):
             return True
         name, version = _name_and_version(wheel)
+        # Some wheels, such as cuda-toolkit, only name dependencies.
+        has_files = any(".dist-info/" not in path for path in wheel_files.sizes(wheel))
         for file in self.index.release(name, version):
             # A listed hash is not enough: an index may list a file, and send it only after a login.
-            if file.name != wheel.name or not self.index.hashes(file):
+            if file.name != wheel.name or (has_files and not self.index.hashes(file)):
                 continue
             if (file.sha256 or self.index.download(file).parent.name) == sha256:
                 store.remember(key, True)
@@ -113,10 +116,19 @@ class Releases:
             files = self.index.release(distribution.name, distribution.version)
             best = _best(files, python.all_ranks)
             if best is None:
-                raise _no_wheel(distribution, python)
+                raise _no_wheel(distribution, python, self._other_release(distribution, python))
             return self.index.download(best)
 
         return _remembered(distribution, python, (), download)
+
+    def _other_release(self, distribution: Distribution, python: TaskPython) -> str:
+        """Return the remedy for a missing wheel: the next release with one, or else the last; "" if none."""
+        versions = self.index.versions_with_wheel(distribution.name, python.all_ranks)
+        if not versions:
+            return ""
+        later = [version for version in versions if version > Version(distribution.version)]
+        nearest = min(later, default=max(versions))
+        return f' ({nearest} has one: install that, or set packages=["{distribution.name}=={nearest}"])'
 
     def private_wheel(self, distribution: Distribution, python: TaskPython, settings: Sequence[str]) -> Path:
         """Return the wheel of a release from any of pip's indexes. Raises NoWheelError if none has it.
@@ -166,10 +178,10 @@ def _remembered(
     return wheel
 
 
-def _no_wheel(distribution: Distribution, python: TaskPython) -> NoWheelError:
+def _no_wheel(distribution: Distribution, python: TaskPython, remedy: str = "") -> NoWheelError:
     error = NoWheelError(
         f"{distribution.name} {distribution.version} is compiled, and no index has a wheel of the installed "
-        f"release for Python {python.minor} on {python.platform.name}."
+        f"release for Python {python.minor} on {python.platform.name}{remedy}."
     )
     error.package = distribution.name
     return error

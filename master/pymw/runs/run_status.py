@@ -63,6 +63,9 @@ def _summary(folder: Path, connection: sqlite3.Connection) -> dict[str, Any]:
     live = live_account.read(folder, run_folder.owner(folder).get("pid")) if in_use else None
     if live is not None:
         running = min(running, live.running)
+    waiting = counts.get(store.WAITING, 0) + handed - running
+    # The program's account is up to three seconds older than the counts.
+    waits = live.waits if live is not None and waiting else []
     return {
         "name": folder.name,
         "folder": str(folder),
@@ -70,8 +73,8 @@ def _summary(folder: Path, connection: sqlite3.Connection) -> dict[str, Any]:
         "finished": counts.get(store.FINISHED, 0),
         "failed": counts.get(store.FAILED, 0),
         "running": running,
-        "waiting": counts.get(store.WAITING, 0) + handed - running,
-        "waits": live.waits if live is not None else [],
+        "waiting": waiting,
+        "waits": waits,
         "earlier": connection.execute("SELECT COUNT(*) FROM tasks").fetchone()[0] - sum(counts.values()),
         "last_change": max(moments, default=None),
         "in_use": in_use,

@@ -202,3 +202,14 @@ def test_status_gives_the_program_s_account_of_its_tasks(
             master.cancel()
     assert "1 running, 3 waiting\nwaiting, 3 tasks: queued on computer 3\n" in shown
     assert not (tmp_path / "run" / "account.json").exists()
+
+
+def test_status_gives_no_reason_for_waiting_when_all_tasks_have_ended(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    outdated = live_account.LiveAccount(0, ["1 task: queued on computer 3"])
+    monkeypatch.setattr(live_account, "read", lambda folder, pid: outdated)
+    with Master(Inline(), run=tmp_path / "run") as master:
+        master.submit(pow, 2, 3).result()
+        until(lambda: run_status.summary(tmp_path / "run")["finished"] == 1)
+        assert run_status.summary(tmp_path / "run")["waits"] == []

@@ -127,13 +127,21 @@ def unloadable(message: str, kind: str) -> str:
     return f"2026-12-18 13:15:39 (42): {message}\npymw unloadable: {kind}\npymw exit status: 206"
 
 
-@pytest.mark.parametrize("kind", ["damaged", "untrusted"], ids=["this worker", "an older one"])
+@pytest.mark.parametrize(
+    ("fault", "kind"),
+    [
+        ("is not the one that the code bundle names", "damaged"),
+        ("is not the one that the code bundle names", "untrusted"),
+        ("is gone from this computer", "damaged"),
+    ],
+    ids=["this worker", "an older one", "a removed archive"],
+)
 def test_a_volunteer_s_damaged_layer_is_downloaded_again_once(
-    project: Project, new_client: NewClient, kind: str
+    project: Project, new_client: NewClient, fault: str, kind: str
 ) -> None:
     computer = Computer(new_client(), 10 * TASK)
     file = submit_with(project, "job", b"a")
-    stderr = unloadable(f"the layer {file} is not the one that the code bundle names", kind)
+    stderr = unloadable(f"the layer {file} {fault}", kind)
     computer.ask()
     computer.client.fail("job_0", 0, stderr)
     reply = computer.ask()

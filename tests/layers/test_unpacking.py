@@ -100,7 +100,7 @@ def test_a_layer_is_unpacked_and_compiled_once_and_its_commands_run(tmp_path: Pa
             LINUX.name,
             "is not the one that the code",
         ),
-        (Path.unlink, LINUX.name, "lacks layers"),
+        (Path.unlink, LINUX.name, "data_0 is gone from this computer"),
         (Path.touch, "windows_x86_64", f"are for Python {HERE} on windows_x86_64"),
     ],
 )

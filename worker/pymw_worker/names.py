@@ -23,6 +23,7 @@ SCRATCH = "pymw_scratch"
 SANDBOX = "pymw_sandbox"
 CARD = "pymw_card"
 LACKS = "pymw_lacks"
+LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"
 

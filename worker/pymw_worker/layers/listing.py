@@ -2,6 +2,7 @@
 
 import re
 
+from pymw_worker import names
 from pymw_worker.errors import Unloadable
 
 FACT = "layers"
@@ -43,7 +44,7 @@ class Entry(object):
 
 def file_name(digest):
     """Return the name by which a job opens the layer with this SHA-256."""
-    return "pymw_layer_" + digest[:16]
+    return names.LAYER + digest[:16]
 
 
 def parse(text):

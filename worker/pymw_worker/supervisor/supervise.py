@@ -34,6 +34,7 @@ from pymw_worker.supervisor import (
     deliver,
     job_layers,
     live,
+    lost_inputs,
     postponing,
     process,
     python_process,
@@ -156,7 +157,8 @@ class Supervisor(object):
             self._say("the task has ended in an earlier run; delivering its outcome")
             self._settle(0)
             return self._finish(deliver.RunFacts("in an earlier run", self._workspace.state))
-        refusal = trust.refusal(self._slot, self._options, self._bundle, self._arguments)
+        refusal = lost_inputs.refusal(self._slot, self._options)
+        refusal = refusal or trust.refusal(self._slot, self._options, self._bundle, self._arguments)
         refusal = refusal or trust.network_refusal(self._slot, self._arguments)
         refusal = refusal or self._layers.refusal(self._bundle)
         if refusal:

@@ -44,13 +44,12 @@ GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE i
 def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: str) -> Cause:
     """Return why an attempt has failed, given its row with `workunit`, `host` and `app_version`."""
     is_unloadable = exit_status == exit_codes.INIT_FAILURE
-    if exit_status == DOWNLOAD_FAILED or (is_unloadable and _DAMAGE.search(stderr)):
+    kind = endings.unloadable_kind(stderr) if is_unloadable else None
+    is_damaged = kind == Unloadable.DAMAGED or (is_unloadable and _DAMAGE.search(stderr))
+    if exit_status == DOWNLOAD_FAILED or is_damaged:
         # If a new copy is damaged too, the computer is at fault.
         is_repeated = db.execute(_WAS_DAMAGED, (result["workunit"], result["host"])).fetchone()
         return Cause.OTHER if is_repeated else Cause.DAMAGED
-    if not is_unloadable:
-        return Cause.OTHER
-    kind = endings.unloadable_kind(stderr)
     if kind == Unloadable.BUSY:
         return Cause.BUSY
     if kind == Unloadable.MODULE and _ABSENT in stderr:

@@ -36,6 +36,11 @@ class Progress:
         self.say(text)
         yield lambda done: None
 
+    @contextmanager
+    def interruption(self, reason: str) -> Iterator[None]:
+        """Show why the current step cannot go on, until the context ends."""
+        yield
+
 
 class PlainProgress(Progress):
     """One line for each step, for logs and pipes."""

@@ -12,12 +12,14 @@ from typing import Any
 
 import pytest
 from pymw.boinc.protocol import job_names
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.remote import contents
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.contents import Content
 from pymw.boinc.remote.http import HttpClient, Reply
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import Submission
+from pymw.interfaces.preparation import Preparation, Uploads
 
 
 class Php:
@@ -74,3 +76,27 @@ def test_a_layer_is_never_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPa
             tracemalloc.stop()
     assert size < sum(sent) < size + 10_000
     assert peak < 1_500_000  # less than one piece
+
+
+def test_an_upload_that_waits_for_the_server_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pymw.boinc.remote.submission._PAUSE", 0.0)
+    preparation, shown = Preparation(), []
+
+    class Restarting(Php):
+        def absent_files(self, names: Sequence[str], keep_until: float) -> list[str]:
+            shown.append(getattr(preparation.reason(), "text", None))
+            return super().absent_files(names, keep_until)
+
+        def upload_files(self, files: Mapping[str, Content], keep_until: float, advance: Any) -> None:
+            if len(shown) == 1:
+                raise Unreachable("the server cannot be reached")
+            super().upload_files(files, keep_until, advance)
+
+        def again(self, call: Any, *_: object) -> None:
+            call()
+
+    php: Any = Restarting()
+    with ThreadPoolExecutor(1) as executor:
+        Submission(php, executor, threading.Event()).upload({"layer": bytes(10**6)}, Uploads(preparation))
+    assert shown == [None, "the server cannot be reached", "uploading: packages and files, 0.0 of 1.0 MB"]
+    assert list(php.files) == ["layer"]

@@ -124,6 +124,8 @@ class Preparation(Progress):
             stage = self._stages[-1]
             # Of parallel transfers, the largest one decides when the stage ends.
             transfer = max(self._transfers, key=lambda each: each.total or 0, default=None)
+        if stage.is_fixable:  # an obstacle, which holds up any transfer
+            transfer = None
         step = transfer.described() if transfer else stage.step
         text = f"{stage.text}: {step}" if step else stage.text
         fraction = transfer.fraction if transfer else None
@@ -143,3 +145,8 @@ class Uploads(Progress):
             return
         with self._preparation.stage("uploading"), self._preparation.bar(text, total) as advance:
             yield advance
+
+    @contextmanager
+    def interruption(self, reason: str) -> Iterator[None]:
+        with self._preparation.stage(reason, is_fixable=True):
+            yield

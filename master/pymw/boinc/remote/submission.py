@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Executor
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from pymw_packager.progress import Progress
@@ -52,7 +53,8 @@ class Submission:
         """
         absent = {name: files[name] for name in self._absent(list(files))}
         with progress.bar(UPLOAD_TITLE, sum(map(contents.size, absent.values()))) as advance:
-            uploads = [self._executor.submit(self._upload, group, advance) for group in _groups(absent)]
+            upload_group = partial(self._upload, progress=progress, advance=advance)
+            uploads = [self._executor.submit(upload_group, group) for group in _groups(absent)]
             try:
                 for upload in uploads:
                     upload.result()
@@ -109,13 +111,15 @@ class Submission:
         parts = [names[start : start + _NAMES] for start in range(0, len(names), _NAMES)]
         return [name for part in parts for name in self._rpc.absent_files(part, until)]
 
-    def _upload(self, files: Mapping[str, Content], advance: Advance) -> None:
+    def _upload(self, files: Mapping[str, Content], progress: Progress, advance: Advance) -> None:
         try:
             self._send(files, advance)
-        except (Unreachable, Rejected):
+        except (Unreachable, Rejected) as error:
+            with progress.interruption(str(error)):
+                if self._closing.wait(_PAUSE):
+                    raise
+                self._absent(list(files))  # returns when the project answers again
             # The project may have accepted some of them, or another program has just sent the same ones.
-            if self._closing.wait(_PAUSE):
-                raise
             self._rpc.again(lambda: self._send_absent(files, advance), (Unreachable, Rejected), _BUSY)
 
     def _send_absent(self, files: Mapping[str, Content], advance: Advance) -> None:

@@ -6,6 +6,7 @@ import pickle
 import re
 import time
 from contextlib import closing
+from functools import partial
 
 import pymw
 import pytest
@@ -59,7 +60,7 @@ def test_futures_commands_and_pages_give_one_account(
             for name, result in zip(list(client.tasks), results, strict=False):
                 client.finish(name, result, b"")
             client.ask(0)
-            futures.append(master.submit(größe, 1))
+            futures.append(master.submit(partial(größe, 1)))
             expected = {"simulate": (3, 2, 1, 1), "größe": (1, 0, 0, 0)}
             wait_for(lambda: counts(project) == expected, 60, "the counts", lambda: counts(project))
 

@@ -6,6 +6,7 @@ import pickle
 import threading
 from collections import OrderedDict
 from collections.abc import Callable
+from functools import partial
 from types import MethodType
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
@@ -69,7 +70,7 @@ class UserFunction:
     ) -> None:
         """With `once`, as in a `map`, all tasks get the program as it is at the first one."""
         self.function = function
-        self.name = name_of(function)
+        self.name = _shown_name(function)
         self.shares_jobs = shares_jobs
         self._bundles = BundleCache(function, options, workers or Workers(), once)
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
@@ -205,3 +206,12 @@ class UserFunctions:
         while len(self._kept) > _MAX_FUNCTIONS or (size > _MAX_BYTES and len(self._kept) > 1):
             _, dropped = self._kept.popitem(last=False)
             size -= dropped.size
+
+
+def _shown_name(function: Callable[..., Any]) -> str:
+    """Return the name by which people know a task: `fit` for partial(fit, n=3), also in a map."""
+    if isinstance(function, SeveralCalls):
+        return _shown_name(function.function)
+    if isinstance(function, partial) and not hasattr(function, "__name__"):
+        return _shown_name(function.func)
+    return name_of(function)

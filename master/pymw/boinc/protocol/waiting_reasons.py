@@ -216,7 +216,8 @@ def _of_builds(builds: Sequence[Build]) -> Reason | None:
 
 def failed_build(build: Build) -> str:
     """Return the message that a build has failed."""
-    return f"the server could not build the app version for {build.platform}: {in_a_line(build.problem)}"
+    problem = build.problem.removeprefix(f"{build.platform}: ")  # pymw-package names it, too
+    return f"the server could not build the app version for {build.platform}: {in_a_line(problem)}"
 
 
 def _no_version(project: Situation) -> Reason:

@@ -58,6 +58,7 @@ class Future(concurrent.futures.Future[T]):
         submitted: Unix time of submission.
         started: Unix time at which a worker began with the last attempt; None before.
         attempts: How often the task was given to the interface.
+        repairs: How many of these attempts lacked a package that PyMW then added. They cost no retry.
         worker: The worker that has the task, as the interface names it.
         end: How the task ended; an empty Ending before.
     """
@@ -78,6 +79,7 @@ class Future(concurrent.futures.Future[T]):
         "options",
         "owner",
         "record",
+        "repairs",
         "started",
         "submitted",
         "work",
@@ -103,6 +105,7 @@ class Future(concurrent.futures.Future[T]):
         self.submitted = time.time()
         self.started: float | None = None
         self.attempts = 0
+        self.repairs = 0
         self.worker: Any = None
         self.end = _nothing
         self._reports: Reports | None = None

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from pymw.programs.own_modules import module_origin
 from pymw_packager.layers import distributions
 
 from tests.bench.warm_pip import Run, warm_pip
@@ -34,6 +35,15 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
     monkeypatch.setattr(distributions, "installed", in_site)
     return folder
+
+
+@pytest.fixture
+def installed_in_site(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Lets the master take the modules in `site` for installed ones, not for the user's own."""
+    usual = module_origin.is_installed
+    monkeypatch.setattr(
+        module_origin, "is_installed", lambda name, file: file.startswith(str(site)) or usual(name, file)
+    )
 
 
 @pytest.fixture

@@ -24,7 +24,6 @@ from pymw.boinc.remote import account_key
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.cli.main import main
 from pymw.interfaces import boinc, environments, held_tasks, preparation
-from pymw.programs.own_modules import module_origin
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
 from pymw_packager.layers import xz
@@ -289,14 +288,6 @@ def needs_fitter():  # type: ignore[no-untyped-def]
     import fitter
 
     return fitter.VERSION
-
-
-@pytest.fixture
-def installed_in_site(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    usual = module_origin.is_installed
-    monkeypatch.setattr(
-        module_origin, "is_installed", lambda name, file: file.startswith(str(site)) or usual(name, file)
-    )
 
 
 def test_tasks_wait_for_the_first_app_version_and_for_the_index_and_say_why(

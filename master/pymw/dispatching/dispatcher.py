@@ -31,7 +31,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack, nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
@@ -48,6 +48,9 @@ from pymw.system import interrupts, program_end
 from pymw.tasks import ending
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
+
+if TYPE_CHECKING:
+    from pymw.dispatching.repairs.repairer import Repairer
 
 Settled = tuple[Task, Any, BaseException | None, Ending]
 
@@ -88,6 +91,10 @@ class Dispatcher(Owner):
         self._files = files or OutputFiles(Path(FOLDER))
         self._folders = TaskFolders()
         self._findings = TaskFindings()
+        self._repairer: Repairer | None = None
+        if interface.has_runtimes:  # elsewhere tasks have the program's own packages
+            repairer = interrupts.import_module("pymw.dispatching.repairs.repairer")
+            self._repairer = repairer.Repairer(interface, self.tasks, self._take_ends)
         self._match = match
         self._limits = Limits()
         # By function: whether its first value was refused. If so, the program can't use any of its values.
@@ -206,6 +213,8 @@ class Dispatcher(Owner):
         """Close the interface and cancel the remaining tasks."""
         if self._ended:
             return
+        if self._repairer:
+            self._repairer.close()
         self._close_interface()  # first, so that no other task starts in place of a stopped one
         with self._lock:
             tasks = [*self._running, *self._queue.tasks()]
@@ -286,6 +295,9 @@ class Dispatcher(Owner):
 
     def ended(self, reports: Iterable[tuple[Task, Ending]]) -> None:
         """Settle tasks that have ended, or queue them again."""
+        self._take_ends(self._repairer.examined(reports) if self._repairer else reports)
+
+    def _take_ends(self, reports: Iterable[tuple[Task, Ending]]) -> None:
         with self._lock:
             reported = [report for report in reports if report[0] in self._running]
             self._running.difference_update([task for task, _ in reported])
@@ -307,7 +319,8 @@ class Dispatcher(Owner):
             value, error = results.value_of(end, read)
             if end.stderr or error is not None:
                 self._files.explain(task, end, error, self._interface.in_place or self._interface.in_process)
-            if error is None or not self._try_again(task, end, error):
+            end.advise(error)
+            if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
             elif end.files:
                 self._files.drop(task, end)
@@ -409,13 +422,16 @@ class Dispatcher(Owner):
         """Settle tasks that have ended; a run saves them first."""
         self.settle(settled)
 
-    def _try_again(self, task: Task, end: Ending, error: BaseException) -> bool:
-        """Queue a failed task again, if it has attempts left."""
-        if task.attempts > task.options.retries or end.status in _HOPELESS or self._closing:
+    def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
+        """Queue a failed task again, if it has attempts left, or has got a package that it lacked."""
+        has_retry = task.attempts - task.repairs <= task.options.retries and end.status not in _HOPELESS
+        if self._closing or not (has_retry or end.is_repaired):
             return False
         with self._lock:
             if not task.wait_again():
                 return False
+            if end.is_repaired:
+                task.repairs += 1
             log.info("attempt %d of a task failed, trying again: %s", task.attempts, type(error).__name__)
             self._queue.put(task, again=True)
             self._tell()
@@ -527,6 +543,8 @@ class Dispatcher(Owner):
         for task in tasks:
             task.attempts += 1
         try:
+            if self._repairer:
+                self._repairer.complete(tasks)
             for task in tasks:
                 if task.options.outputs:
                     self._files.place(task)  # this reports errors
@@ -550,6 +568,8 @@ class Dispatcher(Owner):
         with self._lock:
             late = self._limits.expired()
         for task in late:
+            if self._repairer and self._repairer.holds(task):  # it has ended in time
+                continue
             message = f"the task ran for more than its limit of {task.options.timeout:g} s, and was stopped"
             end = Ending(ending.LATE, message=message, records=self._interface.records(task))
             if not self._interface.time_out(task, end):

@@ -5,10 +5,11 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.errors import InterfaceError
 from pymw.future import Future
 from pymw.interfaces.original.methods import OriginalMethods
 from pymw.interfaces.preparation import Preparation
@@ -20,6 +21,9 @@ from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
+
+if TYPE_CHECKING:
+    from pymw_packager.layers.plan import Plan
 
 Task = Future[Any]
 
@@ -187,6 +191,13 @@ class Interface(OriginalMethods, ABC):
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if a new task can never run, so that `submit` raises it."""
+
+    def plan(self, bundle: CodeBundle, options: Options) -> Plan:
+        """Return the layers that a task gets; the first time, make them. Raises as Environments.plan."""
+        raise InterfaceError("this interface sends no packages")
+
+    def renew(self, tasks: list[Task]) -> None:
+        """Note that these tasks have got more packages, for those that it has but no worker has begun."""
 
     @cached_property
     def _shared_arguments(self) -> SharedArguments:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.layers.plan import Plan
 from pymw_packager.user_path import user_path
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.arguments import Live
@@ -33,6 +34,7 @@ from pymw.interfaces.boinc_jobs import JobMaker
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.packing.job import comparing
+from pymw.programs.code_bundle import CodeBundle
 from pymw.results.worker_files import Outputs
 from pymw.tasks import agreement as agreements
 from pymw.tasks import ending
@@ -121,6 +123,7 @@ class BOINCInterface(Interface):
         # Messages of jobs, including those of an earlier program that are adopted later.
         self._messages: dict[str, TaskMessages] = {}
         self._cancelled: list[str] = []  # the project has not been told about these yet
+        self._outdated: set[str] = set()  # jobs whose tasks have got more packages since
         self._batches = {self._batch}
         self._last_number = 0
         # The counts that the project has; None once it has changed them itself, at the end of a job.
@@ -214,6 +217,15 @@ class BOINCInterface(Interface):
         """Raise InterfaceError if the task can never get its packages."""
         if task.bundle is not None:
             self._jobs.environments.check(task.bundle, task.options)
+
+    def plan(self, bundle: CodeBundle, options: Options) -> Plan:
+        with self._making:
+            return self._jobs.environments.plan(bundle, options)
+
+    def renew(self, tasks: list[Task]) -> None:
+        """Replace the waiting jobs of these tasks soon."""
+        with self._lock:
+            self._outdated.update(self._names[task] for task in tasks if task in self._names)
 
     def job_limits(self, options: Options) -> tuple[float, int]:
         """Return the limits from the options and set_boinc_args."""
@@ -351,6 +363,20 @@ class BOINCInterface(Interface):
             name: task for name, task in tasks.items() if platforms_now(task) - set(self._platforms[name])
         }
 
+    def _submit_with_more_packages(self) -> None:
+        """Replace waiting jobs that would fail for lack of a package which their tasks have got since."""
+        if not self._outdated or not self._making.acquire(blocking=False):
+            return
+        try:
+            with self._lock:
+                tasks = {name: self._tasks[name] for name in self._outdated & self._tasks.keys()}
+                self._outdated.clear()
+            self._replace({name: task for name, task in tasks.items() if not task.running()})
+        except (PyMWError, OSError) as error:  # then each of them fails once, and is submitted again
+            log.warning("waiting tasks cannot get their new packages yet: %s", error)
+        finally:
+            self._making.release()
+
     def _replace(self, old: Mapping[str, Task]) -> None:
         """Submit new jobs for the tasks of these jobs. If that fails, the tasks keep their old ones."""
         with self._lock:
@@ -478,6 +504,7 @@ class BOINCInterface(Interface):
                 if time.monotonic() >= next_status:
                     self._submit_lost()
                     self._report_started()
+                    self._submit_with_more_packages()
                     self._read_messages()
                     with self._lock:
                         names = list(self._tasks)

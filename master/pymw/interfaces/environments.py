@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from pymw_packager.errors import PackagerError, PostponedError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
-from pymw_packager.layers.wanted import Request
+from pymw_packager.layers.wanted import Reported, Request
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle
 
@@ -165,8 +165,12 @@ class Environments:
         if code.digest not in self._imports:
             self._imports[code.digest] = task_imports.of(code)
         imports = self._imports[code.digest]
-        packages = (*options.packages, *_for_gpu(code, options))
-        return Request(code.python, imports.certain, imports.optional, packages, options.environment)
+        named = [name for name in options.packages if not isinstance(name, Reported)]
+        reported = tuple(str(name) for name in options.packages if isinstance(name, Reported))
+        packages = (*named, *_for_gpu(code, options))
+        return Request(
+            code.python, imports.certain, imports.optional, packages, options.environment, reported
+        )
 
     def _current(self, request: Request) -> _Plans:
         """Return the plans for the project as it was last seen. Raises PyMWError."""

@@ -213,7 +213,7 @@ class GenericInterface(Interface):
         """Make a task's layers, if it has any; otherwise hold it or end it, and return False."""
         try:
             if task.bundle is not None and _has_layers(task.options):
-                self._plan(task.bundle, task.options)
+                self.plan(task.bundle, task.options)
         except environments.NotReadyError as error:
             self._held.hold(task, str(error))
             return False
@@ -224,7 +224,7 @@ class GenericInterface(Interface):
         self._held.release(task)
         return True
 
-    def _plan(self, bundle: CodeBundle, options: Options) -> Plan:
+    def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         with self._planning:
             return self._environments.plan(bundle, options)
 
@@ -312,7 +312,7 @@ class GenericInterface(Interface):
         if task.options.gpu:
             options.append(f"--card={self._cards.of(task.options)[number].line()}")
         if _has_layers(task.options):
-            plan = self._plan(task.bundle, task.options)
+            plan = self.plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
             options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
         elif not task.options.runtime:  # the worker ignores PYTHONPATH, as it does for volunteers

@@ -211,6 +211,8 @@ class Piece:
         assert error is not None
         if isinstance(future, Future) and future.options.files:
             file_hints.explain(error, end.traceback, future.options)
+        if isinstance(future, Future):
+            future.end.advise(error)
         return error
 
     def _ended(self, future: AnyFuture[Any]) -> None:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import re
+import sys
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker import outcome
 
 VALUE: str = outcome.VALUE
@@ -23,6 +26,8 @@ STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 
 # The words of pymw_worker's load_function, in app versions of any age. It runs before arguments are read.
 _FUNCTION_NOT_LOADED = re.compile(r"\bthe function \S+ (cannot be loaded:|needs Python) ")
+
+_advised = WarnOnce()
 
 
 @dataclass(slots=True)
@@ -42,6 +47,8 @@ class Ending:
         elapsed: the task's run time in seconds, if `facts` lacks it or has a client's.
         records: the task's reports (pymw_worker/reports.py).
         files: paths of the output files by their names in the task's folder.
+        advice: the note for its exception, if this computer has a module or program that it lacked.
+        is_repaired: whether the next attempt gets a package that this one lacked.
     """
 
     status: str
@@ -59,6 +66,8 @@ class Ending:
     elapsed: float | None = None
     records: bytes = b""
     files: dict[str, Path] | None = None
+    advice: str = ""
+    is_repaired: bool = False
 
     @property
     def is_function_unloadable(self) -> bool:
@@ -74,3 +83,13 @@ class Ending:
         if elapsed is None and self.started is not None and self.finished is not None:
             elapsed = self.finished - self.started
         return self.facts if elapsed is None else {**self.facts, "elapsed": f"{max(0.0, elapsed):.3f}"}
+
+    def advise(self, error: BaseException | None) -> None:
+        """Add `advice` to the task's exception; before Python 3.11, which has no notes, warn of it."""
+        if error is None or not self.advice:
+            return
+        if sys.version_info >= (3, 11):
+            with suppress(Exception):  # an exception's own attributes may be anything
+                BaseException.add_note(error, self.advice)
+        else:
+            _advised.warn(self.advice)

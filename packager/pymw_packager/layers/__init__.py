@@ -11,6 +11,7 @@ The installed environment is the lock file. Five rules follow from that:
 The way of a task through them:
 
     needs.py, stated/     what the task wants (wanted.py), found in this Python or read from a file
+    reported.py           whether a package that a task has reported missing may be added
     targets.py            what the project's app versions already have
     choosing.py           for each platform, where each package comes from
     archives.py, xz.py    pack the packages; conda/ and pythons.py make the layer with a Python

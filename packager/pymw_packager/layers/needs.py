@@ -40,7 +40,22 @@ def find(request: Request) -> Wanted:
         return Wanted(installed, named, _sorted(imported), statement=statement, conda=conda)
     roots = [*named.values(), *map(Requirement, imported | optional)]
     plug_ins, guessed = _loaded_by_libraries(installed, roots)
-    return Wanted(installed, named, _sorted(imported), _sorted(optional | plug_ins), _sorted(guessed))
+    wanted = Wanted(installed, named, _sorted(imported), _sorted(optional | plug_ins), _sorted(guessed))
+    return _with_reported(wanted, request.reported, closure(installed, roots))
+
+
+def _with_reported(wanted: Wanted, reported: Collection[str], present: Set[str]) -> Wanted:
+    """Add packages as optional ones, which need a proof. They bring no plug-ins and no own projects."""
+    installed = wanted.installed
+    optional = set(wanted.optional)
+    for name in reported:
+        brought = closure(installed, [Requirement(name)]) - present
+        # A package also brings those that have replaced some of its files.
+        brought |= {other for one in brought for other in installed[one].overwritten_by}
+        if brought and not any(installed[other].is_own_project for other in brought):
+            optional.add(name)
+    programs = _sorted(name for name in reported if name not in installed)
+    return replace(wanted, optional=_sorted(optional), programs=programs)
 
 
 def with_conda(wanted: Wanted) -> Wanted | None:
@@ -54,6 +69,7 @@ def with_conda(wanted: Wanted) -> Wanted | None:
     programs = [
         name for name, one in wanted.named.items() if name not in wanted.installed and not one.specifier
     ]
+    programs += wanted.programs
     found = records.request_for([wanted.installed[name] for name in sorted(names)], roots, programs)
     if found is None:
         return None

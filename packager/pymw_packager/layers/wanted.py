@@ -14,6 +14,15 @@ if TYPE_CHECKING:  # slow to import
     from pymw_packager.layers.stated.statement import Statement
 
 
+class Reported(str):
+    """A name in the option `packages` that PyMW has added, because a task has reported the package missing.
+
+    The user has not consented to it, so it allows nothing that is not public (reported.py).
+    """
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True)
 class Request:
     """What a task asks for. Tasks with equal requests share their layers.
@@ -23,6 +32,7 @@ class Request:
         modules: the installed modules without which it fails.
         optional_modules: those in imports that may never run.
         packages, environment: its options.
+        reported: the packages that PyMW has added to these.
     """
 
     pythons: str
@@ -30,13 +40,13 @@ class Request:
     optional_modules: frozenset[str] = frozenset()
     packages: tuple[str, ...] = ()
     environment: str | bool | None = None
+    reported: tuple[str, ...] = ()
 
     @property
     def has_packages(self) -> bool:
         """Whether the task may need more than Python's standard library."""
-        return bool(
-            self.modules or self.optional_modules or self.packages or isinstance(self.environment, str)
-        )
+        names = self.modules or self.optional_modules or self.packages or self.reported
+        return bool(names or isinstance(self.environment, str))
 
     @property
     def is_explicit(self) -> bool:
@@ -57,6 +67,7 @@ class Wanted:
         statement: the file that states the packages. Then `imported` is only compared with it.
         conda: the conda environment that is the task's Python.
         of_conda: the installed distributions that this environment has.
+        programs: the reported packages that only conda knows. pip is never asked for them.
     """
 
     installed: Mapping[str, Distribution] = field(default_factory=dict)
@@ -67,8 +78,11 @@ class Wanted:
     statement: Statement | None = None
     conda: CondaRequest | None = None
     of_conda: frozenset[str] = frozenset()
+    programs: tuple[str, ...] = ()
 
     @property
     def is_empty(self) -> bool:
         """Whether Python's standard library is enough."""
-        return not (self.named or self.imported or self.optional or self.statement or self.conda)
+        return not (
+            self.named or self.imported or self.optional or self.programs or self.statement or self.conda
+        )

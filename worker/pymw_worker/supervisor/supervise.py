@@ -381,11 +381,21 @@ class Supervisor(object):
         if (
             self._options.retry
             and self._slot.has_client
+            and not self._has_program_s_environment(status)
             and deliver.note_unfit_python(self._slot, self._workspace, status, facts, self._options.mark)
         ):
             self._workspace.clear()
             raise Postponed(AT_ONCE, "Another Python of this computer is tried.")
         return self._finish(facts)
+
+    def _has_program_s_environment(self, status):
+        """Return whether a task has ended by itself in the Python and the layers that were made for it.
+
+        If a module is missing there, the program must send it. The computer's own Pythons would repeat the
+        whole task, and could only succeed with another version of the module.
+        """
+        layers = self._layers.chosen
+        return status == 0 and bool(layers) and bool(self._python or layers.command())
 
     def _conclude_late(self):
         """Deliver the outcome of a timeout, which is the same on all computers; return the exit code."""

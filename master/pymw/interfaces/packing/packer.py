@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any
 
+from pymw_packager.layers.plan import Plan
 from pymw_worker.errors import Unloadable
 
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
@@ -23,6 +24,7 @@ from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.packing.calls_per_job import FILLING, Group, Sizes
 from pymw.interfaces.packing.job import PackedJob
+from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.named_files import parcels
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
@@ -53,6 +55,7 @@ class Packer(Interface):
         self.origin = interface.origin
         self.preparation = interface.preparation
         self.has_runtimes = interface.has_runtimes
+        self.on_volunteers = interface.on_volunteers
         # A map may be garbage-collected by a thread that holds the lock, and then cancels its calls.
         self._lock = threading.RLock()
         # By function, and the digest of its bundle. The groups of one list differ in their options.
@@ -132,6 +135,17 @@ class Packer(Interface):
                     return
             self._forget(job)
         self._interface.cancel(job)
+
+    def plan(self, bundle: CodeBundle, options: Options) -> Plan:
+        return self._interface.plan(bundle, options)
+
+    def renew(self, tasks: list[Task]) -> None:
+        """Give jobs the new options of their calls. Later jobs take them by themselves."""
+        with self._lock:
+            options = {job: task.options for task in tasks if (job := self._job_of(task)) is not None}
+        for job, of_calls in options.items():
+            job.options = of_calls
+        self._interface.renew(list(options))
 
     def close(self) -> None:
         self._interface.close()
@@ -417,7 +431,7 @@ def _may_share(task: Task) -> bool:
 
     False if an option applies to each call, if it must run on a certain worker, or if it has failed before.
     """
-    if task.worker is not None or task.attempts > 1:
+    if task.worker is not None or task.attempts - task.repairs > 1:
         return False
     return task.work.shares_jobs and task.options.may_share_job
 

@@ -18,6 +18,7 @@ from pymw_packager.layers.distributions import Distribution
 _PUBLIC_CHANNEL = re.compile(r"(^|/)(conda-forge|defaults|pkgs/main)(/|$)")
 _CONDA_FORGE = re.compile(r"(^|/)conda-forge(/|$)")
 _NAME = re.compile(r"[\w.-]+")
+_PROGRAM = re.compile(r"(?:bin|Scripts|Library.bin)[/\\]([^/\\]+?)(?:\.exe|\.bat)?")
 # A build with such a dependency runs here, but not on every volunteer's computer.
 _DEMANDING = re.compile(
     r"__(cuda|archspec)|__glibc >=2\.(29|[3-9]\d)|__osx >=(1[2-9]|[2-9]\d)|_x86_64-microarch"
@@ -33,6 +34,8 @@ class Record:
         tops: the folders and modules that it has in site-packages.
         modules: the SHA-256 of its Python files, by path below site-packages.
         archive: its path in conda-forge and its SHA-256; None if it is from elsewhere.
+        programs: the names of its programs.
+        size: the bytes of its files.
     """
 
     name: str
@@ -41,6 +44,8 @@ class Record:
     tops: frozenset[str]
     modules: Mapping[str, str]
     archive: tuple[str, str] | None
+    programs: frozenset[str]
+    size: int
 
     @property
     def pin(self) -> str:
@@ -75,7 +80,9 @@ def installed() -> dict[str, Record]:
 def _record(about: Mapping[str, Any]) -> Record:
     paths = filter(None, map(_below_site_packages, about["files"]))
     modules = {}
+    size = 0
     for entry in about.get("paths_data", {}).get("paths", ()):
+        size += entry.get("size_in_bytes") or 0
         path = _below_site_packages(entry["_path"])
         sha256 = entry.get("sha256_in_prefix") or entry.get("sha256")
         if path.endswith(".py") and sha256 and "prefix_placeholder" not in entry:
@@ -84,11 +91,25 @@ def _record(about: Mapping[str, Any]) -> Record:
     if _CONDA_FORGE.search(about["channel"]) and all(map(about.get, ("subdir", "fn", "sha256"))):
         archive = f"{about['subdir']}/{about['fn']}", about["sha256"]
     tops = frozenset(path.partition("/")[0] for path in paths)
-    return Record(about["name"], about["version"], tuple(about["depends"]), tops, modules, archive)
+    programs = frozenset(match[1] for match in map(_PROGRAM.fullmatch, about["files"]) if match)
+    depends = tuple(about["depends"])
+    return Record(about["name"], about["version"], depends, tops, modules, archive, programs, size)
 
 
 def _below_site_packages(path: str) -> str:
     return path.replace("\\", "/").partition("site-packages/")[2]
+
+
+def with_program(records: Mapping[str, Record], program: str) -> str:
+    """Return the normalized name of the package that has a program; "" for none, or for Python itself."""
+    owners = [one for one in records.values() if program in one.programs and one.name != "python"]
+    return _pip_name(owners[0]) if owners else ""
+
+
+def sizes_with_dependencies(records: Mapping[str, Record], package: str) -> dict[str, int]:
+    """Return the bytes of a package, given its normalized name, and of all that it depends on."""
+    roots = [record for record in records.values() if _pip_name(record) == package]
+    return {record.name: record.size for record in _closure(records, roots)}
 
 
 def request_for(

@@ -1,0 +1,106 @@
+"""Words what a task has lacked, with the option that sends it. These texts never leave this computer."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from types import ModuleType
+
+from pymw_packager.layers.wanted import Reported
+
+from pymw import terminal
+from pymw.dispatching.repairs.additions import Refusal
+from pymw.dispatching.repairs.causes import Causes
+from pymw.interfaces.base import Task
+from pymw.programs.command import Command
+
+_MAX_NAMES = 20
+
+
+def of_failure(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> str:
+    """Return the note for a task's exception; "" if this computer has nothing that the task has lacked."""
+    return "\n".join(_lines(task, causes, refused))
+
+
+def of_success(task: Task, modules: list[str], packages: list[str]) -> str:
+    """Return the note for a task that has done without some of the program's modules or packages."""
+    options = [_modules_option(task, modules)] if modules else []
+    options += [_packages_option(task, packages)] if packages else []
+    return (
+        f"{task.work.name} has succeeded without {_listed([*modules, *packages])}, which it looked for and "
+        f"which this computer has. If that changes its speed or its result, set {', '.join(options)}"
+    )
+
+
+def of_addition(task: Task, added: Mapping[str, int]) -> str:
+    """Return the message that a function gets more packages."""
+    megabytes = max(0.1, sum(added.values()) / 1e6)
+    return (
+        f"{task.work.name} needs {_listed(added)}, which no import statement shows. PyMW adds "
+        f"{_it(added)} ({megabytes:.1f} MB, public) and submits the task again"
+    )
+
+
+def of_memory(task: Task, added: Iterable[str]) -> str:
+    """Return the message that a function gets the packages which an earlier program has added."""
+    return f"pymw: {task.work.name} also gets {_listed(added)}, which it has lacked before"
+
+
+def _lines(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> Iterator[str]:
+    if modules := causes.modules[:_MAX_NAMES]:
+        yield (
+            f"The task has looked for your own {_listed(modules)}, which no import statement shows. "
+            f"If workers may read {_it(modules)}, set {_modules_option(task, modules)}"
+        )
+    if refused:
+        reasons = [f"{name}, because {refusal.reason}" for name, refusal in refused.items()]
+        names = [name for refusal in refused.values() for name in refusal.names]
+        yield (
+            f"The task has looked for {_listed(refused)}. PyMW does not add {'; nor '.join(reasons)}. If "
+            f"workers may read {_it(refused)}, set {_packages_option(task, names)}"
+        )
+    if paths := causes.programs[:_MAX_NAMES]:
+        yield (
+            f"The task has looked for the program {_listed(Path(path).name for path in paths)}. PyMW sends a "
+            "program by itself only if conda-forge or pip has installed it in this environment. If yours "
+            f"needs no other files, send it to computers like this one with {_files_option(task, paths)}"
+        )
+
+
+def _modules_option(task: Task, names: list[str]) -> str:
+    given = [one.__name__ if isinstance(one, ModuleType) else os.fspath(one) for one in task.options.modules]
+    return f"modules={[*given, *names]!r}"
+
+
+def _packages_option(task: Task, names: list[str]) -> str:
+    if _is_from_shell(task):
+        return f"--environment to a file that lists {_listed(names)}"
+    given = [name for name in task.options.packages if not isinstance(name, Reported)]
+    return f"packages={list(dict.fromkeys([*given, *names]))!r}"
+
+
+def _files_option(task: Task, programs: list[str]) -> str:
+    listed = task.options.listed_files
+    paths = [*(path for _, path in listed), *programs]
+    if _is_from_shell(task):
+        return " ".join(f"--files {terminal.typed(path)}" for path in paths)
+    # A program must be at the top of the task's folder. Beside True, only a pair can put it there.
+    pairs = [*listed, *((Path(path).name, path) for path in programs)]
+    if task.options.sends_named_files:
+        return f"files={[True, *pairs]!r}"
+    has_short_names = all(name == Path(path).name for name, path in listed)
+    return f"files={paths if has_short_names else pairs!r}"
+
+
+def _is_from_shell(task: Task) -> bool:
+    return isinstance(task.work.function, Command) and task.work.function.is_from_shell
+
+
+def _listed(names: Iterable[str]) -> str:
+    *others, last = names
+    return f"{', '.join(others)} and {last}" if others else last
+
+
+def _it(names: Iterable[str]) -> str:
+    return "it" if len(list(names)) == 1 else "them"

@@ -1,0 +1,73 @@
+"""Answers what PyMW must know before it adds a package that a task has reported as missing.
+
+The report may come from a stranger. So unlike a package that the program imports, such a package never
+travels because it is the user's own project: only a proof counts, for it and for each of its dependencies.
+"""
+
+import re
+from collections.abc import Iterable, Set
+from contextlib import closing
+from functools import cached_property
+
+from packaging.requirements import Requirement
+
+from pymw_packager.layers import distributions, needs
+from pymw_packager.layers.conda import records
+from pymw_packager.layers.distributions import Distribution
+from pymw_packager.layers.releases import Proof, Releases
+
+
+class Catalogue:
+    """The packages that pip and conda have installed in this Python's environment, by normalized name."""
+
+    def __init__(self) -> None:
+        self._installed = distributions.installed()
+        self._is_public: dict[str, bool] = {}
+
+    @cached_property
+    def _of_conda(self) -> dict[str, records.Record]:
+        return records.installed()
+
+    def with_module(self, module: str) -> list[str]:
+        """Return the packages that have a module."""
+        return sorted(needs.providers(self._installed, [module]))
+
+    def with_program(self, program: str) -> str:
+        """Return the package that has installed a program; "" if none has."""
+        in_record = re.compile(rf"^(\.\./)+(bin|Scripts)/{re.escape(program)}(\.exe)?,", re.MULTILINE)
+        for name, distribution in self._installed.items():
+            if in_record.search(distribution.read("RECORD")):
+                return name
+        return records.with_program(self._of_conda, program)
+
+    def sizes_with_dependencies(self, package: str, present: Set[str]) -> dict[str, int]:
+        """Return the installed bytes of a package and of each dependency that is not present.
+
+        Raises PackagerError.
+        """
+        if package not in self._installed:
+            sizes = records.sizes_with_dependencies(self._of_conda, package)
+            return {name: size for name, size in sizes.items() if name not in present}
+        names = needs.closure(self._installed, [Requirement(package)]) - present
+        return {name: _size(self._installed[name]) for name in sorted(names)}
+
+    def not_public(self, packages: Iterable[str]) -> list[str]:
+        """Return those of the packages that are not proved to be public. Raises PackagerError."""
+        # The others are conda's. Their layer is made of conda-forge's own archives.
+        names = [name for name in packages if name in self._installed]
+        with closing(Releases()) as releases:
+            for name in names:
+                if name not in self._is_public:
+                    self._is_public[name] = self._prove(self._installed[name], releases)
+        return [name for name in names if not self._is_public[name]]
+
+    def _prove(self, distribution: Distribution, releases: Releases) -> bool:
+        if distribution.is_own_project or distribution.metadata.is_marked_private:
+            return False
+        if any(record.has(distribution) for record in self._of_conda.values()):
+            return True
+        return releases.proof(distribution) is not Proof.NONE
+
+
+def _size(distribution: Distribution) -> int:
+    return distribution.recorded_size or sum(file.size for file in distribution.files.values())

@@ -1,0 +1,158 @@
+"""A task gets the public package that it has lacked, and its exception names the option for all else."""
+
+import os
+import re
+import shutil
+import subprocess
+
+import pymw
+import pytest
+from pymw.dispatching.repairs import additions
+from pymw.errors import ModuleMissing
+
+from tests.bench.soak import more, only_soaking
+from tests.layers import late_imports
+from tests.layers.index import Index, came_from, install
+from tests.layers.late_imports import add, correlate, instantiate, notes_of, save
+
+pytestmark = pytest.mark.slow
+
+SOON = 120
+
+
+@pytest.fixture(autouse=True)
+def _libraries(index, site, installed_in_site, monkeypatch):
+    late_imports.publish(index, site)
+    # Otherwise tasks get this package of tests, and with it all that its modules import.
+    for function in (add, correlate, instantiate, save, start):
+        monkeypatch.setattr(function, "__module__", "__main__")
+
+
+@pytest.fixture
+def master():
+    with pymw.Master("generic", environment=True, max_workers=1) as made:
+        yield made
+
+
+def pasted(error, caplog) -> dict:
+    """Return the option at the end of an exception's note."""
+    (option,) = re.findall(r"(?:modules|packages|files)=\[.*\]$", notes_of(error, caplog))
+    return eval(f"dict({option})")
+
+
+def test_a_late_import_costs_no_retry_is_said_once_and_is_remembered(master, caplog, capfd):
+    futures = [master.options(timeout=SOON).submit(correlate, number) for number in (1, 2)]
+    assert [future.result(SOON) for future in futures] == [-1, -2]
+    assert (futures[0].attempts, futures[0].repairs) == (2, 1)
+    assert futures[0].log["packages"] == "frames==1.0 ranks==1.0 sorting==1.0"
+    (message,) = caplog.messages
+    assert message.startswith("correlate needs ranks, which no import statement shows. PyMW adds it")
+    with pymw.Master("generic", environment=True) as later:
+        again, other = later.submit(correlate, 3), later.submit(instantiate, "builtins.int")
+        assert (again.result(SOON), again.attempts) == (-3, 1)
+        assert (other.result(SOON), other.log["packages"]) == (0, "frames==1.0")
+    assert "correlate also gets ranks, which it has lacked before" in capfd.readouterr().err
+
+
+def test_a_reworded_import_is_repaired_in_the_chunks_of_a_map_in_a_run(tmp_path):
+    for _ in range(2):
+        with pymw.Master("generic", environment=True, run=tmp_path / "run") as master:
+            assert list(master.map(save, [1, 2], chunksize=2)) == ["1 saved by columns", "2 saved by columns"]
+    assert [(task.state, task.attempts) for task in pymw.load_run(tmp_path / "run")] == [("finished", 2)]
+
+
+def test_a_pool_is_repaired():
+    with pymw.Pool(1, interface="generic", environment=True) as pool:
+        assert pool.map(correlate, [1, 2]) == [-1, -2]
+
+
+def test_a_task_that_succeeds_without_a_package_gets_only_a_note(master, caplog):
+    futures = [master.submit(add, number) for number in (1, 2)]
+    assert [(future.result(SOON), future.attempts) for future in futures] == [
+        ((2, False), 1),
+        ((3, False), 1),
+    ]
+    (message,) = caplog.messages
+    assert "add has succeeded without speedup" in message and message.endswith("packages=['speedup']")
+
+
+@pytest.mark.parametrize("package", ["", *more("lab_folder.")])
+def test_the_note_sends_one_of_the_program_s_modules(package, tmp_path, monkeypatch, caplog):
+    file = tmp_path / "project" / package.strip(".") / "lab_models.py"
+    file.parent.mkdir(parents=True)
+    file.write_text("def ricker():\n    return 'grown'\n")
+    monkeypatch.syspath_prepend(tmp_path / "project")
+    target = f"{package}lab_models.ricker"
+    with pymw.Master("generic", environment=True) as master:
+        (error,) = master.map(instantiate, [target], chunksize=2, errors="return")
+        assert isinstance(error, RuntimeError)
+        assert master.options(**pasted(error, caplog)).submit(instantiate, target).result(SOON) == "grown"
+
+
+def test_the_note_sends_a_private_package_with_its_private_dependency(master, site, tmp_path, caplog):
+    own = Index(tmp_path / "own")
+    install(
+        site, own.add("inhouse", files={"inhouse/__init__.py": "one = int"}, needs=["base"]), own.add("base")
+    )
+    future = master.submit(instantiate, "inhouse.one")
+    option = pasted(future.exception(SOON), caplog)
+    assert (future.attempts, option) == (1, {"packages": ["inhouse", "base"]})
+    assert master.options(**option).submit(instantiate, "inhouse.one").result(SOON) == 0
+
+
+def test_a_remembered_package_stays_here_once_it_is_the_user_s_own(master, site, caplog):
+    assert master.submit(correlate, 1).result(SOON) == -1
+    came_from(site, "sorting", url="file:///projects/sorting", dir_info={})
+    with pymw.Master("generic", environment=True) as later:
+        future = later.submit(correlate, 1)
+        assert isinstance(future.exception(SOON), ModuleMissing) and future.attempts == 1
+        assert future.log["packages"] == "frames==1.0"
+        assert "packages=['ranks'" in notes_of(future.exception(), caplog)
+
+
+def start(program):
+    folders = os.environ["PATH"].split(os.pathsep)
+    os.environ["PATH"] = os.pathsep.join(folder for folder in folders if "only_here" not in folder)
+    return subprocess.run([program], check=True, capture_output=True, text=True).stdout
+
+
+def test_the_note_sends_a_program_that_no_package_has_installed(tmp_path, monkeypatch, caplog):
+    (tmp_path / "only_here").mkdir()
+    (tmp_path / "only_here" / "lab-align").write_text("#!/bin/sh\necho aligned\n")
+    (tmp_path / "only_here" / "lab-align").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path / "only_here"), prepend=os.pathsep)
+    with pymw.Master("generic", max_workers=1) as master:
+        error = master.submit(start, "lab-align").exception(SOON)
+        assert isinstance(error, FileNotFoundError)
+        assert master.options(**pasted(error, caplog)).submit(start, "lab-align").result(SOON) == "aligned\n"
+
+
+class TestOtherCases:
+    pytestmark = only_soaking("make test has another case of each kind")
+
+    def test_a_package_beyond_the_limit_gets_a_note(self, master, monkeypatch, caplog):
+        monkeypatch.setattr(additions, "MAX_BYTES", 10)
+        error = master.submit(correlate, 1).exception(SOON)
+        assert isinstance(error, ModuleMissing) and "it adds at most" in notes_of(error, caplog)
+        assert pasted(error, caplog) == {"packages": ["ranks"]}
+
+    def test_a_stated_file_is_followed_as_it_is(self, tmp_path, caplog):
+        (tmp_path / "needs.txt").write_text("frames\n")
+        with pymw.Master("generic", environment=tmp_path / "needs.txt") as master:
+            error = master.submit(correlate, 1).exception(SOON)
+        assert "needs.txt does not list it" in notes_of(error, caplog)
+
+    def test_the_retries_are_left_for_other_failures(self, master):
+        future = master.options(retries=1).submit(correlate, "text")
+        assert isinstance(future.exception(SOON), TypeError)
+        assert (future.attempts, future.repairs) == (3, 1)
+
+    def test_a_program_that_pip_has_installed_is_added(self, master, index, site):
+        wheel = index.add(
+            "aligner", files={"aligner-1.0.data/scripts/lab-align": "#!/bin/sh\necho aligned\n"}
+        )
+        install(site, wheel)
+        shutil.move(site / "aligner-1.0.data/scripts", site / "bin")
+        record = site / "aligner-1.0.dist-info/RECORD"
+        record.write_text(record.read_text().replace("aligner-1.0.data/scripts/", "../../bin/"))
+        assert master.submit(start, "lab-align").result(SOON) == "aligned\n"

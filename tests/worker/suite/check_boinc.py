@@ -1,6 +1,7 @@
 """The interface between client and worker: init_data.xml, channels, soft links, lock, finish file."""
 
 import os
+import re
 import subprocess
 import sys
 
@@ -174,7 +175,9 @@ class Client(running.unittest.TestCase):
         found = self.client("<fraction_done_start>0.5</fraction_done_start>")
         self.assertTrue(found.report(1.25, 0.5, 0.5))
         self.assertFalse(found.report(2.0, 0.5, 0.5), "the client has not read the first")
-        lines = channels.Channel(self.memory, channels.STATUS).receive().splitlines()
+        report = channels.Channel(self.memory, channels.STATUS).receive()
+        # Python 2.5 on Windows writes exponents with three digits, as all C programs there did.
+        lines = re.sub("(e[+-])0([0-9][0-9])", "\\1\\2", report).splitlines()
         self.assertEqual(lines[0], "<current_cpu_time>1.250000000e+00</current_cpu_time>")
         self.assertEqual(lines[1], "<checkpoint_cpu_time>5.000000000e-01</checkpoint_cpu_time>")
         self.assertEqual(lines[3], "<fraction_done>7.500000e-01</fraction_done>")

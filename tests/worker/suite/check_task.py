@@ -147,12 +147,11 @@ class Failures(running.TaskCase):
         self.assertTrue("another code bundle" in found.message)
 
     def test_output_is_not_lost_when_the_process_dies(self):
-        code = bundle.pack(
-            bundle.SOURCE,
-            "task",
-            "2.5-",
-            text.to_bytes("import os\ndef task():\n    print('before')\n    os.kill(os.getpid(), 9)\n"),
-        )
+        death = "os.kill(os.getpid(), 9)"
+        if not hasattr(os, "kill"):  # on Windows, before Python 2.7
+            death = "import ctypes; ctypes.windll.kernel32.TerminateProcess(-1, 9)"
+        source = "import os\ndef task():\n    print('before')\n    %s\n" % death
+        code = bundle.pack(bundle.SOURCE, "task", "2.5-", text.to_bytes(source))
         status, stdout, _ = running.finish(self.start_bundle(code, pickle.dumps(((), {}), 2)))
         self.assertEqual((abs(status), stdout), (9, "before\n"))  # Windows has no signals, but the number
         self.assertFalse(os.path.exists(self.path(names.OUTCOME)))

@@ -178,6 +178,14 @@ def _open_streams():
         _read_utf8()
         how = ("w", 1, "utf-8", "backslashreplace", "\n", False)
         sys.stdout, sys.stderr = open(1, *how), open(2, *how)
+    elif os.name == "nt":
+        import msvcrt
+
+        # Windows' C library would end lines with "\r\n", and has no buffer for single lines.
+        for descriptor in (1, 2):
+            msvcrt.setmode(descriptor, os.O_BINARY)
+        sys.stdout = os.fdopen(1, "wb", 0)
+        sys.stderr = os.fdopen(2, "wb", 0)
     else:
         sys.stdout = os.fdopen(1, "w", 1)
         sys.stderr = os.fdopen(2, "w", 0)

@@ -18,7 +18,8 @@ from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.programs.bundles import data_files
-from pymw_packager import task_keys
+from pymw_packager import client_folder, task_keys
+from pymw_worker import reporting
 
 from tests.bench import old_tasks
 from tests.bench.old_tasks import ODD_NAMES
@@ -50,24 +51,36 @@ class Computer:
 
     def wait_for_checkpoint(self) -> None:
         def has_one() -> bool:
-            return any(map(float, re.findall(r"CPU time at last checkpoint: (\S+)", self._running())))
+            return any(map(float, re.findall(r"CPU time at last checkpoint: (\S+)", self._started())))
 
         self.client.wait_for(has_one, SECONDS, "note a checkpoint")
 
     def order(self, action: str) -> None:
-        """Suspend, resume or abort the only running task, as a volunteer does."""
-        (name,) = re.findall(r"^ +name: (\S+)", self._running(), re.MULTILINE)
-        self.client.answer("--task", self.client.url, name, action)
+        """Suspend, resume or abort the only task that has started, as a volunteer does."""
+        (name,) = re.findall(r"^ +name: (\S+)", self._started(), re.MULTILINE)
+        assert self.client.answer("--task", self.client.url, name, action) is not None
+
+    def leave_tasks_in_memory(self, choice: bool) -> None:
+        """Set this preference. Without it, the client ends a suspended task that has a checkpoint."""
+        setting = f"<leave_apps_in_memory>{choice:d}</leave_apps_in_memory></global_preferences>"
+        preferences = client_folder.preferences(1).replace("</global_preferences>", setting)
+        (self.client.folder / "global_prefs_override.xml").write_text(preferences)
+        assert self.client.answer("--read_global_prefs_override") is not None
+
+    def has_task_that_is(self, state: str) -> bool:
+        """Return whether the process of a task is in this state of the client's."""
+        return f"active_task_state: {state}" in self._started()
 
     def wait_for_empty_slots(self) -> None:
         """Wait until the client has emptied all slots, which it tries again whenever a job needs one."""
-        self.client.wait_for(lambda: not self._running(), SECONDS, "end the task")
+        self.client.wait_for(lambda: not self._started(), SECONDS, "end the task")
         assert self.master.submit(old_tasks.echo, time.time()).result(SECONDS)
         self.client.wait_for(lambda: not list(self.client.folder.glob("slots/0/*")), 60, "empty its slot")
 
-    def _running(self) -> str:
+    def _started(self) -> str:
+        """Return what the client says about the tasks that have a slot."""
         tasks = re.split(r"\d+\) -+\n", self.client.tasks())
-        return "".join(task for task in tasks if re.search("task_state: (EXECUTING|SUSPENDED)", task))
+        return "".join(task for task in tasks if re.search("scheduler state: (scheduled|preempted)", task))
 
 
 @pytest.fixture(scope="module", params=SYSTEMS)
@@ -148,18 +161,31 @@ def test_a_task_continues_from_its_checkpoint(computer: Computer, reached: Reach
     computer.wait_for_empty_slots()
 
 
-def test_suspension_and_abort(computer: Computer, reached: Reached) -> None:
-    note(reached, computer, "suspension and abort")
+@pytest.mark.parametrize("in_memory", [True, False], ids=["in memory", "out of memory"])
+def test_suspension_and_abort(computer: Computer, reached: Reached, in_memory: bool) -> None:
+    note(reached, computer, f"suspension {'in' if in_memory else 'out of'} memory, and abort")
+    computer.leave_tasks_in_memory(in_memory)
+    state = "SUSPENDED" if in_memory else "UNINITIALIZED"
     future = computer.master.submit(old_tasks.litter, ODD_NAMES, 3000)
-    computer.wait_for_checkpoint()
-    (progress,) = computer.client.folder.glob("slots/*/pymw_progress")
-    computer.order("suspend")
-    computer.client.wait_for(lambda: _stands_still(progress), SECONDS, "suspend the task")
-    computer.order("resume")
-    computer.client.wait_for(lambda: not _stands_still(progress), SECONDS, "resume the task")
-    computer.order("abort")
-    future.cancel()
+    try:
+        computer.wait_for_checkpoint()
+        (progress,) = computer.client.folder.glob("slots/*/pymw_progress")
+        computer.order("suspend")
+        computer.client.wait_for(lambda: computer.has_task_that_is(state), SECONDS, "suspend the task")
+        computer.client.wait_for(lambda: _stands_still(progress), SECONDS, "stop the task")
+        before = reporting.read_progress(str(progress))
+        computer.order("resume")
+        computer.client.wait_for(lambda: _is_past(progress, before), SECONDS, "resume the task")
+        computer.order("abort")
+        # While the program still wants the result, so that only the volunteer's order can end the task.
+        computer.client.wait_for(lambda: not progress.exists(), SECONDS, "abort the task")
+    finally:
+        future.cancel()
     computer.wait_for_empty_slots()
+
+
+def _is_past(progress: Path, before: float) -> bool:
+    return (reporting.read_progress(str(progress)) or 0.0) > before
 
 
 def _stands_still(progress: Path) -> bool:

@@ -65,10 +65,16 @@ def test_windows(
     reached(python=ran.python)
 
 
-@pytest.mark.parametrize("platform", ["x86_64-pc-linux-gnu", "aarch64-unknown-linux-gnu", "windows_x86_64"])
-@pytest.mark.parametrize(
-    "minor", [pytest.param(m, marks=SOAK) for m in update.MINORS if m != library.RUNNING]
-)
+OTHER_VERSIONS = [
+    *product(
+        [minor for minor in update.MINORS if minor != library.RUNNING],
+        ["x86_64-pc-linux-gnu", "aarch64-unknown-linux-gnu", "windows_x86_64"],
+    ),
+    *product(update.NEW_MINORS, ["x86_64-pc-linux-gnu"]),
+]
+
+
+@pytest.mark.parametrize(("minor", "platform"), [pytest.param(*pair, marks=SOAK) for pair in OTHER_VERSIONS])
 def test_other_versions(
     minor: str,
     platform: str,

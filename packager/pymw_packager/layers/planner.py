@@ -51,12 +51,15 @@ class Draft:
         recipes: those that get layers.
         lacking: why a platform gets no tasks.
         hindered: why it gets none for now.
+        needs_only_python: whether the task needs no packages. If no platform can be sent its Python, such as
+            2.5, it goes to all without layers, and launchers look for one that the volunteer has installed.
     """
 
     as_it_is: dict[str, Environment] = field(default_factory=dict)
     recipes: dict[str, Recipe] = field(default_factory=dict)
     lacking: dict[str, str] = field(default_factory=dict)
     hindered: dict[str, str] = field(default_factory=dict)
+    needs_only_python: bool = False
 
     @contextmanager
     def attempt(self, platform: str) -> Iterator[None]:
@@ -76,7 +79,7 @@ class Draft:
             return
         if self.hindered:
             raise PostponedError(next(iter(self.hindered.values())))
-        if self.lacking:
+        if self.lacking and not self.needs_only_python:
             reasons = "; ".join(dict.fromkeys(self.lacking.values()))
             raise IncompleteError(
                 f"{reasons}. If volunteers have the packages in their app version or their own Python, "
@@ -127,7 +130,7 @@ class Planner:
         wanted = _wanted(request)
         minor = self._minor(request, wanted)
         remedy = without_layers.Remedy(self._remedy, minor, targets)
-        draft = Draft()
+        draft = Draft(needs_only_python=wanted.is_empty and not request.is_explicit)
         if not targets:
             why = "the project does not describe its app versions"
             self._warn(without_layers.warning(wanted, Target("volunteers"), why, remedy))
@@ -159,6 +162,8 @@ class Planner:
             with draft.attempt(name):
                 platforms[name] = recipe.environment(self._progress)
         draft.require_a_platform()
+        if not platforms:
+            return Plan()
         for name, why in draft.lacking.items():
             self._warn(f"{name} gets no such tasks: {why}")
         for name, why in draft.hindered.items():

@@ -173,6 +173,28 @@ def run_with_half_an_init_data(client: Any, command: list[str]) -> dict[str, Any
     return run(client, command)
 
 
+def run_beside_a_scanner(client: Any, command: list[str]) -> dict[str, Any]:
+    """Keep the folder of a new layer from being renamed until a second after its modules were compiled."""
+    kernel: Any = ctypes.windll.kernel32  # type: ignore[attr-defined,unused-ignore]
+    project = Path("\\\\?\\" + client.fields["project_dir"])
+    process = client.start(command)
+
+    def unfinished() -> list[Path]:
+        return [path for path in project.glob("*.tmp") if path.is_dir()]
+
+    fake_client.wait_for(lambda: bool(unfinished()), SECONDS, "a layer to be unpacked")
+    (folder,) = unfinished()
+    reading, all_but_renaming, existing, for_folders = 1, 3, 3, 0x02000000
+    handle = kernel.CreateFileW(str(folder), reading, all_but_renaming, None, existing, for_folders, None)
+    supervisor_and_unpacker = 2
+    fake_client.wait_for(lambda: any(folder.rglob("*.pyc")), SECONDS, "a module to be compiled")
+    fake_client.wait_for(lambda: len(others()) <= supervisor_and_unpacker, SECONDS, "the compiler to end")
+    time.sleep(1)
+    was_held = folder.exists()
+    kernel.CloseHandle(handle)
+    return {"was held": was_held, "exit": finish(client, process)}
+
+
 def others() -> dict[int, int]:
     """The processes that run a Python other than this one, and their parents."""
     pythons = {pid: parent for pid, (name, parent) in processes().items() if name == b"python.exe"}
@@ -225,6 +247,7 @@ SCENARIOS: tuple[Callable[[Any, list[str]], dict[str, Any]], ...] = (
     quit_while_suspended,
     run_finished,
     run_with_half_an_init_data,
+    run_beside_a_scanner,
 )
 
 

@@ -267,8 +267,19 @@ pub fn list(arena: Allocator, path: []const u8) Error![]const []const u8 {
     return names.items;
 }
 
-/// A link to a folder is not a folder.
-pub const Entry = struct { name: []const u8, is_folder: bool, is_read_only: bool };
+pub const Entry = struct {
+    name: []const u8,
+    kind: Kind,
+    is_read_only: bool,
+
+    /// A junction is a link to a folder, too. A link to a file counts as a file.
+    const Kind = enum { file, folder, link_to_folder };
+
+    fn kindOf(attributes: u32) Kind {
+        if (attributes & w.attribute_folder == 0) return .file;
+        return if (attributes & w.attribute_reparse_point == 0) .folder else .link_to_folder;
+    }
+};
 
 /// What is in a folder, in no order.
 pub fn entries(arena: Allocator, path: []const u8) Error![]const Entry {
@@ -282,7 +293,7 @@ pub fn entries(arena: Allocator, path: []const u8) Error![]const Entry {
         const name = try std.unicode.wtf16LeToWtf8Alloc(arena, std.mem.sliceTo(&data.name, 0));
         if (!std.mem.eql(u8, name, ".") and !std.mem.eql(u8, name, "..")) try found.append(arena, .{
             .name = name,
-            .is_folder = data.attributes & (w.attribute_folder | w.attribute_reparse_point) == w.attribute_folder,
+            .kind = Entry.kindOf(data.attributes),
             .is_read_only = data.attributes & w.attribute_read_only != 0,
         });
         if (w.FindNextFileW(search, &data) == 0) return found.items;

@@ -1,4 +1,4 @@
-//! Whose a folder is on Windows, and folders that only this user can use.
+//! Whose a folder is on Windows, who may use it, and folders that only this user can use.
 const std = @import("std");
 const files = @import("files_windows.zig");
 const w = @import("windows_api.zig");
@@ -22,6 +22,26 @@ pub fn owns(arena: Allocator, path: []const u8) bool {
     if (w.IsWellKnownSid(owner.?, local_system) != 0 or w.IsWellKnownSid(owner.?, administrators) != 0) return true;
     var buffer: Identifier = undefined;
     return w.EqualSid(owner.?, user(&buffer) orelse return false) != 0;
+}
+
+/// Who may do what in a folder: a security descriptor with only its access control list.
+pub const Permissions = *anyopaque;
+/// DACL_SECURITY_INFORMATION
+const list_only = 4;
+
+/// Null if they can't be read.
+pub fn permissionsOf(arena: Allocator, path: []const u8) ?Permissions {
+    const name = files.wide(arena, path) catch return null;
+    const descriptor = arena.alignedAlloc(u8, .of(usize), largest_descriptor) catch return null;
+    var size: u32 = 0;
+    if (w.GetFileSecurityW(name, list_only, descriptor.ptr, largest_descriptor, &size) == 0) return null;
+    return descriptor.ptr;
+}
+
+/// Gives a folder these permissions, if we may. Its owner always may.
+pub fn permit(arena: Allocator, path: []const u8, permissions: Permissions) void {
+    const name = files.wide(arena, path) catch return;
+    _ = w.SetFileSecurityW(name, list_only, permissions);
 }
 
 /// The last part of the user's security identifier: no other user of this computer has it.

@@ -311,6 +311,7 @@ pub extern "kernel32" fn SetInformationJobObject(
     information: *const anyopaque,
     size: u32,
 ) callconv(win) Bool;
+pub extern "kernel32" fn SetPriorityClass(process: Handle, class: u32) callconv(win) Bool;
 pub extern "kernel32" fn SetStdHandle(which: u32, handle: Handle) callconv(win) Bool;
 pub extern "kernel32" fn Sleep(milliseconds: u32) callconv(win) void;
 pub extern "kernel32" fn TerminateProcess(process: Handle, status: u32) callconv(win) Bool;
@@ -417,6 +418,7 @@ pub extern "advapi32" fn RegSetValueExW(
     data: [*]const u8,
     size: u32,
 ) callconv(win) i32;
+pub extern "advapi32" fn SetFileSecurityW(path: [*:0]const u16, what: u32, descriptor: *anyopaque) callconv(win) Bool;
 pub extern "ntdll" fn RtlNtStatusToDosError(status: u32) callconv(win) u32;
 pub extern "ntdll" fn NtQuerySystemInformation(
     class: u32,

@@ -63,7 +63,7 @@ fn homes(arena: Allocator, slot: []const u8) files.Error![]const []const u8 {
 
 fn isHome(entry: files.Entry) bool {
     if (std.mem.startsWith(u8, entry.name, prefix)) return false;
-    return entry.is_folder and entry.name.len <= longest_home and isPlain(entry.name);
+    return entry.kind == .folder and entry.name.len <= longest_home and isPlain(entry.name);
 }
 
 fn lotPath(arena: Allocator, home: []const u8, number: u32) error{OutOfMemory}![]const u8 {
@@ -91,15 +91,15 @@ const Pass = struct {
         const is_top = folder.len == pass.home.len;
         for (try files.entries(pass.arena, folder)) |entry| {
             const path = try std.mem.concat(pass.arena, u8, &.{ folder, "\\", entry.name });
-            // The client makes files writable before it deletes them, but not folders.
-            if (entry.is_folder and entry.is_read_only) try files.makeWritable(pass.arena, path);
+            // Only Wine has any left, and it would move the target.
+            if (entry.kind == .link_to_folder) continue;
             if (is_top and pass.is_slot and isHome(entry)) continue;
             var new_length = length + 1 + entry.name.len;
             if (!isPlain(entry.name) or new_length > @max(longest_path, pass.home.len + least_room)) {
                 new_length = (try pass.place(pass.arena, pass.unfit.items.len)).len;
                 try pass.unfit.append(pass.arena, path[pass.home.len + 1 ..]);
             }
-            if (entry.is_folder) try pass.collect(path, new_length);
+            if (entry.kind == .folder) try pass.collect(path, new_length);
         }
     }
 

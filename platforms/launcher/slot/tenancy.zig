@@ -1,8 +1,10 @@
 //! Windows: the launcher's hold on a client's slot, from its start until the slot is fit for the client to empty.
 //!
-//!     launcher ─ job object: worker, task       holds `pymw_claim`; parks at its end, and dismisses the guard
+//!     launcher ─ job object: worker, task       holds `pymw_claim`; tidies at its end, and dismisses the guard
 //!        ╎ a pipe, which closes when the launcher is killed
-//!     guard                                     holds `pymw_claim` too; parks if the pipe closes
+//!     guard                                     holds `pymw_claim` too; tidies if the pipe closes
+//!
+//! To tidy is to remove links and open folders (clearing.zig), and then to rename what can't be deleted (parking.zig).
 //!
 //! The client cannot delete the open claim, so it gives the slot to no other job meanwhile. When it kills a job, it also
 //! kills all descendants of the launcher (client/app_control.cpp). So a go-between starts the guard, and ends at once.
@@ -11,6 +13,7 @@
 //! that never runs, and holds the claim for ever.
 const std = @import("std");
 const child = @import("../os/child_windows.zig");
+const clearing = @import("clearing.zig");
 const files = @import("../os/files_windows.zig");
 const messages = @import("../messages.zig");
 const parking = @import("parking.zig");
@@ -34,6 +37,8 @@ const short_pause = 5;
 /// FILE_SHARE_READ and FILE_SHARE_WRITE. Nobody shares the right to delete the claim.
 const share_reading = 1;
 const share_writing = 2;
+/// ABOVE_NORMAL_PRIORITY_CLASS
+const above_the_client = 0x8000;
 
 const Tenancy = struct { arena: Allocator, slot: []const u8, guard: ?w.Handle = null };
 var tenancy: Tenancy = undefined;
@@ -49,6 +54,8 @@ pub fn begin(arena: Allocator, launcher: []const u8) !void {
         if (err == error.InUse) return postponed(arena, err);
     }
     process.before_exit = &end;
+    // After a power failure nobody has tidied. The job can run even if that fails.
+    clearing.clear(arena, tenancy.slot) catch {};
     parking.restore(arena, tenancy.slot) catch |err| return postponed(arena, err);
 }
 
@@ -139,23 +146,36 @@ fn guard(arena: Allocator) void {
     const pipe = process.standard(w.std_input) orelse return;
     const answer = process.standard(w.std_output) orelse return;
     _ = openClaim(arena, w.read_access, share_reading | share_writing, w.open_existing) catch return;
+    // The client empties the slot a second after it has killed the job, and the guard must be there first. With the
+    // job's own, lowest priority it could wait for seconds on a busy computer.
+    _ = w.SetPriorityClass(w.GetCurrentProcess(), above_the_client);
     // This fails if the launcher has gone already. The claim may then be another job's.
     files.write(answer, "!") catch return;
     var nothing: [1]u8 = undefined;
     _ = files.read(pipe, &nothing) catch {};
     const slot = currentFolder(arena) catch return;
+    clearing.clear(arena, slot) catch {};
     // The task's processes are still dying, and the client may be deleting: only a pass that finds nothing is the last.
     const deadline = process.milliseconds() + guard_patience;
     while (process.milliseconds() < deadline) {
         process.sleep(pause);
-        const may_have_more = parking.park(arena, slot) catch true;
+        const may_have_more = tidy(arena, slot) catch true;
         if (!may_have_more) return;
     }
 }
 
-/// Parks, and dismisses the guard. After an error the guard tries again, when the job's last processes have gone.
+/// Returns whether anything was parked.
+fn tidy(arena: Allocator, slot: []const u8) files.Error!bool {
+    // What can be parked is parked even if something cannot be cleared.
+    const cleared = clearing.clear(arena, slot);
+    const has_parked = try parking.park(arena, slot);
+    try cleared;
+    return has_parked;
+}
+
+/// Tidies, and dismisses the guard. After an error the guard tries again, when the job's last processes have gone.
 fn end() void {
-    _ = parking.park(tenancy.arena, tenancy.slot) catch return;
+    _ = tidy(tenancy.arena, tenancy.slot) catch return;
     const handle = tenancy.guard orelse return;
     _ = w.TerminateProcess(handle, 0);
     _ = w.WaitForSingleObject(handle, process_patience);

@@ -29,7 +29,8 @@ _FILES = (
 _SECRET_FOLDER, _SECRET_CHECKPOINT, _SECRET_SAVED = ".tsk", ".sav", ".all"
 _SECRET = re.compile("[a-z2-7]{8}\\.(tsk|sav|all)\\Z")
 _NAMED_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.s[0-9][0-9]\\Z" % names.CHECKPOINT)
-
+# Of Windows' GetFileAttributes: its failure, and FILE_ATTRIBUTE_REPARSE_POINT with FILE_ATTRIBUTE_DIRECTORY.
+_NO_FILE, _LINK_TO_FOLDER = -1, 0x410
 
 _NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
 _NEWER = ("reported", "memory")  # missing in the state of an older worker
@@ -256,8 +257,14 @@ def place(source, folder, name, linked=True):
 
 
 def remove(path):
-    """Remove a file, or a folder with its contents, if it exists. Raises EnvironmentError."""
+    """Remove a file, or a folder with its contents, if it exists. Never follows a link.
+
+    Raises EnvironmentError.
+    """
     path = paths.whole(path)
+    if _is_junction(path):
+        os.rmdir(path)
+        return
     if os.path.islink(path) or not os.path.isdir(path):
         if os.path.lexists(path):
             os.remove(path)
@@ -273,6 +280,10 @@ def remove(path):
 def _remove_tree(path):
     import shutil
 
+    if os.name == "nt":  # before Python 3.8, shutil would delete the files of their targets
+        for _, _, _, junctions in _walk(path):
+            for junction in junctions:
+                os.rmdir(junction)
     shutil.rmtree(path, True)
     if os.path.exists(path):  # the task may have taken away permissions
         make_removable(path)
@@ -283,9 +294,31 @@ def make_removable(path):
     """Give back the permissions that are needed to remove a folder's contents, as far as that is possible."""
     path = paths.whole(path)
     _allow(path)
-    for folder, folders, files in os.walk(path):
+    for folder, folders, files, _ in _walk(path):
         for name in folders + (os.name == "nt" and files or []):  # Windows removes no read-only file
             _allow(os.path.join(folder, name))
+
+
+def _walk(path):
+    """Yield what os.walk does, and also the paths of the folder's junctions, which os.walk would enter."""
+    for folder, folders, files in os.walk(path):
+        junctions = [name for name in folders if _is_junction(os.path.join(folder, name))]
+        for name in junctions:
+            folders.remove(name)
+        yield folder, folders, files, [os.path.join(folder, name) for name in junctions]
+
+
+def _is_junction(path):
+    """Return whether this is a junction of Windows, or one of its symbolic links to a folder.
+
+    os.path.islink knows no junctions, and in Python 2 no links at all.
+    """
+    if os.name != "nt":
+        return False
+    import ctypes
+
+    attributes = ctypes.WinDLL("kernel32").GetFileAttributesW(path)
+    return attributes != _NO_FILE and attributes & _LINK_TO_FOLDER == _LINK_TO_FOLDER
 
 
 def _allow(path):

@@ -89,6 +89,7 @@ def computer(
 ) -> Iterator[Computer]:
     folder = tmp_path_factory.mktemp("python25")
     with ExitStack() as stack:
+        stack.enter_context(pytest.MonkeyPatch.context()).chdir(folder)  # for the tasks' output files
         if request.param == WINDOWS:
             system = roots.wine("trixie", "amd64")
             wine = Wine.create(system, stack.enter_context(system.folder()) / "windows")

@@ -54,6 +54,16 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
     assert "modules/studylab/patients.csv" in container.read(named.data, bundle.KIND).members
 
 
+def test_a_listed_file_does_not_exempt_others_of_its_name(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "inputs").mkdir()
+    (tmp_path / "inputs" / "credentials.json").write_text("PRIVATE")
+    (tmp_path / "credentials.json").write_text("of a test account")
+    files = ["inputs", "credentials.json"]
+    public = publishing.filtered(code_bundle.pickled(abs, files=files), Options(files=files), WarnOnce())
+    assert b"of a test account" in public.data and b"PRIVATE" not in public.data
+
+
 @pytest.mark.parametrize(
     ("name", "is_secret"),
     [

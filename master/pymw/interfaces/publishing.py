@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from pathlib import PurePosixPath
+from pathlib import Path
 
 from pymw_packager import private_files
 from pymw_packager.layers.plan import Plan
@@ -21,45 +21,60 @@ from pymw_worker import bundle, container
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.options import Options
 
-_FILES = "files/"
 _SHOWN = 6  # names in a line
 
 
 def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBundle:
     """Return the bundle without secrets and unused tables, and warn of each. Files in `files=` stay."""
     box = container.read(code.data, bundle.KIND)
-    named = {PurePosixPath(name.replace("\\", "/")).name for pair in options.listed_files for name in pair}
-    reasons: dict[str, str] = {}
-    tables = []
-    for member in box.members:
-        name = member.partition("/")[2]
-        if not name or name.endswith(".py") or PurePosixPath(name).name in named:
-            continue
-        if private_files.is_secret(name, box.read(member)):
+    candidates = [member for member in box.members if _is_data(member) and not _is_listed(member, options)]
+    reasons = dict.fromkeys(_unused_tables(candidates, box, code), private_files.UNUSED_TABLE)
+    for member in candidates:
+        if private_files.is_secret(_name_of(member), box.read(member)):
             reasons[member] = private_files.SECRET
-        elif member.startswith(bundle.MODULES) and private_files.is_table(name):
-            tables.append(member)
-    if tables:
-        sources = (box.read(member) for member in box.members if member.endswith(".py"))
-        strings = private_files.strings_in(sources) | code.mentions
-        for member in tables:
-            if not private_files.is_named(member.partition("/")[2], strings):
-                reasons[member] = private_files.UNUSED_TABLE
     if not reasons:
         return code
-    warnings.warn(private_files.warning({member.partition("/")[2]: why for member, why in reasons.items()}))
+    warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
     members = {member: box.read(member) for member in box.members if member not in reasons}
     data = bytes(container.pack(bundle.KIND, box.facts, members))
     return replace(code, data=data, digest=bundle.read(data).digest)
 
 
+def _name_of(member: str) -> str:
+    """Return a member's path in the task's folder; "" for the function itself."""
+    return member.partition("/")[2]
+
+
+def _is_data(member: str) -> bool:
+    return bool(_name_of(member)) and not member.endswith(".py")
+
+
+def _is_listed(member: str, options: Options) -> bool:
+    """Return whether the user has named this very file in `files=`, and not only its folder."""
+    name = _name_of(member)
+    if member.startswith(bundle.FILES):
+        return any(listed.replace("\\", "/") == name for listed, _ in options.listed_files)
+    # A file beside modules has its path below a folder of sys.path as its name.
+    listed_paths = (Path(path).absolute().as_posix() for _, path in options.listed_files)
+    return any(path.endswith(f"/{name}") for path in listed_paths)
+
+
+def _unused_tables(members: list[str], box: container.Container, code: CodeBundle) -> list[str]:
+    """Return those members that are tables beside modules, and that no code names."""
+    beside_modules = [member for member in members if member.startswith(bundle.MODULES)]
+    tables = [member for member in beside_modules if private_files.is_table(_name_of(member))]
+    if not tables:
+        return []
+    sources = (box.read(member) for member in box.members if member.endswith(".py"))
+    strings = private_files.strings_in(sources) | code.mentions
+    return [member for member in tables if not private_files.is_named(_name_of(member), strings)]
+
+
 def announce(code: CodeBundle, plan: Plan, warnings: WarnOnce) -> None:
     """List once what volunteers can read of a task, if that is more than its function and public packages."""
     members = container.read(code.data, bundle.KIND).members
-    modules = [name.removeprefix(bundle.MODULES) for name in members if name.startswith(bundle.MODULES)]
-    modules = [name for name in modules if not name.startswith("pymw_")]
-    files = [name.removeprefix(_FILES) for name in members if name.startswith(_FILES)]
-    files += [file.name for file in code.large]
+    modules = [name for name in _names_in(bundle.MODULES, members) if not name.startswith("pymw_")]
+    files = _names_in(bundle.FILES, members) + [file.name for file in code.large]
     packages = sorted({name for each in plan.platforms.values() for name in each.private})
     kinds = {
         "your modules": list(_by_folder(name for name in modules if _is_code(name))),
@@ -71,6 +86,10 @@ def announce(code: CodeBundle, plan: Plan, warnings: WarnOnce) -> None:
     if lines:
         heading = f"pymw: volunteers can read {code.entry} with its variables and arguments, and also"
         warnings.warn("\n".join([heading, *lines]), topic=tuple(lines), show=PlainProgress().say)
+
+
+def _names_in(folder: str, members: Iterable[str]) -> list[str]:
+    return [_name_of(member) for member in members if member.startswith(folder)]
 
 
 def _is_code(name: str) -> bool:

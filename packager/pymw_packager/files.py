@@ -16,6 +16,8 @@ from pymw_packager import hashing
 from pymw_packager.errors import FormatError, StorageError
 
 _QUOTES = str.maketrans(dict.fromkeys("“”„‟«»", '"') | dict.fromkeys("‘’‚‛", "'"))
+# How scripts, ELF files, and Mach-O files for one or several processors begin.
+PROGRAM_STARTS = (b"#!", b"\x7fELF", b"\xce\xfa\xed\xfe", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe")
 
 
 def cache_root() -> Path:

@@ -23,7 +23,7 @@ from pymw_platforms import Platform
 
 from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import pe_filter
-from pymw_packager.files import error_context, sha256_of
+from pymw_packager.files import PROGRAM_STARTS, error_context, sha256_of
 from pymw_packager.names import content_name
 from pymw_packager.progress import Progress
 
@@ -38,8 +38,6 @@ CHAIN_LOG = WINDOW_LOG + 1
 MOST_THREADS = 8
 
 HAS_EXECUTE_BIT = os.name != "nt"
-# How scripts, ELF files, and Mach-O files for one or several processors begin.
-PROGRAMS = (b"#!", b"\x7fELF", b"\xce\xfa\xed\xfe", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe")
 
 
 @dataclass(frozen=True)
@@ -197,7 +195,7 @@ def _is_executable(file: Path, status: os.stat_result) -> bool:
     if HAS_EXECUTE_BIT:
         return bool(status.st_mode & 0o100)
     with file.open("rb") as stream:
-        return stream.read(4).startswith(PROGRAMS)
+        return stream.read(4).startswith(PROGRAM_STARTS)
 
 
 def _refuse_twins(members: list[Member], platform: Platform) -> None:

@@ -19,6 +19,7 @@ from pymw_platforms import Platform
 from pymw_worker.layers.importing import PACKAGES, PYTHON_VARIABLE
 
 from pymw_packager import cache, hashing
+from pymw_packager.files import PROGRAM_STARTS
 from pymw_packager.interpreters import wheel_files
 from pymw_packager.interpreters.runtime import Prefix, write
 from pymw_packager.layers import store, workshop, xz
@@ -35,8 +36,6 @@ _USED_DATA = re.compile(rf"{re.escape(wheel_files.DATA)}(?!({'|'.join(_UNUSED)})
 # Commands start the `python` at the root of their layer, or on Windows the first one in PATH.
 _PYTHON = f'#!/bin/sh\nexec "${PYTHON_VARIABLE}" "$@"\n'.encode()
 _IN_LAYER, _IN_PATH = b"#!<launcher_dir>\\..\\python.exe", b"#!python.exe"
-# How a script, an ELF program and the kinds of Mach-O programs begin.
-_PROGRAMS = (b"#!", b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xce\xfa\xed\xfe", b"\xca\xfe\xba\xbe")
 
 
 class Link(NamedTuple):
@@ -165,7 +164,8 @@ def _tar(members: Members, sizes: Mapping[str, int]) -> Iterator[bytes]:
         pieces = hashing.pieces(content)
         first = next(pieces, b"")
         info.size = sizes[name]
-        info.mode = 0o755 if first.startswith(_PROGRAMS) else 0o644  # a Windows laptop has no execute bits
+        # A Windows laptop has no execute bits.
+        info.mode = 0o755 if first.startswith(PROGRAM_STARTS) else 0o644
         yield info.tobuf(tarfile.PAX_FORMAT, "utf-8")
         yield first
         yield from pieces

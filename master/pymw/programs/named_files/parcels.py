@@ -19,6 +19,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pymw_packager.files import PROGRAM_STARTS
 from pymw_worker import container
 from pymw_worker import parcels as worker
 
@@ -32,7 +33,6 @@ MAX_SEPARATE = 8  # parcels of one job that are separate files: each takes room 
 
 _END_OF_CALL = pickle.TUPLE + pickle.REDUCE + pickle.POP
 _LEAST_SEPARATE = 1 << 16  # bytes; a smaller parcel costs less in each job than one more request does
-_PROGRAMS = (b"#!", b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe")  # scripts, ELF and Mach-O
 _ALWAYS_IN_MEMORY = 1 << 13  # bytes of a parcel
 _MAX_SMALL_FILES = 1_000_000_000  # bytes of a function or an argument, which are in memory at once
 _MAX_IN_MEMORY = 64 << 20  # bytes of all waiting parcels; the others are read again for their jobs
@@ -109,7 +109,7 @@ class Parcel:
             except OSError as error:
                 raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
             has_permission = status.st_mode & stat.S_IXUSR and os.name != "nt"
-            is_executable = bool(has_permission or content.startswith(_PROGRAMS))
+            is_executable = bool(has_permission or content.startswith(PROGRAM_STARTS))
             entry = f"{int(status.st_mtime)} {is_executable:d} {name}"
             entries.append(entry.encode("utf-8", "surrogateescape"))
         data = bytes(container.pack(worker.KIND, {}, {worker.LIST: b"\0".join(entries), **members}))

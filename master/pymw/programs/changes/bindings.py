@@ -112,6 +112,7 @@ class Bindings:
         for namespace in filter(None, self._namespaces):
             objects += namespace
             objects += namespace.values()
+            objects.append(namespace)  # so that an entry cannot move to the next one unnoticed
         for parts_of, obj in self._composites:
             objects += parts_of(obj) or ()
             objects.append(obj)  # so that an object cannot move to the next list unnoticed

@@ -50,11 +50,6 @@ class HeldTasks:
         with self._lock:
             self._reasons.pop(task, None)
 
-    def tasks(self) -> list[Task]:
-        """Return all held tasks."""
-        with self._lock:
-            return list(self._reasons)
-
     def reasons(self, tasks: Iterable[Task]) -> dict[Task, Reason]:
         """Return why those of these tasks wait that are held."""
         with self._lock:

@@ -133,8 +133,9 @@ def unloadable(message: str, kind: str) -> str:
         ("is not the one that the code bundle names", "damaged"),
         ("is not the one that the code bundle names", "untrusted"),
         ("is gone from this computer", "damaged"),
+        ("is not the one that the arguments name", "untrusted"),
     ],
-    ids=["this worker", "an older one", "a removed archive"],
+    ids=["this worker", "an older one", "a removed archive", "the words for a parcel"],
 )
 def test_a_volunteer_s_damaged_layer_is_downloaded_again_once(
     project: Project, new_client: NewClient, fault: str, kind: str

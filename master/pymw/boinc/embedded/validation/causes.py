@@ -31,7 +31,9 @@ class Cause(Enum):
 
 
 # Older app versions call a damaged file untrusted, so only the message tells.
-_DAMAGE = re.compile(r"is not the one that the code bundle names|code bundle is (damaged|truncated)")
+_DAMAGE = re.compile(
+    r"is not the one that the (code bundle names|arguments name)|code bundle is (damaged|truncated)"
+)
 # A module that exists but does not load may only lack a library of this one computer.
 _ABSENT = "No module named"
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"

@@ -253,8 +253,10 @@ class Backend(ABC):
 
     def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:
         """Stage several large files with one progress bar, and return their names."""
-        with error_context(Path(), "read"):
-            sizes = [path.stat().st_size for path in paths]
+        sizes = []
+        for path in paths:
+            with error_context(path, "read"):
+                sizes.append(path.stat().st_size)
         staged = []
         with self.progress.bar(UPLOAD_TITLE, sum(sizes)) as advance:
             for path, size in zip(paths, sizes, strict=True):

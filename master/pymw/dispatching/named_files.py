@@ -173,10 +173,10 @@ class NamedFiles:
         """Return the function with its files as they are now."""
         function = self._functions.get(work)
         if function is None or function.digest != code.digest:
-            found = strings.of_function(code)
+            texts = strings.of_function(code)
             present = set(bundle.read(code.data).inputs())
-            modules = named_modules.find(found, (), code.mentions)
-            function = _Function(code.digest, present, found, endings_among(found), modules)
+            modules = named_modules.find(texts, (), code.mentions)
+            function = _Function(code.digest, present, texts, endings_among(texts), modules)
             self._functions[work] = function
         elif self._folders_of_map is not None and function.contents is not None:
             return function
@@ -194,14 +194,16 @@ class NamedFiles:
         self, named: NamedPath, search: Search, function: _Function, in_place: bool
     ) -> _Contents:
         """Return the files that one argument names, except those that the function has."""
-        is_read_once = named.is_folder and self._folders_of_map is not None
-        cache = self._folders_of_map if is_read_once and self._folders_of_map is not None else {}
-        if named not in cache:
-            files = _files_of(search, [named])
-            for name in [name for name in files if name in function.files or name in function.present]:
-                del files[name]
-            cache[named] = self._contents(files, None, only_key=in_place, is_sent=not in_place)
-        return cache[named]
+        of_map = self._folders_of_map
+        if of_map is not None and named in of_map:
+            return of_map[named]
+        files = _files_of(search, [named])
+        for name in [name for name in files if name in function.files or name in function.present]:
+            del files[name]
+        contents = self._contents(files, None, only_key=in_place, is_sent=not in_place)
+        if of_map is not None and named.is_folder:
+            of_map[named] = contents
+        return contents
 
     def _contents(
         self, files: dict[str, Path], last: _Contents | None, only_key: bool, is_sent: bool

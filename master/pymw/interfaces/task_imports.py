@@ -81,15 +81,15 @@ def _statements(code: CodeBundle) -> Iterator[Import]:
             if path.endswith(".py"):
                 yield from source_imports.of_text(box.module(path), "")
     if code.program is not None:  # `speaks_of` has only first names, which say little of namespaces
-        yield from (one for one in code.program.imports if top_of(one.module) in code.speaks_of)
+        yield from (
+            statement for statement in code.program.imports if top_of(statement.module) in code.speaks_of
+        )
     elif code.form == bundle.PICKLE and not code.speaks_of:  # then any name may be a module's
         yield from map(Import, mentions.possible_modules(mentions.of_file(code.data)))
     for name in filter(shipped_modules.can_travel, code.modules):
         yield from shipped_modules.imports_of(name)
-    for package in (
-        "builtins",
-        *_libraries(code),
-    ):  # statements that tasks repeat, as `register_heif_opener()`
+    # Tasks repeat some statements of the program, such as `register_heif_opener()`.
+    for package in ("builtins", *_libraries(code)):
         yield from code.for_settings.get(package, ())
 
 

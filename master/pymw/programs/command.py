@@ -182,8 +182,8 @@ class Command:
         args = tuple(self._plain_argument(value, files) for value in args)
         kwargs = {name: self._plain_argument(value, files) for name, value in kwargs.items()}
         self._local.line(args, kwargs)  # raises if they don't fit the command line
-        if told := {name: entry for name, entry in files.listed.items() if not isinstance(entry, Path)}:
-            kwargs[_FILES_KEYWORD] = told
+        if for_worker := {name: entry for name, entry in files.listed.items() if not isinstance(entry, Path)}:
+            kwargs[_FILES_KEYWORD] = for_worker
         return SendableCall(args, kwargs, files)
 
     def _plain_argument(self, value: Any, files: _CallFiles) -> Any:

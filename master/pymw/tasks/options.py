@@ -60,8 +60,8 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]
     """Return pairs of a file's name in the task's folder and its path here, after True if that is given."""
     if isinstance(value, Mapping):
         value = tuple(value.items())
-    what = "paths, or a mapping of names to paths, or True"
-    items = _several(name, value, what, str, PathLike, tuple, bool)
+    expected = "paths, or a mapping of names to paths, or True"
+    items = _several(name, value, expected, str, PathLike, tuple, bool)
     sends_named = any(item is True for item in items)
     pairs = []
     for item in items:
@@ -74,7 +74,7 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]
             inside = file_names.relative_name(path) or file_names.name_inside(Path(path))
         else:
             inside, path = fspath(item).replace("\\", "/").rstrip("/").split("/")[-1], item
-        _several(name, (inside, path), what, str, PathLike)
+        _several(name, (inside, path), expected, str, PathLike)
         pairs.append((fspath(inside), _path(path)))
     listed = file_names.without_collisions(pairs)
     return (True, *listed) if sends_named else listed

@@ -188,10 +188,10 @@ def default_index() -> str:
     environment |= {"PIP_CONFIG_FILE": os.devnull, "COLUMNS": "1000", "NO_COLOR": "1"}
     problem = "pip does not name its index; set the variable PIP_INDEX_URL"
     text = subprocesses.run([*_pip(), "install", "--help"], FetchError, problem, environment=environment)
-    found = DEFAULT_INDEX.search(text)
-    if found is None:
+    match = DEFAULT_INDEX.search(text)
+    if match is None:
         raise FetchError(f"{problem}.")
-    return found["address"]
+    return match["address"]
 
 
 @functools.cache

@@ -82,8 +82,10 @@ class Chooser:
         if choice.is_complete or not optional:
             return choice
         choice = self._complete(roots)
+        if not choice.is_complete:
+            return choice
         left_out = {}
-        for name in optional if choice.is_complete else ():
+        for name in optional:
             larger = self._complete([*roots, Requirement(name)])
             if larger.is_complete:
                 roots.append(Requirement(name))

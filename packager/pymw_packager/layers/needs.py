@@ -51,7 +51,7 @@ def _with_reported(wanted: Wanted, reported: Collection[str], present: Set[str])
     for name in reported:
         brought = closure(installed, [Requirement(name)]) - present
         # A package also brings those that have replaced some of its files.
-        brought |= {other for one in brought for other in installed[one].overwritten_by}
+        brought |= {other for package in brought for other in installed[package].overwritten_by}
         if brought and not any(installed[other].is_own_project for other in brought):
             optional.add(name)
     programs = _sorted(name for name in reported if name not in installed)
@@ -64,16 +64,18 @@ def with_conda(wanted: Wanted) -> Wanted | None:
         return None
     roots = {*wanted.imported, *wanted.optional, *wanted.guessed}
     names = closure(wanted.installed, [*wanted.named.values(), *map(Requirement, roots)])
-    # A version that differs from the program's is pip's business, and so are the user's own changes.
-    names -= {name for name, one in wanted.named.items() if not is_satisfied(one, wanted.installed.get(name))}
-    programs = [
-        name for name, one in wanted.named.items() if name not in wanted.installed and not one.specifier
-    ]
+    programs = []
+    for name, requirement in wanted.named.items():
+        # A version that differs from the program's is pip's business, and so are the user's own changes.
+        if not is_satisfied(requirement, wanted.installed.get(name)):
+            names.discard(name)
+        if name not in wanted.installed and not requirement.specifier:
+            programs.append(name)
     programs += wanted.programs
-    found = records.request_for([wanted.installed[name] for name in sorted(names)], roots, programs)
-    if found is None:
+    from_conda = records.request_for([wanted.installed[name] for name in sorted(names)], roots, programs)
+    if from_conda is None:
         return None
-    conda, of_conda = found
+    conda, of_conda = from_conda
     return replace(wanted, conda=conda, of_conda=frozenset(of_conda))
 
 
@@ -114,17 +116,23 @@ def _sorted(names: Iterable[str]) -> tuple[str, ...]:
 
 def providers(installed: dict[str, Distribution], modules: Collection[str]) -> set[str]:
     """Return the names of the distributions with these modules. One is added for a module without any."""
-    candidates = [one for one in installed.values() if not one.is_editable and one.name != PYMW]
+    candidates = [package for package in installed.values() if not package.is_editable]
     names = set[str]()
     for module in sorted(modules):
-        found = [one for one in candidates if one.provides(module)]
-        if len(found) > 1:  # as opencv-python and opencv-python-headless: the program has the later one
-            all_names = {one.name for one in found}
-            found = [one for one in found if all_names.isdisjoint(one.overwritten_by)] or found
-        if not found and (copied := distributions.without_metadata(module)):
-            found = [installed.setdefault(copied.name, copied)]
-        names.update(one.name for one in found)
+        owners = [package for package in candidates if package.name != PYMW and package.provides(module)]
+        if len(owners) > 1:
+            owners = _installed_last(owners)
+        if not owners and (copied := distributions.without_metadata(module)):
+            owners = [installed.setdefault(copied.name, copied)]
+        names.update(owner.name for owner in owners)
     return names
+
+
+def _installed_last(owners: list[Distribution]) -> list[Distribution]:
+    """Return those whose files the others have not replaced, as opencv-python-headless does with opencv's."""
+    names = {owner.name for owner in owners}
+    intact = [owner for owner in owners if names.isdisjoint(owner.overwritten_by)]
+    return intact or owners
 
 
 def closure(installed: Installed, requirements: Iterable[Requirement]) -> set[str]:
@@ -139,7 +147,11 @@ def closure(installed: Installed, requirements: Iterable[Requirement]) -> set[st
         for extra in ["", *map(canonicalize_name, requirement.extras)]:
             if (name, extra) not in seen:
                 seen.add((name, extra))
-                pending += [one for one in installed[name].requirements if extra in _extras_of(one)]
+                pending += [
+                    dependency
+                    for dependency in installed[name].requirements
+                    if extra in _extras_of(dependency)
+                ]
     return {name for name, _ in seen}
 
 
@@ -153,12 +165,12 @@ def _loaded_by_libraries(installed: Installed, roots: list[Requirement]) -> tupl
     """Return the declared plug-ins that the program has loaded, and the small packages that none declares."""
     # PyMW's own dependencies are loaded in every program.
     ignored = closure(installed, [Requirement(PYMW)]) | {
-        one.name for one in installed.values() if one.is_editable
+        package.name for package in installed.values() if package.is_editable
     }
     plug_ins, guessed = set[str](), set[str]()
     while True:
         hosts = closure(installed, [*roots, *map(Requirement, plug_ins | guessed)])
-        others = [one for one in installed.values() if one.name not in hosts | ignored]
+        others = [package for package in installed.values() if package.name not in hosts | ignored]
         if declared := _declared(installed, hosts, others):
             (guessed if guessed else plug_ins).update(declared)  # the plug-in of a guess is a guess
         elif undeclared := _undeclared(installed, hosts, others):

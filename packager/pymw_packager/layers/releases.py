@@ -79,17 +79,20 @@ class Releases:
         if any(_has_all_files(distribution, self.index.hashes(file)) for file in same_tags):
             return Proof.SAME
         if distribution.is_rebuilt and wheels:
-            # Modules in wheels for Windows may have other line ends.
-            wheel = min(wheels, key=lambda file: "-win" in file.name)
-            hashes = self.index.hashes(wheel)
-            if distribution.is_pure and _has_all_files(distribution, hashes):
-                return Proof.SAME
-            return Proof.REBUILT if _has_most_modules(distribution, hashes) else Proof.NONE
+            return self._compare_rebuilt(distribution, wheels)
         if not same_tags:  # pip has built it here
             sources = [file for file in files if not file.tags]
             if any(_is_built_from(distribution, self.index.hashes(file)) for file in sources):
                 return Proof.SAME
         return Proof.NONE
+
+    def _compare_rebuilt(self, distribution: Distribution, wheels: Sequence[IndexFile]) -> Proof:
+        """Compare a distributor's build with one of its release's wheels."""
+        wheel = min(wheels, key=lambda file: "-win" in file.name)  # those for Windows have other line ends
+        hashes = self.index.hashes(wheel)
+        if distribution.is_pure and _has_all_files(distribution, hashes):
+            return Proof.SAME
+        return Proof.REBUILT if _has_most_modules(distribution, hashes) else Proof.NONE
 
     def is_public_wheel(self, wheel: Path) -> bool:
         """Return whether the main index gives a wheel of the cache to anyone."""

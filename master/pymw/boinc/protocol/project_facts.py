@@ -85,8 +85,8 @@ def shortage(function: str, needed: str, is_source: bool, pythons: Sequence[Pyth
         cure += ", or send the function's source with portable=True"
     has = f"bring Python {' and '.join(brought)}" if brought else "bring no Python"
     who = "no volunteer can run it" if certain else "only volunteers who have installed one can run it"
-    what = f"{function} needs Python {needed}, and the project's app versions {has}"
-    return Shortage(certain, f"{what}: {who}. To change that, {cure}")
+    problem = f"{function} needs Python {needed}, and the project's app versions {has}"
+    return Shortage(certain, f"{problem}: {who}. To change that, {cure}")
 
 
 def _number(version: str) -> tuple[int, ...]:
@@ -182,45 +182,46 @@ def parse(data: bytes) -> Facts:
         raise ValueError("is nested too deeply") from error
     if not isinstance(content, dict) or content.get("format") != FORMAT:
         raise ValueError("is from another version of PyMW")
-    app, keys, quorum = (content.get(name) for name in ("app", "task_keys", "min_quorum"))
+    app, keys = content.get("app"), content.get("task_keys")
     if not isinstance(app, str) or not re.fullmatch(r"\w{1,64}", app, re.ASCII):
         raise ValueError("names no application")
     if not isinstance(keys, list) or not all(isinstance(key, str) and _KEY.fullmatch(key) for key in keys):
         raise ValueError("has task_keys that are not keys")
-    if not isinstance(quorum, int) or isinstance(quorum, bool) or not 1 <= quorum <= 100:
-        raise ValueError("has a min_quorum outside 1 to 100")
-    agreements = content.get("agreements", [])
-    if not isinstance(agreements, list) or not all(isinstance(word, str) for word in agreements):
-        raise ValueError("has agreements that are not words")
-    cores = content.get("cores", 1)
-    if not isinstance(cores, int) or isinstance(cores, bool) or not 0 <= cores <= MOST_CORES:
-        raise ValueError(f"has cores outside 0 to {MOST_CORES}")
-    runtimes = content.get("runtimes", [""])
-    if not isinstance(runtimes, list) or not all(isinstance(word, str) for word in runtimes):
-        raise ValueError("has runtimes that are not words")
-    gpus, gpu_memory = content.get("gpus", [""]), content.get("gpu_memory")
-    if not isinstance(gpus, list) or not gpus or not all(isinstance(word, str) for word in gpus):
+    gpus = _words("gpus", content.get("gpus", [""]))
+    if not gpus:
         raise ValueError("has gpus that are not words")
+    gpu_memory = content.get("gpu_memory")
     if not isinstance(gpu_memory, int | None):
         raise ValueError("has a gpu_memory that is not a number of bytes")
-    layer_apps = content.get("layer_apps", [])
-    if not isinstance(layer_apps, list) or not all(isinstance(word, str) for word in layer_apps):
-        raise ValueError("has layer_apps that are not words")
     return Facts(
-        app,
-        tuple(keys),
-        quorum,
-        tuple(agreements),
-        _pythons(content.get("pythons", [])),
-        content.get("messages") is True,
-        content.get("output_files") is True,
-        cores,
-        tuple(runtimes),
-        targets.parse(content),
-        tuple(gpus),
-        gpu_memory,
-        tuple(layer_apps),
+        app=app,
+        task_keys=tuple(keys),
+        min_quorum=_integer("a min_quorum", content.get("min_quorum"), 1, 100),
+        agreements=_words("agreements", content.get("agreements", [])),
+        pythons=_pythons(content.get("pythons", [])),
+        messages=content.get("messages") is True,
+        output_files=content.get("output_files") is True,
+        cores=_integer("cores", content.get("cores", 1), 0, MOST_CORES),
+        runtimes=_words("runtimes", content.get("runtimes", [""])),
+        targets=targets.parse(content),
+        gpus=gpus,
+        gpu_memory=gpu_memory,
+        layer_apps=_words("layer_apps", content.get("layer_apps", [])),
     )
+
+
+def _words(name: str, content: object) -> tuple[str, ...]:
+    """Read a list of strings. Raises ValueError."""
+    if not isinstance(content, list) or not all(isinstance(word, str) for word in content):
+        raise ValueError(f"has {name} that are not words")
+    return tuple(content)
+
+
+def _integer(name: str, content: object, least: int, most: int) -> int:
+    """Read an integer within limits. Raises ValueError."""
+    if not isinstance(content, int) or isinstance(content, bool) or not least <= content <= most:
+        raise ValueError(f"has {name} outside {least} to {most}")
+    return content
 
 
 def _pythons(content: object) -> tuple[Pythons, ...]:

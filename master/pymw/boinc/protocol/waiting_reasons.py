@@ -192,13 +192,18 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
         invitation = f"no browser has joined yet: open {project.url}{BROWSER_PAGE} and press its button"
         text = invitation if set(project.versions) == {BROWSER} else no_computer(project.url)
         yield Reason("computers", text, True)
-        return
+    else:
+        yield from _obstacles_of_computers(project, project.last_request, now)
+
+
+def _obstacles_of_computers(project: Situation, last_request: float, now: float) -> Iterator[Reason]:
+    """Return why the computers that have joined get no tasks."""
     usable = set(chain(*project.computers))
     if project.versions and project.computers and usable.isdisjoint(project.versions):
         builds = [build for build in project.builds if build.platform in usable]
         yield _of_builds(builds) or _no_version(project)
-    if not project.stopped and now - project.last_request > project.silence:
-        silence = duration(now - project.last_request)
+    if not project.stopped and now - last_request > project.silence:
+        silence = duration(now - last_request)
         text = f"no computer has asked for {silence}; one that has missed the server {_waits(project.url)}"
         yield Reason("silence", text, True)
     if project.next_try is not None and project.next_try > now:

@@ -24,9 +24,9 @@ from pymw.terminal import typed
 
 ASSIMILATOR = "pymw_assimilator"
 _WORD = re.compile(r"""(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+""", re.DOTALL)
-# -p DIR, -pDIR, --pymw DIR, --pymw=DIR, and a long option with one dash.
 _FEEDER_QUERY_SIZE = 200
 _SUGGESTED_TASK_DIR = "pymw_tasks"  # in the project's folder
+# -p DIR, -pDIR, --pymw DIR, --pymw=DIR, and a long option with one dash.
 _TASK_DIR = re.compile(r"--?p(?:y|ym|ymw)?(?:=|$)|-p")
 _APP = re.compile(r"--?app(?:=|$)")
 

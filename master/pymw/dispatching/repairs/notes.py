@@ -69,7 +69,10 @@ def _lines(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> Iterat
 
 
 def _modules_option(task: Task, names: list[str]) -> str:
-    given = [one.__name__ if isinstance(one, ModuleType) else os.fspath(one) for one in task.options.modules]
+    given = [
+        module.__name__ if isinstance(module, ModuleType) else os.fspath(module)
+        for module in task.options.modules
+    ]
     return f"modules={[*given, *names]!r}"
 
 

@@ -50,21 +50,23 @@ class Search:
 
     def of_function(self, strings: Iterable[str]) -> list[NamedPath]:
         """Return what the strings of a function name."""
-        found: set[NamedPath] = set()
+        named_paths: set[NamedPath] = set()
         for string in filter(_may_be_path, strings):
             exact = list(self._exact(string))
-            found.update(exact or self._matching(string))
-        return sorted(found)
+            named_paths.update(exact or self._matching(string))
+        return sorted(named_paths)
 
     def of_call(self, strings: Iterable[str], numbers: Iterable[int], endings: set[str]) -> list[NamedPath]:
         """Return what the arguments of a call name, given the `endings_among` its function's strings."""
         whole = set(filter(_may_be_path, strings))
-        found = {named for string in whole for named in self._exact(string)}
+        named_paths = {named for string in whole for named in self._exact(string)}
         if endings:
             stems = whole | {os.path.splitext(string)[0] for string in whole} | set(map(str, numbers))  # noqa: PTH122
             for completed in {stem + ending for stem in stems for ending in endings}:
-                found.update(named for named in self._exact(completed) if not self._is_written(named.name))
-        return sorted(found)
+                named_paths.update(
+                    named for named in self._exact(completed) if not self._is_written(named.name)
+                )
+        return sorted(named_paths)
 
     def files_of(self, named: NamedPath) -> dict[str, Path]:
         """Return a file, or the files in a folder, by their names in the task."""
@@ -102,7 +104,9 @@ class Search:
     def _matching(self, string: str) -> Iterator[NamedPath]:
         """Yield what a pattern, a format or the beginning of a name matches."""
         pattern = _pattern(string)
-        for folder in self._folders if pattern else ():
+        if not pattern:
+            return
+        for folder in self._folders:
             whole = Path(os.path.normpath(folder / pattern))
             inside = next((each for each in self._folders if each in whole.parents), None)
             if inside is None:

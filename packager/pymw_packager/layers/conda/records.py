@@ -102,7 +102,7 @@ def _below_site_packages(path: str) -> str:
 
 def with_program(records: Mapping[str, Record], program: str) -> str:
     """Return the normalized name of the package that has a program; "" for none, or for Python itself."""
-    owners = [one for one in records.values() if program in one.programs and one.name != "python"]
+    owners = [record for record in records.values() if program in record.programs and record.name != "python"]
     return _pip_name(owners[0]) if owners else ""
 
 
@@ -127,7 +127,9 @@ def request_for(
     """
     records = installed()
     python = records.pop("python", None)
-    owners = {one.name: record for one in distributions for record in records.values() if record.has(one)}
+    owners = {}
+    for distribution in distributions:
+        owners |= {distribution.name: record for record in records.values() if record.has(distribution)}
     owners |= {name: record for record in records.values() if (name := _pip_name(record)) in programs}
     if not owners:
         return None
@@ -159,7 +161,9 @@ def with_installed_versions(request: CondaRequest, distributions: Mapping[str, D
     records = installed()
     stated = [records[name] for name in names if name in records]
     versions = {name: distributions[name].version for name in names if name in distributions}
-    versions |= {one.name: one.version for one in _closure(records, stated) if one.tops or one in stated}
+    versions |= {
+        record.name: record.version for record in _closure(records, stated) if record.tops or record in stated
+    }
     versions.pop("python", None)
     fixed = {_spec_name(spec) for spec in request.specs if "==" in spec}
     preferred = sorted(f"{name}=={version}" for name, version in versions.items() if name not in fixed)

@@ -94,18 +94,24 @@ def of_pixi_lock(lock: Mapping[str, Any], file: Path) -> CondaFile:
         urls = [entry["conda"] for entry in entries if "conda" in entry]
         archives[subdir] = tuple((_archive_path(url, file), packages[url]["sha256"]) for url in urls)
         pythons.update(re.findall(r"/python-(\d+\.\d+)\.", " ".join(urls)))
-        for package in (packages[entry["pypi"]] for entry in entries if "pypi" in entry):
-            if "sha256" in package and package["pypi"].startswith("http"):
-                line = f"{package['name']}=={package['version']} ; {_SUBDIRS[subdir]}"
-                lines.append(f"{line} --hash=sha256:{package['sha256']}")
-            elif "://" in package["pypi"]:
-                lines.append(f"{package['name']} @ {package['pypi']} ; {_SUBDIRS[subdir]}")
-            elif not package.get("editable") and package["pypi"] not in (".", "./"):
-                address = (file.parent / package["pypi"]).resolve().as_uri()
-                lines.append(f"{package['name']} @ {address} ; {_SUBDIRS[subdir]}")
+        for entry in entries:
+            if "pypi" in entry:
+                lines += _locked_for_pip(packages[entry["pypi"]], _SUBDIRS[subdir], file.parent)
     remedy = "; add the platform with `pixi workspace platform add`"
     python = f"=={pythons.pop()}.*" if len(pythons) == 1 else ""
     return CondaFile(CondaRequest(archives=archives, is_locked=True, remedy=remedy), lines, python, {}, [])
+
+
+def _locked_for_pip(package: Mapping[str, Any], marker: str, folder: Path) -> list[str]:
+    """Return pip's line for a package of a pixi.lock; none for the user's own project."""
+    name, place = package["name"], package["pypi"]
+    if "sha256" in package and place.startswith("http"):
+        return [f"{name}=={package['version']} ; {marker} --hash=sha256:{package['sha256']}"]
+    if "://" in place:
+        return [f"{name} @ {place} ; {marker}"]
+    if package.get("editable") or place in (".", "./"):
+        return []
+    return [f"{name} @ {(folder / place).resolve().as_uri()} ; {marker}"]
 
 
 def _file(

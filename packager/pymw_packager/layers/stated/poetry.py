@@ -19,7 +19,8 @@ def of_project(poetry: Mapping[str, Any], file: Path) -> Iterator[str]:
     for name, entries in {**poetry.get("dependencies", {}), **main_group}.items():
         if name == "python":
             continue
-        for entry in entries if isinstance(entries, list) else [entries]:
+        alternatives = entries if isinstance(entries, list) else [entries]
+        for entry in alternatives:
             table = {"version": entry} if isinstance(entry, str) else entry
             if not table.get("optional"):
                 yield _requirement(name, table, file)

@@ -4,7 +4,7 @@ import errno
 import os
 import time
 from collections.abc import Callable
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import closing
 from importlib import metadata
 from pathlib import Path
@@ -24,6 +24,8 @@ from pymw.boinc.remote import account_key
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.cli.main import main
 from pymw.interfaces import boinc, environments, held_tasks, preparation
+from pymw.programs import code_bundle
+from pymw.tasks.options import Options
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
 from pymw_packager.layers import xz
@@ -327,6 +329,14 @@ def test_tasks_wait_for_the_first_app_version_and_for_the_index_and_say_why(
             future.cancel()
 
 
+def test_a_task_without_packages_waits_for_a_build_since_it_may_need_another_python() -> None:
+    building = waiting_reasons.Reason(waiting_reasons.BUILDING, "the server is building")
+    made = environments.Environments(lambda: building, str, preparation.Preparation())
+    with pytest.raises(environments.NotReadyError, match="the server is building"):
+        made.plan(code_bundle.pickled(abs), Options())
+    assert not made.plan(code_bundle.pickled(abs), Options(environment=False)).platforms
+
+
 def test_submit_raises_if_an_imported_package_is_withheld(
     project: Project,  # noqa: F811
     packages: Packages,
@@ -352,6 +362,41 @@ def test_a_run_warns_if_it_continues_with_other_files_of_a_package(
         with pymw.Master("generic", packages="fitter", run=tmp_path / "run") as master:
             assert master.submit(needs_fitter).result(SOON) == "1.0"
         assert caplog.text.count("using results from other files of fitter 1.0") == warnings
+
+
+def fails_if_told(fails):
+    import fitter
+
+    return 1 / (not fails), fitter.VERSION
+
+
+def test_a_run_warns_only_of_results_that_it_has_and_so_does_pymw_retry(
+    index: Index, site: Path, installed_in_site: None, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    for text, calls in (("first", [True]), ("corrected", [True, False])):
+        install(site, index.add("fitter", files={"fitter/model.py": text}))
+        with pymw.Master("generic", packages="fitter", run=tmp_path / "run") as master:
+            wait([master.submit(fails_if_told, fails) for fails in calls], SOON)
+    assert "using results" not in caplog.text
+    install(site, index.add("fitter", files={"fitter/model.py": "corrected again"}))
+    assert main(["retry", "--failed", str(tmp_path / "run")]) == 1
+    assert caplog.text.count("using results from other files of fitter 1.0") == 1
+
+
+def test_a_continued_run_gives_its_values_and_refuses_new_tasks_whose_package_is_withheld(
+    project: Project,  # noqa: F811
+    index: Index,
+    site: Path,
+    installed_in_site: None,
+    tmp_path: Path,
+) -> None:
+    install(site, Index(tmp_path / "own").add("fitter"))
+    with pymw.Master("generic", packages="fitter", run=tmp_path / "run") as master:
+        master.submit(fails_if_told, False).result(SOON)
+    with pymw.Master("boinc", project.folder, environment=True, run=tmp_path / "run") as master:
+        assert master.submit(fails_if_told, False).result(SOON) == (1, "1.0")
+        with pytest.raises(pymw.errors.InterfaceError, match=r'set packages=\["fitter"\]'):
+            master.submit(fails_if_told, True)
 
 
 def test_a_stated_file_s_variables_reach_the_task(index: Index, tmp_path: Path) -> None:

@@ -21,6 +21,7 @@ from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.backend import Backend, Comparison, Job, batch_of, data_name
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import VERSION, Input
+from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
 from pymw.interfaces import environments, publishing
 from pymw.interfaces.base import Task
@@ -329,15 +330,14 @@ class JobMaker:
             seconds = self.run_times.of(bundle.digest)
         return min(rounded(seconds), latest) if seconds else None
 
-    def _targets(self) -> Sequence[Target] | str:
+    def _targets(self) -> Sequence[Target] | Reason:
         """Return the app versions of the project's computers; or why an embedded project has none yet."""
         # A server of PyMW 1.0 describes no targets either, but it names the Pythons of its app versions.
         may_be_empty = self._backend.learns and not self._backend.pythons()
         targets = self._backend.targets()
         if targets or not may_be_empty:
             return targets
-        obstacle = self._backend.obstacle()
-        return obstacle.text if obstacle else "the project has no app version yet"
+        return self._backend.obstacle() or Reason("version", "the project has no app version yet", True)
 
     def _stage_layers(self, plan: Plan, batch: str) -> None:
         new = [layer for layer in plan.users if layer.sha256 not in self._layers]

@@ -22,6 +22,7 @@ from pymw_packager.layers.wanted import Reported, Request
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle
 
+from pymw.boinc.protocol.waiting_reasons import BUILDING, Reason
 from pymw.errors import InterfaceError, PyMWError
 from pymw.interfaces import task_imports
 from pymw.interfaces.base import Task
@@ -74,7 +75,7 @@ class Environments:
 
     def __init__(
         self,
-        targets: Callable[[], Sequence[Target] | str],
+        targets: Callable[[], Sequence[Target] | Reason],
         remedy: Callable[[], str],
         preparation: Preparation,
         is_rehearsal: bool = False,
@@ -87,7 +88,7 @@ class Environments:
         self._looking = threading.Lock()
         self._plans: _Plans | None = None
         self._next_look = 0.0
-        self._why_no_versions = ""
+        self._why_no_versions: Reason | None = None
         self._without_versions_until = 0.0
         self._imports: dict[str, task_imports.TaskImports] = {}  # by the digest of a bundle
 
@@ -136,7 +137,7 @@ class Environments:
             return
         self._next_look = time.monotonic() + _LOOK_SECONDS
         targets = self._look()
-        if isinstance(targets, str):
+        if isinstance(targets, Reason):
             targets = ()
         if list(targets) == list(old.targets) and not _has_provisional(old):
             yield []
@@ -178,22 +179,23 @@ class Environments:
         if plans is not None and (plans.targets or not request.has_packages or request in plans.finished):
             return plans
         targets = self._look()
-        if isinstance(targets, str):  # as while `pymw project serve` is building them
-            if request.has_packages:
-                raise NotReadyError(targets)
+        if isinstance(targets, Reason):
+            # A task without packages waits for a build too: it may need another Python than the server's.
+            if request.has_packages or targets.kind == BUILDING:
+                raise NotReadyError(targets.text)
             targets = ()
         if plans is None or targets:
             plans = self._plans = _Plans(targets)
             self._next_look = time.monotonic() + _LOOK_SECONDS
         return plans
 
-    def _look(self) -> Sequence[Target] | str:
+    def _look(self) -> Sequence[Target] | Reason:
         """Ask the project for its targets; while it has none, at most once in a second for all tasks."""
         with self._looking:
-            if time.monotonic() < self._without_versions_until:
+            if self._why_no_versions and time.monotonic() < self._without_versions_until:
                 return self._why_no_versions
             targets = self._targets()
-            if isinstance(targets, str):
+            if isinstance(targets, Reason):
                 self._why_no_versions = targets
                 self._without_versions_until = time.monotonic() + _FIRST_DELAY
             return targets

@@ -20,6 +20,7 @@ from typing import NamedTuple
 
 from pymw_packager import hashing
 from pymw_packager.errors import PackagerError
+from pymw_packager.layers.wanted import Request
 from pymw_worker import bundle
 
 from pymw.programs.bundles import mentions
@@ -54,12 +55,13 @@ def identities(code: CodeBundle, options: Options) -> dict[str, list[str]]:
     A stated file counts as one more package. Nothing is returned for what cannot be read: the task says so.
     """
     imports = of(code)
+    request = Request(code.python, imports.certain, imports.optional, options.packages)
     result: dict[str, list[str]] = {}
     with suppress(PackagerError, OSError):
-        if imports.certain or imports.optional or options.packages:
+        if request.has_packages:
             from pymw_packager.layers import needs  # noqa: PLC0415  slow to import
 
-            result |= needs.identities(imports.certain | imports.optional, options.packages)
+            result |= needs.identities(request)
         if isinstance(options.environment, str):
             file = Path(options.environment)
             result[file.name] = ["", hashing.sha256(file)]

@@ -17,6 +17,7 @@ from pymw.interfaces.base import Interface
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.runs import store
+from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.run import RunDispatcher
 from pymw.runs.run_folder import error_context
@@ -85,6 +86,8 @@ class Again(RunDispatcher):
         """Submit all failed tasks. Raises RunError if the run does not have the code of one."""
         functions: dict[int, tuple[UserFunction, CodeBundle, Options]] = {}
         tasks: list[Future[Any]] = []
+        function_keys = FunctionKeys(self._store)
+        keys = {number: key for key, number in self._store.functions.items()}
         with (
             contextlib.closing(store.open_to_read(self._folder)) as kept,
             error_context(self._folder, "read"),
@@ -103,7 +106,9 @@ class Again(RunDispatcher):
                     options = Options.from_kept(values)
                     if options.sends_named_files:
                         raise RunError(f"the run does not have the files of {name}: start its program again")
-                    functions[function] = UserFunction(_Named(name), options), _read(row[0]), options
+                    code = _read(row[0])
+                    function_keys.compare_packages(keys[function], code, options)
+                    functions[function] = UserFunction(_Named(name), options), code, options
                 work, code, options = functions[function]
                 tasks.append(Future(work, code, arguments, options, self))
                 tasks[-1].record = TaskRecord(key, submitted, function, arguments)

@@ -43,19 +43,14 @@ class FunctionKeys:
         if bundle.program is not None and bundle.entry not in self._compared:
             self._compared.add(bundle.entry)
             self._compare(bundle, key not in self._store.functions)
-        self._compare_packages(key, bundle, options)
+        self.compare_packages(key, bundle, options)
         return key, source
 
-    def _compare_packages(self, key: bytes, bundle: CodeBundle, options: Options) -> None:
+    def compare_packages(self, key: bytes, bundle: CodeBundle, options: Options) -> None:
         """Warn if a function's stored results are from other packages than this program has."""
         now = task_imports.identities(bundle, options)
         name = f"packages of {key.hex()}"
-        stored = self._store.setting(name)
-        if not stored:
-            if now:
-                self._store.set(name, json.dumps(now, separators=(",", ":")))
-            return
-        before = json.loads(stored)
+        before = json.loads(self._store.setting(name) or "{}")
         changes = []
         for package in sorted(before.keys() & now.keys()):
             (old_version, old_digest), (version, digest) = before[package], now[package]
@@ -63,10 +58,15 @@ class FunctionKeys:
                 changes.append(f"{package} {old_version}, not {version}")
             elif digest != old_digest:
                 changes.append(f"other files of {package} {version}".strip())
-        if changes:
+        if changes and self._store.has_results(key):
             self._warnings.warn(
                 f"using results from {'; '.join(changes)}: start a new run to compute them again"
             )
+            kept = now | before
+        else:  # perhaps all tasks have failed, and the user has corrected the package
+            kept = before | now
+        if kept != before:
+            self._store.set(name, json.dumps(kept, separators=(",", ":")))
 
     def _of_other_python(self, source: bytes | None, bundle: CodeBundle) -> bytes | None:
         key, python = (source and self._store.by_source(source)) or (None, bundle.python)

@@ -170,11 +170,14 @@ class RunDispatcher(Dispatcher):
         record = task.record
         stored = None if self._store.empty or self._closing else self._store.find(record.key)
         if stored is None:
+            self._check_late(task)
             self._add_new(task, record)
             return
         record.number, record.arguments = stored.number, None
         if stored.state in (store.FINISHED, store.FAILED) and self._give_back(task, stored):
             return
+        if stored.state != store.HANDED:
+            self._check_late(task)
         if stored.state == store.HANDED:
             record.handed, record.handle = True, stored.handle or ""
         elif stored.state == store.FAILED:
@@ -182,6 +185,11 @@ class RunDispatcher(Dispatcher):
         else:
             record.has_value = stored.state == store.FINISHED
         super().add(task)
+
+    def _check_late(self, task: Task) -> None:
+        """Raise InterfaceError if a task can never run: `identify` could not know that it must."""
+        if self.may_have_values and not self._closing:
+            self._interface.check(task)
 
     def _add_new(self, task: Task, record: TaskRecord) -> None:
         with self._naming:

@@ -217,6 +217,12 @@ class Store:
         query = "SELECT key, bundle, options FROM functions LEFT JOIN code ON id = function"
         return self._rows(f"{query} WHERE id <= ? AND name = ? ORDER BY id DESC", last, sqlite_text(name))
 
+    def has_results(self, function: bytes) -> bool:
+        """Return whether the function with this key has values, or may still get some. Raises RunError."""
+        query = f"""SELECT 1 FROM tasks JOIN functions ON id = function
+            WHERE functions.key = ? AND state IN ({FINISHED}, {HANDED}) LIMIT 1"""
+        return bool(self._rows(query, function))
+
     def setting(self, name: str) -> str:
         """Return the text that `set` saved under a name; "" if there is none. Raises RunError."""
         rows = self._rows("SELECT value FROM settings WHERE name = ?", name)

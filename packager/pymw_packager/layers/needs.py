@@ -216,12 +216,13 @@ def owners_of_group(group: str) -> set[str]:
     return {first, first.partition("_")[0]}
 
 
-def identities(modules: Collection[str], packages: Iterable[str]) -> dict[str, list[str]]:
-    """Return the version and digest of each distribution that modules and named packages need, by name.
+def identities(request: Request) -> dict[str, list[str]]:
+    """Return the version and digest of each distribution that a task may use, by name.
 
     Raises PackagerError.
     """
-    installed = distributions.installed()
-    roots = [*map(_parsed, packages), *map(Requirement, providers(installed, modules))]
-    needed = [installed[name] for name in sorted(closure(installed, roots))]
-    return {one.name: [one.version, one.digest] for one in needed if not one.is_editable}
+    wanted = find(request)
+    names = [*wanted.imported, *wanted.optional, *wanted.guessed]
+    roots = [*wanted.named.values(), *map(Requirement, names)]
+    needed = [wanted.installed[name] for name in sorted(closure(wanted.installed, roots))]
+    return {package.name: [package.version, package.digest] for package in needed if not package.is_editable}

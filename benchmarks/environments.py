@@ -26,6 +26,7 @@ from pymw_packager.layers import store
 from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Request
+from pymw_packager.warn_once import WarnOnce
 store.folder = lambda: pathlib.Path("layers").absolute()
 here = "{}.{}".format(*sys.version_info)
 targets = [Target(name, sys.version.split()[0], takes_layers=True) for name in sys.argv[1:]]

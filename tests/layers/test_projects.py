@@ -171,14 +171,15 @@ def fail_once(monkeypatch: pytest.MonkeyPatch, owner: object, name: str, error: 
     monkeypatch.setattr(owner, name, fail)
 
 
-def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also_after_outages(
+@pytest.fixture
+def two_platforms(
     project: Project,  # noqa: F811
     packages: Packages,
-    http: httpx.Client,  # noqa: F811
     new_client: Callable[..., FakeVolunteer],  # noqa: F811
     index: Index,
     monkeypatch: pytest.MonkeyPatch,
-) -> None:
+) -> tuple[FakeVolunteer, FakeVolunteer]:
+    """A computer with Linux, and one with Windows that has not asked yet. Programs look for it at once."""
     monkeypatch.setattr(Layout, "is_served", lambda self: True)
     monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
     monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.0)
@@ -188,6 +189,16 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
     index.add("shared")
     linux, windows = new_client(), new_client(platforms=[WINDOWS])
     linux.ask()
+    return linux, windows
+
+
+def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also_after_outages(
+    project: Project,  # noqa: F811
+    http: httpx.Client,  # noqa: F811
+    two_platforms: tuple[FakeVolunteer, FakeVolunteer],
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    linux, windows = two_platforms
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
         future = master.submit(abs, -1)
         wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
@@ -203,22 +214,12 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
 
 def test_a_started_task_gets_a_new_platform_only_when_its_quorum_needs_it(
     project: Project,  # noqa: F811
-    packages: Packages,
     http: httpx.Client,  # noqa: F811
-    new_client: Callable[..., FakeVolunteer],  # noqa: F811
-    index: Index,
+    two_platforms: tuple[FakeVolunteer, FakeVolunteer],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(Layout, "is_served", lambda self: True)
-    monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
+    linux, windows = two_platforms
     monkeypatch.setattr(waiting_reasons, "_CHECK_PERIOD", 0.0)
-    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.0)
-    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.1)
-    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
-    project.add_version(packages.get(WINDOWS, "none"))
-    index.add("shared")
-    linux, windows = new_client(), new_client(platforms=[WINDOWS])
-    linux.ask()
     interface = boinc.BOINCInterface(f"{http.base_url}/pymw/")
     interface.set_boinc_args(min_quorum=2)
     with pymw.Master(interface, packages="shared") as master:

@@ -129,7 +129,9 @@ def request_for(
     python = records.pop("python", None)
     owners = {}
     for distribution in distributions:
-        owners |= {distribution.name: record for record in records.values() if record.has(distribution)}
+        for record in records.values():
+            if record.has(distribution):
+                owners[distribution.name] = record
     owners |= {name: record for record in records.values() if (name := _pip_name(record)) in programs}
     if not owners:
         return None

@@ -18,6 +18,7 @@ OFFERED = (
     "windows_intelx86",
     "arm64-apple-darwin",
     "aarch64-unknown-linux-gnu",
+    "arm-unknown-linux-gnueabihf",
 )
 DEBIAN = "Linux Debian Debian GNU/Linux 12 (bookworm) [6.1.0|libc 2.36] GenuineIntel Intel(R) Xeon(R)"
 
@@ -87,6 +88,9 @@ def test_all_jobs_that_fit_are_taken_and_the_feeder_never_fills(seed: int) -> No
         ("Microsoft Windows 11 Core ARM64 Edition, (10.00.26100.00)", [], False, ["windows_x86_64"]),
         ("Darwin 23.1.0 Apple Apple M2", [], False, ["arm64-apple-darwin"]),
         ("Linux Ubuntu 22.04 [5.15.0-raspi|libc 2.35] ARM BCM2835", [], False, ["aarch64-unknown-linux-gnu"]),
+        (DEBIAN.replace("6.1.0", "6.1.0-18-686-pae"), [], False, [LINUX32]),
+        (DEBIAN.replace("6.1.0", "3.10.0-686.el7.x86_64"), [], False, [LINUX64]),
+        ("Linux Raspbian 11 [6.1.21-v7l+|libc 2.31] ARM BCM2711", [], False, ["arm-unknown-linux-gnueabihf"]),
         ("FreeBSD 14.1-RELEASE GenuineIntel", [], True, []),
         ("FreeBSD 14.1-RELEASE GenuineIntel", [LINUX64], False, [LINUX64]),
     ],

@@ -16,6 +16,9 @@ _KINDS = (
     (r"windows", ("windows_x86_64", "windows_intelx86")),
     (r"darwin.*apple", ("arm64-apple-darwin", "x86_64-apple-darwin")),
     (r"darwin", ("x86_64-apple-darwin", "i686-apple-darwin")),
+    # The version of Linux ends with [the kernel's release|libc], and most 32-bit kernels are named so.
+    (r"linux.*\[[^|]*(i686|-686(-pae)?\|)", ("i686-pc-linux-gnu",)),
+    (r"linux.*\[[^|]*(armv[67]|armmp|-v7l?\b)", ("arm-unknown-linux-gnueabihf",)),
     (r"linux.*(intel|amd|centaur|hygon)", ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu")),
     (r"linux", ("aarch64-unknown-linux-gnu", "arm-unknown-linux-gnueabihf")),
 )
@@ -82,7 +85,7 @@ def platforms_of(
 ) -> tuple[str, ...]:
     """Return the platforms whose layers are worth making for a computer.
 
-    A 32-bit system describes itself like a 64-bit one. So the widest platform is assumed, and narrower ones
+    A 32-bit system may describe itself like a 64-bit one. So the widest platform is assumed, and narrower ones
     are added on evidence, until the computer has had a job of a wider one.
 
     Args:

@@ -20,6 +20,8 @@ from tests.stock.real_server import RealServer
 
 LONG = 900.0  # seconds for a program that first makes its layers, on a busy machine
 _PERIOD = 30.0  # seconds between two jobs of the example application
+# Only one of the clients can run it, and with PyMW's quorum no computer gets two results of a job.
+_OPTIONS = ("--appname", "example_app", "--min_quorum", "1", "--target_nresults", "1")
 _UNFINISHED = "SELECT name FROM workunit WHERE name IN %s AND canonical_resultid = 0"
 
 
@@ -43,7 +45,7 @@ def example_application(server: RealServer) -> Iterator[None]:
         while not done.wait(_PERIOD if names else 0):
             name = f"example_{secrets.token_hex(6)}"
             server.home.in_download(name).write_text("some words\n")
-            tools.run(server.home.folder, "create_work", "--appname", "example_app", "--wu_name", name, name)
+            tools.run(server.home.folder, "create_work", *_OPTIONS, "--wu_name", name, name)
             names.append(name)
 
     thread = threading.Thread(target=submit)

@@ -345,6 +345,9 @@ def test_jobs_that_idle_computers_do_not_get_are_noticed(
     assert not feeder.jam(project.home, project.database).stuck
     project.database.change("UPDATE result SET mod_time = NOW() - INTERVAL 5 MINUTE")
     assert "keeps rejecting" in feeder.jam(project.home, project.database).stuck["pymw_a_0"]
+    ((workunit,),) = project.database.rows("SELECT id FROM workunit")
+    project.insert("result", name="first", workunitid=workunit, server_state=5, hostid=1)
+    assert "needs another computer" in feeder.jam(project.home, project.database).stuck["pymw_a_0"]
 
 
 def test_plan_classes_that_other_applications_have_lost_are_noticed(project: StockProject) -> None:

@@ -159,12 +159,13 @@ def test_harmless_critical_lines_of_the_file_deleter_are_not_faults(
         "[2026/11/25 06:41:10] Executing command: file_deleter\n"
         "2026-11-25 06:41:21.7439 UTC [CRITICAL] [RESULT#4] missing dir for /srv/projects/lab/upload/30b\n"
         "2026-11-25 06:41:21.7439 UTC [CRITICAL] [RESULT#4] file deletion failed: opendir() failed\n"
+        "2026-11-25 06:41:21.7826 [CRITICAL]  Bad FLOP ratio (0.000096): check workunit.rsc_fpops_est\n"
         "2026-11-25 10:02:08.0695 UTC [CRITICAL] [WU#4] get_file_path: pymw_remote_arguments_"
         "a258cce14cfc4f0e82fd7c4bbafcf142: not found\n",
         encoding="utf-8",
     )
     output = log.read_text(encoding="utf-8")
-    assert not [line for line in project.faults() if "complains" in line]
+    assert not [line for line in project.faults() if "but reports" in line]
     for grave in (
         "[WU#1] file deletion failed: opendir() failed",
         "[RESULT#4] file deletion failed: unlink() failed",

@@ -30,7 +30,8 @@ _BUSY_APPS = f"""
 SELECT name FROM app a WHERE EXISTS (
     SELECT 1 FROM result r WHERE r.appid = a.id AND r.server_state = {State.IN_PROGRESS:d})"""
 _UNSENT = f"""
-SELECT w.name, a.name, w.rsc_memory_bound, w.rsc_disk_bound, UNIX_TIMESTAMP(r.mod_time)
+SELECT w.name, a.name, w.rsc_memory_bound, w.rsc_disk_bound, UNIX_TIMESTAMP(r.mod_time),
+    EXISTS (SELECT 1 FROM result sent WHERE sent.workunitid = w.id AND sent.hostid)
 FROM result r FORCE INDEX (ind_res_st) JOIN workunit w ON w.id = r.workunitid JOIN app a ON a.id = w.appid
 WHERE r.server_state = {State.UNSENT:d} AND a.deprecated = 0 AND w.error_mask = 0 AND w.transitioner_flags = 0
 ORDER BY r.id LIMIT %s"""
@@ -40,13 +41,20 @@ WHERE v.deprecated = 0 AND a.deprecated = 0 ORDER BY a.name, v.plan_class"""
 
 
 class _Unsent(NamedTuple):
-    """A result that waits: its job, its needs in bytes, and the unix time of its last change."""
+    """A result that waits.
+
+    Attributes:
+        memory, disk: its needs in bytes.
+        since: the unix time of its last change.
+        is_further: whether a computer has had another result of its job.
+    """
 
     job: str
     app: str
     memory: float
     disk: float
     since: float
+    is_further: bool
 
 
 class LostClass(NamedTuple):
@@ -136,6 +144,8 @@ class _Causes:
         if self._disk and result.disk > self._disk:
             return f"it needs {size(result.disk)} of disk, and no computer has over {size(self._disk)} free"
         if result.app not in self._busy_apps and (self._last_idle_request or 0) > result.since + _GRACE:
+            if result.is_further:
+                return "it needs another computer, and the idle ones have already had it or cannot run it"
             return (
                 "idle computers have asked, but the scheduler keeps rejecting it, perhaps for its platform, "
                 "deadline, memory or disk, or for their preferences or daily quota"

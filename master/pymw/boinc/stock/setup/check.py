@@ -39,10 +39,12 @@ _LOG_TAIL = 256 << 10  # bytes
 # two harmless conditions in the same way. A failed task, which never sent its output files, has none to
 # delete, and perhaps no other file has created their folder: then the file_deleter ignores the outcome. And
 # a job that web RPCs cancel, and later remove with its batch (abort_jobs, abort_batch), is passed to it
-# twice: the second time, its arguments are already gone.
+# twice: the second time, its arguments are already gone. A validator complains of a task that was much shorter
+# than its estimate, which concerns only its credit.
 _HARMLESS = re.compile(
     r".* \[CRITICAL\] (?:"
     r"Note: .*|"
+    r" *Bad FLOP ratio .*|"
     r"\[RESULT#\d+\] (?:missing dir for /.*/[0-9a-f]+|file deletion failed: opendir\(\) failed)"
     rf"|\[WU#\d+\] get_file_path: {job_names.REMOTE_PREFIX}arguments_[0-9a-f]{{32}}: not found)"
 )

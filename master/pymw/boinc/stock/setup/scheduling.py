@@ -50,7 +50,7 @@ def add_settings(config: XmlText, quorum: int | None) -> list[str]:
         changes.append(f"{_RESEND} is on")
     if (quorum or 1) > 1 and not _is_on(config, _PER_HOST) and not _is_on(config, _PER_USER):
         _turn_on(config, _PER_HOST)
-        changes.append(f"{_PER_HOST} is on")
+        changes.append(f"{_PER_HOST} is on, for all applications")
     return changes
 
 

@@ -85,8 +85,8 @@ def platforms_of(
 ) -> tuple[str, ...]:
     """Return the platforms whose layers are worth making for a computer.
 
-    A 32-bit system may describe itself like a 64-bit one. So the widest platform is assumed, and narrower ones
-    are added on evidence, until the computer has had a job of a wider one.
+    A 32-bit system may describe itself like a 64-bit one. So the widest platform is assumed, and narrower
+    ones are added on evidence, until the computer has had a job of a wider one.
 
     Args:
         description: its system, that system's version, and its processor.

@@ -39,8 +39,8 @@ _LOG_TAIL = 256 << 10  # bytes
 # two harmless conditions in the same way. A failed task, which never sent its output files, has none to
 # delete, and perhaps no other file has created their folder: then the file_deleter ignores the outcome. And
 # a job that web RPCs cancel, and later remove with its batch (abort_jobs, abort_batch), is passed to it
-# twice: the second time, its arguments are already gone. A validator complains of a task that was much shorter
-# than its estimate, which concerns only its credit.
+# twice: the second time, its arguments are already gone. A validator complains of a task that was much
+# shorter than its estimate, which concerns only its credit.
 _HARMLESS = re.compile(
     r".* \[CRITICAL\] (?:"
     r"Note: .*|"

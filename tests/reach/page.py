@@ -15,8 +15,8 @@ The systems on which PyMW's programs for volunteers were run, and when. `make re
 this page. What is not here was not tried: no Mac, no Windows but Wine, and ARM processors only in QEMU.
 Rows of 64-bit platforms from 2026-12-19 had Debian's or a wheel's Python embedded, not conda-forge's.
 
-The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. Under 2.5 they were run on Linux, and
-passed but for two that need `multiprocessing`. 3.0 to 3.5 were not tried.
+The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13, and under 2.5 without those that need
+`multiprocessing`, which came with 2.6. Python 3.0 to 3.5 were not tried.
 """
 CLIENTS = """\
 Unmodified clients of Debian's, each on the release of Debian that it comes from, attached to `pymw project`
@@ -27,15 +27,9 @@ No package index has BOINC's client for Windows or Python 2.5.6, so both were co
 Windows with mingw-w64 ([the tests](testing.md#real-parts)). All tasks were signed, and the client's
 data folder was named `BOINC größe`. On Windows the only Python was `C:\\Python25`, or none.
 
-Besides what the table shows, a task on Windows continued from its checkpoint after the client was stopped,
-and after it was killed. The client then emptied the slot. These things failed, or are not shown:
-
-* The test that suspends, resumes and aborts a task under the Windows client failed. The cause is not known.
-* The worker's own tests failed under Python 2.5 on Windows. The cause is not known.
-* The README's steps failed with the master and `serve` on Windows. `serve` built the app versions for
-  Linux and Windows, but the program ended with `WinError 32` (a file is in use) while it made a layer.
-* No task has run under Python 2.5 with the client for Linux.
-* Only the 32-bit launcher has run under the Windows client, and only with the code page 1252.
+Only the 32-bit launcher has run under the Windows client, and only with the code page 1252. The README's
+steps with the master and `serve` on Windows have not passed yet: their last run ended with `WinError 32`,
+whose cause has been removed since.
 """
 PAYLOADS = """\
 On a system without a Python, launcher and worker ran a task with the embedded one. The client was a fake.

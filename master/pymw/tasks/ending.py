@@ -89,7 +89,7 @@ class Ending:
         if error is None or not self.advice:
             return
         if sys.version_info >= (3, 11):
-            with suppress(Exception):  # an exception's own attributes may be anything
+            with suppress(Exception, SystemExit):  # an exception's own methods may raise anything
                 BaseException.add_note(error, self.advice)
         else:
             _advised.warn(self.advice)

@@ -78,6 +78,13 @@ def test_a_module_that_the_worker_lacks_is_named(find_python: Callable[[str], Pa
     assert isinstance(error, pymw.ModuleMissing) and "loky" in str(error)
 
 
+def test_a_module_that_is_sent_by_value_is_not_reported_as_lacking() -> None:
+    with pymw.Master(GenericInterface(1)) as master:
+        future = master.submit(where)
+        future.result(SOON)
+    assert "lacks" not in future.log
+
+
 class LoadsOnlyHere:
     def __call__(self, number: int) -> int:
         return number

@@ -23,6 +23,7 @@ _COMMANDS = r"(?:\A|[|;&(`\n])\s*(?:\w+=\S*\s+)*([\w.+-]+)(?=\s|[|;&)`]|\Z)"
 
 _files = []  # the path of the list
 _noted = set()
+_probed = []  # the modules that the worker itself is looking for
 _asking = set()  # our finders that wait for the answer of later ones, each with the module's name
 
 
@@ -37,6 +38,15 @@ def begin():
     for name, watch in _WATCHED.items():
         if name in sys.modules:
             watch(sys.modules[name])
+
+
+def probe(find, name, *arguments):
+    """Return find(name, *arguments), for the worker's own search for a module, which is not the task's."""
+    _probed.append(name)
+    try:
+        return find(name, *arguments)
+    finally:
+        _probed.remove(name)
 
 
 def _note(kind, name):
@@ -72,7 +82,7 @@ class _LastFinder(object):
     def find_spec(self, name, path=None, target=None):
         """Note a module, unless a finder has it that a library has appended since, as six does."""
         spec = _found_after(self, name, path, target)
-        if spec is None and name.split(".")[0] not in _OF_PYTHON:
+        if spec is None and name not in _probed and name.split(".")[0] not in _OF_PYTHON:
             _note(lacks.MODULE, name)
             _note(lacks.MODULE, _whole_name(name, sys._getframe(1)))
         return spec

@@ -9,6 +9,8 @@ import os
 import sys
 import types
 
+from pymw_worker.task_process import lookups
+
 _PREFIXES = [os.path.join(path, "") for path in (sys.prefix, os.path.dirname(os.__file__))]
 
 
@@ -57,7 +59,7 @@ class Finder(object):
         inside = [module for module in self.names if module.startswith(name + ".")]
         if name not in self.names and not inside:
             return None
-        real = self._find_elsewhere(name, path)
+        real = lookups.probe(self._find_elsewhere, name, path)
         if name not in self.names and real is not None:
             return real
         from importlib.machinery import ModuleSpec  # novm
@@ -99,7 +101,7 @@ def _is_installed(name):
     from importlib.util import find_spec  # novm
 
     try:
-        spec = find_spec(name)
+        spec = lookups.probe(find_spec, name)
     except ValueError:  # it exists, but does not say where it comes from
         return False
     if spec is None:

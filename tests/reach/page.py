@@ -28,8 +28,7 @@ Windows with mingw-w64 ([the tests](testing.md#real-parts)). All tasks were sign
 data folder was named `BOINC größe`. On Windows the only Python was `C:\\Python25`, or none.
 
 Only the 32-bit launcher has run under the Windows client, and only with the code page 1252. The README's
-steps with the master and `serve` on Windows have not passed yet: their last run ended with `WinError 32`,
-whose cause has been removed since.
+steps passed on 2026-12-27 with the master and `serve` on Windows, and a volunteer's client there.
 """
 PAYLOADS = """\
 On a system without a Python, launcher and worker ran a task with the embedded one. The client was a fake.
@@ -47,7 +46,7 @@ SERVERS = """\
 ## Stock BOINC servers
 
 [The tests with a real server](testing.md) ran on 2026-12-26, on servers that were compiled from BOINC's
-sources, with a 64-bit and a 32-bit Linux client. No other release was tried.
+sources, with a 64-bit and a 32-bit Linux client.
 
 | tried | 1.4.7 | 1.6.2 | commit `c5c6cb79` |
 | --- | --- | --- | --- |
@@ -60,9 +59,11 @@ sources, with a 64-bit and a 32-bit Linux client. No other release was tried.
 
 On 1.4.7 the 32-bit client got no job with layers; the cause is not known.
 
-No real server has confirmed [the handling of a full feeder](boinc-server.md#when-no-computer-gets-a-task).
-On all three, jobs that were cancelled by URL stayed in the feeder, and stalled BOINC's example application.
-The assimilator now looks for such jobs, but that, like the reasons in `master.why()`, was not tried there.
+On 2026-12-27, release 1.6.2 passed the first four rows again, and also showed [the handling of a full
+feeder](boinc-server.md#when-no-computer-gets-a-task), of a scheduler with errors, and of a lost plan class.
+These three were not repeated on the other servers. On 1.4.7, a quorum whose second platform came late had
+not ended after 15 minutes. On 1.2.1, `monte_pi.py` ran, and nothing with layers was tried. Layers with
+`--cores`, `--gpu` and runs have passed on no real server.
 """
 # Each table: its heading, what it is about, and its columns.
 TABLES = {

@@ -15,7 +15,7 @@ from __future__ import annotations
 import functools
 import pickle
 from concurrent.futures import Executor
-from types import BuiltinFunctionType, FunctionType, MethodType, MethodWrapperType
+from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, MethodWrapperType
 from typing import Any, NamedTuple
 
 from pymw_worker.task_process import unsent
@@ -117,6 +117,8 @@ class _UnpicklableFinder(GraphPickler):
         except (MemoryError, RecursionError):
             raise
         except (Exception, SystemExit) as error:
+            if type(obj) is CodeType:  # no function can be made of a stand-in
+                raise
             self.unpicklable[id(obj)] = _Unpicklable(obj, call_arguments.reason(error))
             return object, ()
 

@@ -55,7 +55,11 @@ def root_folder(name: str, file: str) -> str:
 def is_installed(name: str, file: str) -> bool:
     """Return whether a module was installed, given its full name and its file or `__init__`."""
     folder = root_folder(name, file)
-    return _is_site_folder(folder) or top_of(name) in _installed_in(folder).modules
+    if _is_site_folder(folder):
+        return True
+    if top_of(name) in sys.stdlib_module_names and file.startswith(_STANDARD_LIBRARY):
+        return False  # Python's own, so there is no installer's list to read
+    return top_of(name) in _installed_in(folder).modules
 
 
 @lru_cache(maxsize=1024)

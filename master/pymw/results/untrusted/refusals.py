@@ -9,7 +9,7 @@ from importlib.machinery import PathFinder
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.programs.own_modules.module_origin import Owner, is_installed
+from pymw.programs.own_modules.module_origin import Owner, is_installed, is_of_pymw
 from pymw.results.untrusted import libraries, program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
 from pymw.results.untrusted.nesting import contents_with
@@ -158,7 +158,7 @@ def _class_named(whole: str) -> tuple[str, str, type] | None:
 
 
 def _is_installed(library: str) -> bool:
-    if not library.isidentifier() or library in sys.stdlib_module_names:
+    if not library.isidentifier() or library in sys.stdlib_module_names or is_of_pymw(library):
         return False
     spec = PathFinder.find_spec(library)  # other finders may import something for a name
     return spec is not None and spec.origin is not None and is_installed(library, spec.origin)

@@ -301,7 +301,7 @@ def test_only_tasks_with_gpu_need_a_card(fresh_project: FreshProject, key: Path,
         backend.submit([Job(f"b_{gpu}", bundle, b"", "", Demand(gpu=gpu)) for gpu in ("", "webgpu")], "b")
         apps = "SELECT w.name, app.name FROM workunit w JOIN app ON app.id = appid ORDER BY 1"
         assert fresh_project.database.rows(apps) == [("b_", "pymw"), ("b_webgpu", "pymw_gpu")]
-        assert "--gpu cuda on" in str(of_card(Options(gpu="cuda")))
+        assert "--gpu cuda --restart on its server" in str(of_card(Options(gpu="cuda")))
         assert "--gpu-memory 4000000000" in str(of_card(Options(gpu="opencl", gpu_memory=4 * 10**9)))
         add_host = "INSERT INTO host (rpc_time, serialnum) VALUES (UNIX_TIMESTAMP(), %s)"
         needs = ("opencl", 0), ("opencl", 2**32), ("opencl", 2**33), ("cuda", 0)
@@ -325,7 +325,9 @@ def test_only_tasks_with_gpu_need_a_card(fresh_project: FreshProject, key: Path,
     assert fresh_project.database.rows(offered) == [("pymw", "")]
     with contextlib.closing(ServerBackend(fresh_project.home)) as backend:
         assert Refusals(backend).of_card(Options()) is None
-        assert "--upgrade --gpu opencl on" in str(Refusals(backend).of_card(Options(gpu="opencl")))
+        assert "--upgrade --gpu opencl --restart on its server" in str(
+            Refusals(backend).of_card(Options(gpu="opencl"))
+        )
 
 
 def test_all_tasks_may_have_several_cores(fresh_project: FreshProject, key: Path, tmp_path: Path) -> None:

@@ -386,11 +386,13 @@ def test_a_run_warns_only_of_results_that_it_has_and_so_does_pymw_retry(
 
 def test_a_continued_run_gives_its_values_and_refuses_new_tasks_whose_package_is_withheld(
     project: Project,  # noqa: F811
+    packages: Packages,
     index: Index,
     site: Path,
     installed_in_site: None,
     tmp_path: Path,
 ) -> None:
+    project.add_version(packages.get(LINUX, "none"))
     install(site, Index(tmp_path / "own").add("fitter"))
     with pymw.Master("generic", packages="fitter", run=tmp_path / "run") as master:
         master.submit(fails_if_told, False).result(SOON)

@@ -1,9 +1,11 @@
 """Provides the shared fixtures, the marks of faults and the limits of tests to every test."""
 
 import gc
+import logging
 import os
 import signal
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import hypothesis
@@ -33,6 +35,20 @@ for name in ("SIGCHLD", "SIGHUP"):
 # A function's compiled code needs a volunteer with this version of Python, which need not be the system's.
 # Launchers look in PATH; at its end, the folder hides no other program.
 os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(Path(sys.executable).resolve().parent)])
+
+
+@pytest.fixture(autouse=True)
+def _same_root_logger() -> Iterator[None]:
+    """Restore the root logger after each test.
+
+    A test that runs a task's code in this process gives that logger a handler for stderr, as a worker does.
+    Later tests would find each of PyMW's warnings in their stderr.
+    """
+    handlers = list(logging.root.handlers)
+    level = logging.root.level
+    yield
+    logging.root.handlers[:] = handlers
+    logging.root.setLevel(level)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

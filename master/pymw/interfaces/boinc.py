@@ -532,7 +532,9 @@ class BOINCInterface(Interface):
 
     def _compare(self) -> None:
         """Ask the user's functions which results agree."""
-        for batch in list(self._batches) if self._functions else ():
+        if not self._functions:
+            return
+        for batch in list(self._batches):
             for comparison in self._backend.comparisons(batch):
                 if comparison.job in self._functions:
                     agreeing = boinc_jobs.agreeing(comparison, *self._functions[comparison.job], self.read)

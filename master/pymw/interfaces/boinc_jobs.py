@@ -176,11 +176,12 @@ def agreeing(comparison: Comparison, agree: Function, limit: int, read: Reader) 
     """
     value, error = results.value_of(read_ending(comparison.file, None, limit), read)
     if isinstance(error, UntrustedResult) and error.asked and comparison.earlier:
-        return next(
-            iter(comparison.earlier)
-        )  # other computers would return the same: the user must see the error
+        # Other computers would return the same: the user must see the error.
+        return next(iter(comparison.earlier))
+    if error is not None:
+        return ""
     files = digest_of_files(comparison.file)
-    for name, file in comparison.earlier.items() if error is None else ():
+    for name, file in comparison.earlier.items():
         other, error = results.value_of(read_ending(file, None, limit), read)
         try:
             if error is None and files == digest_of_files(file) and agree(other, value):

@@ -92,14 +92,16 @@ class FunctionKeys:
         assert bundle.program is not None
         entry, now = bundle.entry, fingerprint.of_variables(bundle.program)
         before = self._replace(f"variables of {entry!a}", now)
-        if is_new and (changed := [one for one in now if before.get(one, now[one]) != now[one]]):
+        changed = [name for name in now if name in before and before[name] != now[name]]
+        if is_new and changed:
             self._warnings.warn(
                 f"computing {entry} again, because {', '.join(changed)} has changed: if a variable "
                 "has another value at each start, move it into the program's own file"
             )
         now = fingerprint.of_settings(bundle.settings)
         before = self._replace(f"settings of {entry!a}", now)
-        if is_new and (changed := sorted(one for one in {*now, *before} if before.get(one) != now.get(one))):
+        changed = sorted(name for name in {*now, *before} if before.get(name) != now.get(name))
+        if is_new and changed:
             self._warnings.warn(
                 f"computing {entry} again, because the setting {', '.join(changed)} has changed, or is newly "
                 "made in one of the program's modules"

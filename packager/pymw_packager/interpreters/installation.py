@@ -78,8 +78,9 @@ class _AsPipReads(WheelFile):
         if filename != "entry_points.txt":
             return super().read_dist_info(filename)
         package = metadata.PathDistribution(zipfile.Path(self._zipfile, f"{self.dist_info_dir}/"))
-        commands = {one.name: one for one in package.entry_points if one.group in COMMANDS}  # the last counts
-        lines = [f"{name} = {one.module}:{one.attr}" for name, one in commands.items()]
+        # Of several with one name, the last counts.
+        commands = {entry.name: entry for entry in package.entry_points if entry.group in COMMANDS}
+        lines = [f"{name} = {entry.module}:{entry.attr}" for name, entry in commands.items()]
         return "\n".join(["[console_scripts]", *lines])  # a runtime has no pythonw.exe
 
     def get_contents(self) -> "Iterator[WheelContentElement]":
@@ -114,8 +115,8 @@ def undated(command: bytes, first_line: bytes) -> bytes:
 
     It consists of a launcher, the line that names its Python, and a zip with the script.
     """
-    launcher, found, rest = command.partition(first_line + _ZIP)
-    if not found:
+    launcher, separator, rest = command.partition(first_line + _ZIP)
+    if not separator:
         return command
     undated = io.BytesIO()
     with zipfile.ZipFile(io.BytesIO(_ZIP + rest)) as old, zipfile.ZipFile(undated, "w") as new:

@@ -126,7 +126,7 @@ def _pip() -> list[str]:
     # The environments of uv and pixi have none. Python has it as a wheel, which runs as it is.
     bundled = Path(sysconfig.get_path("stdlib"), "ensurepip", "_bundled")
     for folder in (sysconfig.get_config_var("WHEEL_PKG_DIR"), bundled):
-        for wheel in Path(folder).glob("pip-*.whl") if folder else ():
+        if folder and (wheel := next(Path(folder).glob("pip-*.whl"), None)):
             return [sys.executable, str(wheel / "pip")]
     raise MissingToolError(f"fetching wheels needs pip: install it for {sys.executable} first.")
 
@@ -172,11 +172,11 @@ def settings() -> dict[str, str]:
         MissingToolError: the running Python has no pip.
     """
     listed = _listed(frozenset(_others().items()))
-    found = [(match["section"], match["name"], match["value"]) for match in SETTING.finditer(listed)]
+    options = [(match["section"], match["name"], match["value"]) for match in SETTING.finditer(listed)]
     return {
         "PIP_" + name.upper().replace("-", "_"): ast.literal_eval(value)
         for chosen_section in ("global", "install", ENVIRONMENT)
-        for section, name, value in found
+        for section, name, value in options
         if section == chosen_section and name.lower().replace("_", "-") not in OURS
     }
 

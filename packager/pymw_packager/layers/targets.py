@@ -75,13 +75,13 @@ def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]
     """Describe app versions in `apps/pymw/VERSION`. By that server's URL they take no layers."""
     from pymw_packager import names  # noqa: PLC0415
 
-    found = []
+    targets = []
     for folder in sorted(folders):
         platform = pymw_platforms.load(names.platform_of(folder))
         launcher = version / folder / names.launcher_name(version.name, platform, "")
         target = read(platform.name, launcher, *sorted(launcher.parent.iterdir()))
-        found.append(replace(target, takes_layers=False))
-    return tuple(found)
+        targets.append(replace(target, takes_layers=False))
+    return tuple(targets)
 
 
 def _contents(path: Path, sha256: str, platform: str) -> tuple[Mapping[str, str], Sequence[str]]:

@@ -278,7 +278,8 @@ class Packer(Interface):
         group = self._groups_of.pop(job, None)
         if group is not None:
             group.note_end(job)
-        for task in list(job.tasks.values()) if isinstance(job, PackedJob) else [job]:
+        tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
+        for task in tasks:
             self._jobs.pop(task, None)
 
     def _enter(self, group: Group, tasks: dict[int, Task]) -> Task:
@@ -401,8 +402,8 @@ class Packer(Interface):
                     group.sizes.note(len(ends), seconds, size)
                     group.speed = _number(end, "fpops", TYPICAL_FPOPS) / TYPICAL_FPOPS
                 if len(ends) < len(tasks):
-                    made = {task for task, _ in ends}
-                    group.give_back([task for task in tasks if task not in made])
+                    computed = {task for task, _ in ends}
+                    group.give_back([task for task in tasks if task not in computed])
                 return ends
             if _concerns_all_calls(end):
                 return [(task, end) for task in tasks]

@@ -11,35 +11,43 @@ SEEN = Path(__file__).with_name("seen.json")
 INTRODUCTION = """\
 # Where tasks have run
 
-The systems on which PyMW's programs for volunteers were run, and when. `make reach` does it again and writes
-this page. What is not here was not tried: no Mac, no Windows but Wine, and ARM processors only in QEMU.
-Rows of 64-bit platforms from 2026-12-19 had Debian's or a wheel's Python embedded, not conda-forge's.
+This page lists the systems on which PyMW's programs for volunteers have run, and the date of each run. A
+system that is not listed has not been tried. In particular, no task has run on a Mac, Windows was always
+Wine, and ARM processors were always emulated by QEMU. `make reach` repeats the runs and rewrites this page.
 
-The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13, and under 2.5 without those that need
-`multiprocessing`, which came with 2.6. Python 3.0 to 3.5 were not tried.
+The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. They also run under Python 2.5, except for
+the tests that need `multiprocessing`, which came with 2.6. Python 3.0 to 3.5 have not been tried.
+
+In rows that are dated 2026-12-19, a 64-bit platform's embedded Python came from Debian or from a wheel. Today
+it comes from conda-forge.
 """
 CLIENTS = """\
-Unmodified clients of Debian's, each on the release of Debian that it comes from, attached to `pymw project`
-and ran a task. The Python is that system's own, *found* there, or the one that `pymw-package` embeds.
+Each of these BOINC clients is Debian's unmodified package, and ran on the release of Debian that it comes
+from. It attached to a `pymw project` and ran a task. *Found* means that the task ran in the system's own
+Python, and *embedded* that it ran in the Python that `pymw-package` puts into an app version. In the last
+row, all x86_64 clients ran the same task, and their results had to agree.
 """
 REAL = """\
-No package index has BOINC's client for Windows or Python 2.5.6, so both were compiled from their sources, for
-Windows with mingw-w64 ([the tests](testing.md#real-parts)). All tasks were signed, and the client's
-data folder was named `BOINC größe`. On Windows the only Python was `C:\\Python25`, or none.
+No package index has BOINC's client for Windows or Python 2.5.6, so both were compiled from their sources,
+with mingw-w64 for Windows. [testing.md](testing.md#real-parts) explains how to run these tests. All tasks
+were signed, and the client's data directory was named `BOINC größe`. On Windows, the only installed Python
+was `C:\\Python25`.
 
-Only the 32-bit launcher has run under the Windows client, and only with the code page 1252. The README's
-steps passed on 2026-12-27 with the master and `serve` on Windows, and a volunteer's client there.
+The README's steps also passed on 2026-12-27, with the program, `pymw project serve` and a volunteer's client
+all on Windows. Only the 32-bit launcher has run under the Windows client, and only with the code page 1252.
 """
 PAYLOADS = """\
-On a system without a Python, launcher and worker ran a task with the embedded one. The client was a fake.
+On each of these systems, which had no Python, the launcher unpacked the embedded Python and the worker ran a
+task in it. The BOINC client was simulated.
 """
 PACKAGES = """\
-`pymw-package --package numpy scipy pandas`, or what of them there is, built an app version, and a task used
-each of them.
+For each platform, `pymw-package --package numpy scipy pandas` built an app version, and a task used each of
+the packages. A package was left out if the platform has no build of it. The app versions for macOS were only
+built and checked.
 """
 FIELDS = """\
-The scientific packages that are used most, packaged for x86_64-pc-linux-gnu, each field's together, and then
-imported on a system that has only a kernel.
+These are widely used scientific packages. The packages in each row were built into one Python for
+x86_64-pc-linux-gnu, and were then imported on a system that has nothing but a Linux kernel.
 """
 # Written by hand: the tests of tests/stock that need a real server do not record their results.
 SERVERS = """\

@@ -44,11 +44,13 @@ def _same_root_logger() -> Iterator[None]:
     A test that runs a task's code in this process gives that logger a handler for stderr, as a worker does.
     Later tests would find each of PyMW's warnings in their stderr.
     """
-    handlers = list(logging.root.handlers)
-    level = logging.root.level
+    root = logging.getLogger()
+    handlers = set(root.handlers)
+    level = root.level
     yield
-    logging.root.handlers[:] = handlers
-    logging.root.setLevel(level)
+    for handler in set(root.handlers) - handlers:
+        root.removeHandler(handler)
+    root.setLevel(level)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -305,21 +305,8 @@ class Dispatcher(Owner):
         now = time.time()
         settled: list[Settled] = []
         refused: list[Any] = []
-        read = self._read
         for task, end in reported:
-            end.finished = now
-            if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
-                task.started = end.started
-            if end.stderr:
-                self._findings.take(task.work.name, task.work.function, end)
-            if "left" in end.facts:
-                self._files.warn(task, end)
-            if task.options.outputs:
-                end = self._files.keep(task, end)  # noqa: PLW2901
-            value, error = results.value_of(end, read)
-            if end.stderr or error is not None:
-                self._files.explain(task, end, error, self._interface.in_place or self._interface.in_process)
-            end.advise(error)
+            value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
             if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
             elif end.files:
@@ -332,6 +319,23 @@ class Dispatcher(Owner):
             self.keep(settled)
         if refused:
             self._hold_back(refused)
+
+    def _read_end(self, task: Task, end: Ending, now: float) -> tuple[Any, BaseException | None, Ending]:
+        """Take an attempt's times, warnings and files; return its value, its error and the final ending."""
+        end.finished = now
+        if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
+            task.started = end.started
+        if end.stderr:
+            self._findings.take(task.work.name, task.work.function, end)
+        if "left" in end.facts:
+            self._files.warn(task, end)
+        if task.options.outputs:
+            end = self._files.keep(task, end)
+        value, error = results.value_of(end, self._read)
+        if end.stderr or error is not None:
+            self._files.explain(task, end, error, self._interface.in_place or self._interface.in_process)
+        end.advise(error)
+        return value, error, end
 
     def settle(self, settled: list[Settled]) -> None:
         """Settle the futures of tasks that have ended."""

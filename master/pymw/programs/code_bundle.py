@@ -20,7 +20,7 @@ from pymw_worker import arguments, bundle, container
 from pymw_worker.errors import FormatError
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.programs.bundles import data_files, older_workers
+from pymw.programs.bundles import data_files, older_workers, partials
 from pymw.programs.bundles.data_files import PATHS, DataFiles, Files, LargeFile
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
@@ -402,7 +402,7 @@ def from_source(
     """Bundle a function's source, for workers with any Python in a range.
 
     Args:
-        function: A function that is defined with `def`.
+        function: A function that is defined with `def`, or a `functools.partial` of one.
         dep_funcs: Other functions and classes of the same program that it calls.
         modules: As in `pickled`; those that the program has imported and the function uses need not be named.
         files: As in `pickled`.
@@ -414,13 +414,15 @@ def from_source(
     """
     needed = Modules()
     names = [needed.add(module) for module in modules]
-    source = source_of(function, dep_funcs, names, needed)
+    binding = partials.binding_of(function)
+    source = source_of(binding.function, dep_funcs, names, needed) + binding.lines
+    needed.need(sorted(binding.modules))
     identity = fingerprint.of_parts([(_CODING + source).encode()])
     versions = python or _versions_for(source, needed)
     data = (_CODING + older_workers.adapted(source, versions)).encode()
     if older_workers.source_needs_more([data, *needed.shipped.values()]):
         data = older_workers.with_source(data)
-    packed = _pack(needed, data_files.read(files), name_of(function), bundle.SOURCE, versions, data)
+    packed = _pack(needed, data_files.read(files), binding.entry, bundle.SOURCE, versions, data)
     return replace(packed, identity=identity, asked=python)
 
 

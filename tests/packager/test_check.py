@@ -248,6 +248,17 @@ def test_a_missing_library_of_python_or_a_package_is_reported(
     assert (verdict.faults, verdict.warnings) == ((), ())
 
 
+def test_a_library_at_an_absolute_path_is_missing_even_if_the_payload_has_its_name(tmp_path: Path) -> None:
+    platform = load("arm64-apple-darwin")
+    runtime = plant_runtime(tmp_path / "runtime", platform)
+    (runtime / "lib" / "libomp.dylib").write_bytes(linked(platform))
+    package = runtime / "lib" / "python3.11" / "site-packages" / "fast.so"
+    package.parent.mkdir(parents=True)
+    package.write_bytes(linked(platform, "/opt/homebrew/lib/libomp.dylib"))
+    (warning,) = check(plant(tmp_path, platform, runtime)).warnings
+    assert "lacks /opt/homebrew/lib/libomp.dylib, which lib/python3.11/site-packages/fast.so" in warning
+
+
 def test_a_python_for_linux_without_a_c_library_uses_the_system_s_libraries(tmp_path: Path) -> None:
     runtime = plant_runtime(tmp_path / "runtime", LINUX)
     (runtime / "lib" / "zlib.so").write_bytes(linked(LINUX, "libc.so.6", "libz.so.1"))

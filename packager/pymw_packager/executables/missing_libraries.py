@@ -30,7 +30,7 @@ class MissingLibrary:
     """A library that a payload lacks.
 
     Attributes:
-        name: the file name that the loader searches for.
+        name: the file name that the loader searches for, or the absolute path that a package names.
         user: the first file of the payload that is linked to it.
         optional: whether Python and its standard library work without it.
     """
@@ -67,8 +67,12 @@ class LibrarySearch:
         system = self._platform.system
         uses_system = system == "linux" and GLIBC not in self._present
         for name, user in sorted(self._users.items()):
-            if library_key(name, self._platform) not in self._present and not uses_system:
-                optional = system != "windows" and _is_in_package(user)
+            optional = system != "windows" and _is_in_package(user)
+            if optional and name.startswith("/"):
+                # A path on the computer that has built the package, as Homebrew's. The loader looks only
+                # there, even if the payload has a library of that name.
+                yield MissingLibrary(name, user, optional)
+            elif library_key(name, self._platform) not in self._present and not uses_system:
                 yield MissingLibrary(PurePosixPath(name).name, user, optional)
 
 

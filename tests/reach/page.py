@@ -34,7 +34,8 @@ were signed, and the client's data directory was named `BOINC größe`. On Windo
 was `C:\\Python25`.
 
 The README's steps also passed on 2026-12-27, with the program, `pymw project serve` and a volunteer's client
-all on Windows. Only the 32-bit launcher has run under the Windows client, and only with the code page 1252.
+all on Windows. That run used the 64-bit launcher, and the runs in the table used the 32-bit one. Only the
+code page 1252 has been tried.
 """
 PAYLOADS = """\
 On each of these systems, which had no Python, the launcher unpacked the embedded Python and the worker ran a

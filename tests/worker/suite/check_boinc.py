@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import running
-from pymw_worker import clock, names, text
+from pymw_worker import clock, names, paths, text
 from pymw_worker.boinc import channels, client, init_data, shared_memory, slot
 
 SECRET = "0123456789abcdef"
@@ -75,6 +75,14 @@ class InitData(FolderCase):
         for end in (0, 20, len(INIT_DATA) - 5):
             self.write(init_data.NAME, INIT_DATA[:end])
             self.raised(init_data.Unreadable, init_data.read, self.folder)
+
+
+class CommandLine(running.unittest.TestCase):
+    @running.only_if(os.name == "nt")
+    def test_utf_8_that_the_client_has_taken_for_the_code_page_is_restored(self):
+        name = "gr\\u00f6\\u00dfe \\u03bb.bin".encode("ascii").decode("unicode_escape")
+        self.assertEqual(paths.from_client(name.encode("utf-8").decode("mbcs")), name)
+        self.assertEqual(paths.from_client(name), name)
 
 
 class Channels(running.unittest.TestCase):

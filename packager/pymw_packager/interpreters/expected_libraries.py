@@ -55,8 +55,7 @@ _LEAN_BY_SYSTEM = {
 def of(system: str, *, lean: bool = False) -> tuple[str, ...]:
     """Return the file names of these libraries for ``linux``, ``windows`` or ``macos``.
 
-    A runtime takes those that its source has: glibc has no libmvec for 32-bit processors, and
-    conda-forge's glibc has no libnsl.
+    A runtime takes those that its source has: glibc has no libmvec for 32-bit processors.
     """
     if lean:
         return _LEAN_BY_SYSTEM[system]

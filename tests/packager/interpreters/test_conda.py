@@ -91,8 +91,11 @@ def test_a_python_has_what_onnxruntime_and_lightgbm_expect(name: str, library_na
 def test_no_part_of_glibc_that_a_wheel_may_use_comes_from_the_system() -> None:
     python = parts.python(LINUX, library.RUNNING, quiet)
     names = [
-        "libresolv.so.2",
+        "libresolv.so.2",  # psycopg2's
         "libanl.so.1",
+        "libnsl.so.1",
+        "libutil.so.1",
+        "librt.so.1",
         "libmvec.so.1",
         "libatomic.so.1",
         "libstdc++.so.6",
@@ -103,6 +106,18 @@ def test_no_part_of_glibc_that_a_wheel_may_use_comes_from_the_system() -> None:
     libraries = {word for word in mapped.split() if ".so" in word}
     assert set(names) <= {Path(path).name for path in libraries}
     assert [path for path in libraries if not path.startswith(str(python.folder))] == []
+
+
+def test_a_drivers_library_is_found_by_the_library_path_but_replaces_none_of_ours(tmp_path: Path) -> None:
+    python = parts.python(LINUX, library.RUNNING, quiet)
+    (tmp_path / "libdriver.so.1").write_bytes((python.folder / "lib/libatomic.so.1").read_bytes())
+    (tmp_path / "libc.so.6").write_bytes(b"damaged")
+    command: list[str | Path] = [
+        python.folder / "python",
+        "-c",
+        "import ctypes; ctypes.CDLL('libdriver.so.1')",
+    ]
+    subprocess.run(command, env={"LD_LIBRARY_PATH": str(tmp_path)}, check=True)
 
 
 def test_the_python_in_the_cache_runs_as_it_is() -> None:

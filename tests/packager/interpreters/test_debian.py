@@ -9,6 +9,7 @@ import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pymw_platforms
 import pytest
@@ -16,11 +17,13 @@ from pymw_packager import interpreters
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.executables import elf, machine_types
 from pymw_packager.interpreters import Runtime, apt, debian, expected_libraries, fixed_paths
+from pymw_packager.interpreters import runtime as runtime_files
 
 from tests.bench.chroot import Chroot
 from tests.bench.require import require
 from tests.bench.soak import SOAKING
 from tests.packager.interpreters import probing
+from tests.packager.programs import linked
 
 pytestmark = pytest.mark.slow
 
@@ -86,8 +89,8 @@ def test_everything_that_something_is_linked_to_travels_once(
         libraries = {path.name for path in (runtime.folder / "lib").rglob("lib*.so*")}
         needed = {name for link in links.values() for name in link.needed} - {loader}
         for_wheels = set(expected_libraries.of("linux"))
-        # glibc has no libmvec for 32 bits, and conda-forge's has no libnsl.
-        for_wheels.remove("libmvec.so.1" if platform.bits == 32 else "libnsl.so.1")
+        if platform.bits == 32:  # glibc has no libmvec there
+            for_wheels.remove("libmvec.so.1")
         assert libraries == needed | for_wheels
         assert not [path for path in runtime.folder.rglob("*") if path.is_symlink()]
 
@@ -209,6 +212,26 @@ def test_a_library_needs_the_directories_that_it_names_and_debian_fills(
     (tmp_path / file).touch()
     program = b"/usr/share/absent\0?" + named.encode() + b"\0"
     assert fixed_paths.needed_directory(program, tmp_path) == (named if is_needed else None)
+
+
+def test_a_module_that_wraps_a_library_with_plug_ins_is_refused(tmp_path: Path) -> None:
+    """Debian's packages of openbabel, as far as they matter."""
+    platform = pymw_platforms.load("i686-pc-linux-gnu")
+    plug_ins = "usr/lib/i386-linux-gnu/openbabel/3.1.1"
+    files = {
+        "usr/lib/python3/dist-packages/openbabel/_openbabel.so": linked(platform, "libopenbabel.so.7"),
+        "usr/lib/libopenbabel.so.7": linked(platform) + f"/{plug_ins}\0".encode(),
+        f"{plug_ins}/smilesformat.so": linked(platform),
+        "DEBIAN/control": b"Package: tiny\nVersion: 1\nArchitecture: all\nMaintainer: A\nDescription: x\n",
+    }
+    for name, content in files.items():
+        runtime_files.write(tmp_path / "package" / name, content)
+    deb = tmp_path / "openbabel.deb"
+    subprocess.run(["dpkg-deb", "--build", tmp_path / "package", deb], check=True, capture_output=True)
+    source = SimpleNamespace(fetch=lambda names: [deb] if "python3-openbabel" in names else [])
+    system = debian.System(source, tmp_path / "system", tmp_path / "runtime")
+    with pytest.raises(InterpreterError, match=f"Debian's openbabel needs /{plug_ins} at a fixed path"):
+        system.install_modules(["python3-openbabel"], tmp_path / "runtime/packages", "3.11")
 
 
 def test_packages_that_read_data_at_fixed_paths_are_refused() -> None:

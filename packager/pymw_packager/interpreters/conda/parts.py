@@ -41,6 +41,10 @@ FOR_COMPILERS = re.compile(r"_sysconfigdata_[^_]")
 # This glibc needs an x86-64-v2 processor. On older ones our `python` uses the system's (python_loader.zig),
 # so ours must not be in `lib`, where every file's RPATH leads.
 GLIBC_FOLDERS = {"x86_64-pc-linux-gnu": "lib/x86-64-v2"}
+# conda-forge's glibc lacks the library for NIS, which manylinux allows. Wheels link it because old build
+# scripts add `-lnsl` for sockets; its own functions need a site's NIS server, which no task has. So a copy of
+# one of the empty libraries that glibc keeps for old programs takes its place.
+NIS, EMPTY_LIBRARY = "libnsl.so.1", "libanl.so.1"
 
 
 class Parts:
@@ -69,6 +73,8 @@ class Parts:
                 kind, _, name = path.partition("/")
                 self._parts[kind][name] = archive.read(path)
         self.modules = self._parts["modules"]
+        if self.glibc:
+            self._parts["glibc"].setdefault(NIS, self._parts["glibc"][EMPTY_LIBRARY])
         self._libraries = self._parts["libraries"] | self._parts["glibc"]
         if OPENMP + ".0.0" in self._libraries:  # conda has this link in a package of its own
             self._libraries[OPENMP] = self._libraries[OPENMP + ".0.0"]

@@ -46,13 +46,14 @@ T = TypeVar("T")
 class Master(concurrent.futures.Executor):
     """Runs function calls as tasks on an interface.
 
-        with pymw.Master("multicore") as master:
-            futures = [master.submit(simulate, seed) for seed in range(100)]
-            values = [future.result() for future in futures]
+        >>> import math, pymw
+        >>> with pymw.Master() as master:  # for volunteers: pymw.Master("boinc", project="lab")
+        ...     print(list(master.map(math.factorial, range(6))))
+        [1, 1, 2, 6, 24, 120]
 
     It is a concurrent.futures.Executor. Its futures (pymw.Future) have more attributes, and can be cancelled
-    while they run. The end of the `with` block waits for all tasks; an exception, such as Ctrl-C, stops them,
-    except volunteers' jobs of a run (`detach`).
+    while they run. The end of the `with` block waits for all tasks. An exception, such as Ctrl-C, stops them;
+    only the tasks that volunteers compute for a run continue (see `detach`).
     """
 
     task_class: ClassVar[type[Future[Any]] | None] = None  # None: the interface's
@@ -74,22 +75,22 @@ class Master(concurrent.futures.Executor):
         """Open an interface.
 
         Args:
-            interface: Where tasks run: the name of an interface ("multicore", "generic", ...), one of
-                pymw.interfaces, a concurrent.futures.Executor of another library, or an object with the
-                original's methods. A number: that many processes on this computer. None: one for each core.
-            arguments: Of the interface that is named, such as the project of "boinc".
-            project: The project's folder or URL, for "boinc".
+            interface: Where tasks run; by default, on all cores of this computer. It can be a number of
+                processes, a name ("multicore", "generic", "boinc", "mpi"), an object from pymw.interfaces,
+                another library's concurrent.futures.Executor, or your own interface for the original PyMW.
+            arguments: Arguments for the named interface, such as the project for "boinc".
+            project: The project's directory or URL, for "boinc".
             max_workers: How many tasks run at once, for "multicore", "generic" and "mpi".
-            run: The name or folder of a run that keeps tasks and results. Tasks that an earlier program of
-                the run has finished do not run again (docs/runs.md).
-            allow: Classes that values from strangers (boinc) may be instances of, and names of libraries:
-                allow=[Model, "lifelines"].
+            run: The name or directory of a run, which saves tasks and results on disk. When the program
+                starts again, finished tasks do not run again (docs/runs.md).
+            allow: More classes that volunteers may return instances of, and libraries whose classes they
+                may return: allow=[Model, "lifelines"].
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
                 run code on this one, so use it only if they are all yours.
-            progress: Show on stderr how many tasks have ended.
-            files_to: The folder for tasks' output files (the option outputs). None: `files` in the run's
-                folder, or `pymw_files` in the current one.
-            options: See pymw.Options; Master.options changes them for some tasks.
+            progress: Show a progress bar on stderr.
+            files_to: The directory for the files that the option `outputs` brings back. The default is
+                `files` in the run's directory, or without a run `pymw_files` in the current directory.
+            options: Options for all tasks, such as timeout=60; see pymw.Options and Master.options.
 
         Raises:
             InterfaceError: The interface cannot be used.
@@ -158,7 +159,13 @@ class Master(concurrent.futures.Executor):
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Submit the call fn(*args, **kwargs) as one task, and return its future at once.
 
-        The function and the arguments are sent as they are now.
+            >>> import pymw
+            >>> with pymw.Master() as master:
+            ...     future = master.submit(int, "ff", base=16)
+            ...     print(future.result())
+            255
+
+        The task gets the function and the arguments as they are now; later changes do not reach it.
 
         Raises:
             FunctionError: The function or an argument cannot be sent.
@@ -251,23 +258,29 @@ class Master(concurrent.futures.Executor):
     ) -> Iterator[T]:
         """Call the function as the built-in map does, in tasks, and return the values in order.
 
+            >>> import pymw
+            >>> with pymw.Master() as master:
+            ...     print(list(master.map(pow, [2, 3, 4], [5, 2, 1])))
+            ...     print(list(master.map(float, ["1.5", "n/a"], errors="return")))
+            [32, 9, 4]
+            [1.5, ValueError("could not convert string to float: 'n/a'")]
+
         If you leave the iterator early, the remaining calls are cancelled; if you never read it, all calls
         are made. Iterables without a length, such as generators, are read only as far as the values are, so
         they may be endless.
 
-        With the option outputs, what is returned has an attribute `files`: the output files of the call whose
-        value came last, as Future.files has them.
+        With the option `outputs`, the iterator has an attribute `files`. Like Future.files, it gives the
+        output files of one call: the call whose value you have just read.
 
         Args:
             fn: The function.
-            iterables: Its arguments.
+            iterables: One iterable for each argument of the function.
             timeout: Seconds from now after which waiting for a value raises TimeoutError.
-            chunksize: The number of calls in a task. None: the interface chooses, and puts short calls
-                together where a task costs more than a call.
-            buffersize: How many tasks are submitted ahead of the reader. None: as many as keep all workers
-                busy without filling the memory with unread values.
-            errors: "raise": the exception of a call is raised in place of its value, and ends the map.
-                "return": it is yielded in place of the value, and the map continues.
+            chunksize: The number of calls in a task. By default, PyMW combines short calls by itself.
+            buffersize: How many tasks are submitted ahead of your loop. By default, PyMW submits enough to
+                keep all workers busy without filling the memory with unread values.
+            errors: With "raise", a call's exception is raised in place of its value, and ends the map. With
+                "return", the exception is yielded in place of the value, and the map continues.
             ordered: False yields the values as their tasks end.
         """
         if buffersize is not None:
@@ -296,7 +309,15 @@ class Master(concurrent.futures.Executor):
         *,
         errors: Literal["raise", "return"] = "raise",
     ) -> list[T]:
-        """Return the list of fn(*arguments) for all items, as multiprocessing.Pool does. See `map`."""
+        """Return the list of fn(*arguments) for all items, as multiprocessing.Pool does.
+
+            >>> import pymw
+            >>> with pymw.Master() as master:
+            ...     print(master.starmap(pow, [(2, 5), (3, 2)]))
+            [32, 9]
+
+        `chunksize` and `errors` mean the same as in `map`.
+        """
         self._expect_files([iterable])
         source = CallSource((iterable,), self._interface.store, star=True)
         return list(self._map(fn, source, None, chunksize, None, errors, True))

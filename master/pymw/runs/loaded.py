@@ -103,7 +103,11 @@ class KeptTask:
 
 
 class Run(Sequence[KeptTask]):
-    """The tasks of a run at the time of loading, by number."""
+    """The tasks of a run at the time of loading: a sequence of KeptTask, in the order of their numbers.
+
+    Attributes:
+        folder: The run's directory.
+    """
 
     def __init__(self, folder: Path, read: results.Reader, all_versions: bool) -> None:
         self.folder = folder
@@ -140,8 +144,9 @@ class Run(Sequence[KeptTask]):
     def to_pandas(self) -> Any:
         """Return a pandas.DataFrame with a row for each task.
 
-        Its columns are the arguments, by name or as arg1, arg2 and so on; value, error (text), state,
-        function, stdout, host, elapsed and finished. Its index has the tasks' numbers.
+        The index has the tasks' numbers. The first columns are the arguments: arg1, arg2 and so on, and
+        keyword arguments under their names. Then come value, error (a string), state, function, stdout, host,
+        elapsed and finished.
         """
         import pandas  # type: ignore[import-untyped]  # noqa: PLC0415  the user's own
 
@@ -226,15 +231,18 @@ def load_run(
         for task in pymw.load_run("sweep-7"):
             print(task.args, task.value, task.log["host"])
 
-    Values may come from strangers, so they are read like those of volunteers: only plain data, arrays, tables
-    and the program's own records are accepted.
+    Values may come from strangers, so they are read like those of volunteers: only plain data, arrays,
+    DataFrames and the program's own dataclasses and named tuples are accepted.
 
     Args:
-        run: Its name or its folder, as Master's run=.
+        run: The run's name or directory, as in Master's run=.
         allow: Classes that values may be instances of, and names of libraries.
         trusted: Unpickle all values, which may run any code. Only for your own runs without volunteers.
         all_versions: Also return tasks of earlier versions of edited functions; task.version distinguishes
             them. Otherwise only the versions that the last program called are included.
+
+    Returns:
+        A Run, which is a sequence of KeptTask and has the method to_pandas.
 
     Raises:
         RunError: The run does not exist, or cannot be read.

@@ -183,42 +183,44 @@ class Options:
     """Options of tasks: the keyword arguments of Master and Master.options.
 
     Attributes:
-        timeout: Seconds that a task may run; None or infinity: no limit.
+        timeout: Seconds that a task may run. None or infinity means no limit.
         retries: How often a failed task is tried again.
         priority: Tasks with a higher priority start first.
         portable: Send the function's source, for workers with other versions of Python.
-        python: Versions of Python in which the source means the same, such as "2.7-3.12"; "": found out.
+        python: With portable, the versions of Python that may run the source, such as "2.7-3.12". By default,
+            PyMW works them out from the source.
         modules: Modules to send or require, besides those that PyMW finds.
         packages: Packages to send to volunteers, besides those that the task imports, such as "netCDF4".
-        environment: A file that states the task's packages, instead of the program's own: requirements,
-            pylock.toml, uv.lock or a script with inline dependencies. False: none are sent. True: the
-            program's own, also for generic.
-        dep_funcs: With portable, functions and classes of the program that the function calls.
-        files: Data files and folders for the task's current folder: paths, or a mapping of names there to
-            paths. True, also in a list: the files in the program's folder that each call names.
-        outputs: Names of the files that come back from the task's folder (Future.files), such as "*.csv",
-            "plots/" or "**/*.log".
-        in_place: Put these files into the program's current folder, at the paths that the task wrote.
+        environment: A file that lists the task's packages, such as requirements.txt, uv.lock or
+            environment.yml. By default, volunteers get the program's own packages. True does the same on
+            generic, and False sends no packages (docs/environments.md).
+        dep_funcs: With portable, the program's functions and classes that the function calls.
+        files: Input files and directories for the task's current directory: a list of paths, or a mapping
+            from the names in the task to paths. True, which may also be in the list, sends each call the
+            files that it names (docs/files.md).
+        outputs: Patterns for the files that come back from the task's directory (Future.files), such as
+            "*.csv", "plots/" or "**/*.log".
+        in_place: Put the output files into the program's current directory, at the paths that the task wrote.
         fresh: Run the task in a new process.
-        live_output: Show the end of what the task prints while it runs (future.stdout, future.stderr).
-        network: On volunteers' computers, let the task use the network; elsewhere it always may.
-        agreement: For boinc, when results of several computers agree: "bitwise", "alike", "portable",
-            pymw.Close(...), or a function that is called here with two values; None: as set_boinc_args says,
-            at first "bitwise".
-        seconds: For boinc, as all that follow: how long the task takes on a typical computer, estimated. None
-            here and below: as set_boinc_args says.
-        memory: Bytes of memory that it needs; computers with less do not get it.
-        disk: Bytes that it may write besides its result.
-        deadline: Seconds that a computer has for it, from getting it to returning its result; then another
-            one gets it.
-        max_result: Size of its result at most, bytes.
-        max_error_results: Computers on which it may fail, before it has failed for good.
-        cores: Processors that it uses at once; None: 1, or as set_boinc_args says. For boinc and multicore.
-        runtime: Where it runs: "wasi" is PyMW's own Python, which computes the same bits on all computers
-            (docs/wasi.md); "" a normal Python. For boinc and generic.
-        gpu: The task needs a graphics card for "opencl", "webgpu" or "cuda", and has it to itself
-            (docs/gpu.md). For boinc, multicore and generic.
-        gpu_memory: Bytes of memory that this card must have.
+        live_output: Update future.stdout and future.stderr while the task runs.
+        network: Let the task use the network on volunteers' computers. Elsewhere it always may.
+        agreement: For boinc, when the results of several computers count as equal: "bitwise", "alike",
+            "portable", pymw.Close(...), or your own function of two values. The default is that of
+            set_boinc_args, or else "bitwise" (docs/agreement.md).
+        seconds: For boinc, your estimate of the task's run time on a typical computer. This option and the
+            next five take their defaults from set_boinc_args.
+        memory: For boinc, the bytes of memory that the task needs. Computers with less do not get it.
+        disk: For boinc, the bytes that the task may write besides its result.
+        deadline: For boinc, the seconds that a computer may keep the task before another computer gets it.
+        max_result: For boinc, the largest size of the result, in bytes.
+        max_error_results: For boinc, on how many computers the task may fail and still be sent to another.
+        cores: For boinc and multicore, how many processors the task uses at once. The default is that of
+            set_boinc_args, or else 1.
+        runtime: For boinc and generic, "wasi" runs the task in PyMW's own Python, which computes the same
+            bits on all computers (docs/wasi.md).
+        gpu: For boinc, multicore and generic, give the task a GPU to itself, for "opencl", "webgpu" or "cuda"
+            (docs/gpu.md).
+        gpu_memory: The bytes of memory that this GPU must have.
 
     Raises:
         TypeError, ValueError: An option has a wrong type or value.

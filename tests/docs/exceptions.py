@@ -26,7 +26,7 @@ NOT_RUN = [
     ),
     ("docs/wasi.md", "", "builds a Python, which takes minutes; tests/wasi does it"),
     ("docs/browser.md", "", "the same"),
-    ("docs/gpu.md", "import pymw", "needs a volunteer with a graphics card; tests/gpu has one"),
+    ("docs/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
     ("docs/embedded-project.md", "pymw project systemd", "changes the computer's services"),
     (
         "docs/embedded-project.md",
@@ -48,14 +48,13 @@ NOT_RUN = [
         "needs the key that `create` printed; tests/embedded has such clients",
     ),
     ("docs/tutorial.md", "import matplotlib", "needs matplotlib, which .venv lacks"),
-    (
-        "docs/tutorial.md",
-        "pymw account add",
-        "asks for the key of an account elsewhere; tests/remote has one",
-    ),
+    ("docs/guide-lab.md", "sudo apt", "installs BOINC's client as a service; tests/embedded has clients"),
+    ("docs/guide-class.md", "pymw project create", "needs browsers; tests/embedded/test_browser.py has one"),
+    ("docs/guide-public.md", "sudo systemctl", "changes the computer's services"),
+    ("docs/guide-public.md", "import random", "needs a project with two volunteers; tests/embedded has them"),
     (
         "docs/coming-from.md",
-        "from distributed",
+        "import random\nfrom distributed",
         "Dask's dashboard listens on all addresses; tests/master/interfaces has a cluster",
     ),
     *(
@@ -68,7 +67,6 @@ NOT_RUN = [
     ),
     ("docs/writing-interfaces.md", "from tests.master", "an example for an interface that the reader writes"),
     ("docs/remote.md", "pymw account add", "asks for the key of an account elsewhere; tests/remote has one"),
-    ("docs/troubleshooting.md", "pymw project status", "needs a project and a run of the reader's"),
     ("docs/testing.md", "@pytest.mark.fault", "shows how a test is marked"),
 ]
 

@@ -31,6 +31,7 @@ class Reader:
     def __init__(self, folder: Path, running: ExitStack) -> None:
         self.folder = folder
         self._running = running
+        self._is_serving = False
         self.home = folder / "home"
         self.home.mkdir()
         for name in ("Makefile", "examples", "benchmarks", "tests"):
@@ -48,7 +49,8 @@ class Reader:
         if block.language == "python":
             program = self.folder / f"program_{block.line}.py"
             program.write_text(block.text, encoding="utf-8")
-            return self._run(block, [sys.executable, program.name])
+            # With volunteers, stderr has notes about downloads and waiting, which differ each time.
+            return self._run(block, [sys.executable, program.name], with_stderr=not self._is_serving)
         said = ""
         for part in re.split(rf"^({SERVE}.*)\n", block.commands, flags=re.MULTILINE):
             if part.startswith(SERVE):
@@ -58,18 +60,19 @@ class Reader:
                 said += self._run(block, ["bash", "-c", START + instead + part])
         return said
 
-    def _run(self, block: Block, command: list[str]) -> str:
+    def _run(self, block: Block, command: list[str], with_stderr: bool = True) -> str:
         done = subprocess.run(
             command,
             cwd=self.folder,
             env=self._environment,
             stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
+            stderr=subprocess.STDOUT if with_stderr else subprocess.PIPE,
             text=True,
             timeout=500,
             check=False,
         )
-        assert done.returncode == 0, f"{block} ended with {done.returncode}:\n{block.text}\n{done.stdout}"
+        printed = done.stdout + (done.stderr or "")
+        assert done.returncode == 0, f"{block} ended with {done.returncode}:\n{block.text}\n{printed}"
         return done.stdout
 
     def _serve(self, block: Block, project: Path) -> None:
@@ -80,6 +83,7 @@ class Reader:
             self._run(block, ["bash", "-c", f"{PACKAGE}{package} --app-version {usual.VERSION}"])
         server = Server(project, free_port())
         server.start()
+        self._is_serving = True
         self._running.callback(server.stop)
         self._running.enter_context(
             volunteers(f"http://127.0.0.1:{server.port}/pymw/", key, 1, self.folder / "volunteer")

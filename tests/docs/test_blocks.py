@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -24,7 +25,17 @@ def exceptions_of(block: Block) -> list[tuple[str, str, str]]:
     return [row for row in NOT_RUN if row[0] == block.page and block.commands.startswith(row[1])]
 
 
-RUNNING = [block for block in BLOCKS if block.language in RUNS | {OUTPUT} and not exceptions_of(block)]
+def running_blocks() -> Iterator[Block]:
+    """Yield the blocks that run, and the outputs that the pages show for them."""
+    last_has_run = False
+    for block in BLOCKS:
+        if block.language in RUNS:
+            last_has_run = not exceptions_of(block)
+        if last_has_run and block.language in RUNS | {OUTPUT}:
+            yield block
+
+
+RUNNING = list(running_blocks())
 
 PACKAGING = "docs/packaging.md"
 RUN_PAGES = [
@@ -71,6 +82,16 @@ def test_what_does_not_run_here_is_right_as_far_as_one_can_see(block: Block) -> 
         compile(block.text, str(block), "exec")
     else:
         subprocess.run(["bash", "-n", "-c", block.commands], check=True)
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
+def test_a_program_moves_to_volunteers_by_one_line_and_prints_the_same(page: str) -> None:
+    local, on_volunteers = [block.text for block in blocks_of(ROOT / page) if "pymw.Master(" in block.text]
+    line_pairs = zip(local.splitlines(), on_volunteers.splitlines(), strict=True)
+    (changed,) = [new for old, new in line_pairs if old != new]
+    assert 'pymw.Master("boinc"' in changed
+    first, second = [block.text for block in blocks_of(ROOT / page) if block.language == OUTPUT]
+    assert first == second
 
 
 def test_every_exception_is_needed() -> None:

@@ -162,12 +162,14 @@ def _faults(folder: Path, files: tuple[CheckedFile, ...], warnings: list[str]) -
 
 def _name_faults(files: tuple[CheckedFile, ...], listed: VersionXml) -> Iterator[str]:
     """Compare the files with version.xml, and their hashes with their names."""
-    present = {file.name for file in files if not file.name.endswith(".sig")} - {VERSION_XML}
+    # BOINC's signature of a file has that file's name, and so its hash, with .sig added.
+    downloads = [file for file in files if not file.name.endswith(".sig")]
+    present = {file.name for file in downloads} - {VERSION_XML}
     for name in sorted(set(listed.files) - present):
         yield f"{name} is listed in version.xml and missing."
     for name in sorted(present - set(listed.files)):
         yield f"{name} is not listed in version.xml, so that no volunteer would get it."
-    for file in files:
+    for file in downloads:
         if not file.sha256.startswith(hash_in(file.name) or ""):
             yield f"{file.name} is damaged: its SHA-256 is {file.sha256}."
 

@@ -149,7 +149,8 @@ def test_a_separate_configuration_file_passes_with_a_warning(platform: Platform,
 
 
 def test_signatures_beside_the_files_are_no_fault(windows: Path) -> None:
-    (windows / "pymw_1.04_windows_intelx86.exe.sig").write_bytes(b"...")
+    for name in version_xml.read(windows / "version.xml").files:
+        (windows / f"{name}.sig").write_bytes(b"...")
     assert check(windows).faults == ()
 
 

@@ -22,30 +22,34 @@ from pymw_packager.wasi import runtime, sources
 _PROGRAM = "pymw-package"
 
 DESCRIPTION = """\
-Builds what a volunteer's BOINC client downloads to run PyMW tasks: a launcher, the worker and, unless you
-leave it out, a compressed Python for volunteers who have none. Each platform's files go into a folder
-DIR/pymw/VERSION/PLATFORM, as BOINC's update_versions takes them."""
+Builds an app version: the files that a volunteer's BOINC client downloads once to run PyMW's tasks. These are
+a launcher, the worker and, unless you leave it out, a compressed Python (the embedded Python). The files of
+each platform go into the directory DIR/pymw/VERSION/PLATFORM, where `pymw project serve` and BOINC's
+update_versions find them.
+
+You may not need this command: `pymw project serve` and pymw_setup build the usual app versions themselves,
+and a task's packages travel with the task."""
 
 EXAMPLES = """\
 examples:
-  pymw-package --platform windows_intelx86
-      For every Windows volunteer. The embedded Python is used where the volunteer has none.
+  pymw-package --platform windows_intelx86 --key lab/keys/task.pub --output lab/apps
+      Add 32-bit Windows to the project lab.
   pymw-package --platform i686-pc-linux-gnu --platform x86_64-pc-linux-gnu --app-version 1.05 --output apps
-      The next version, for two platforms. BOINC never replaces the files of an old version.
+      Build a new version for two platforms. BOINC never replaces the files of an old version.
   pymw-package --platform windows_intelx86 --package numpy --python-version 3.11
-      Adds numpy to the embedded Python, which is then used first.
+      Install numpy into the embedded Python, which is then preferred to the volunteer's own.
   pymw-package --platform windows_intelx86 --lean
-      A smaller Python, without ssl, sqlite3 and other modules that tasks seldom need.
+      Embed a smaller Python, without ssl, sqlite3 and other modules that tasks seldom need.
   pymw-package --platform x86_64-pc-linux-gnu --interpreter none
-      A small download, for volunteers who have a Python.
+      Embed no Python. The download is small, but volunteers need their own Python.
   pymw-package --platform x86_64-pc-linux-gnu --interpreter freeze --requirement requirements.txt
-      The Python that runs this command, with the packages that requirements.txt names.
+      Embed the Python that runs this command, with the packages that requirements.txt lists.
   pymw-package --all --runtime wasi
-      For tasks with runtime="wasi", which compute the same bits on every platform.
+      Build app versions for tasks with runtime="wasi", which compute the same bits on every platform.
   pymw-package --check apps
       Verify everything that was built.
   pymw-package --try apps
-      Let this machine's BOINC client run a task, without a project or network.
+      Let this computer's BOINC client run a task, without a project or network.
 
 exit status: 0 everything worked, 1 --check found faults or the task of --try failed, 2 something could not
 be done, 130 interrupted"""
@@ -73,14 +77,14 @@ def _parser() -> argparse.ArgumentParser:
         help="build for this platform; may be repeated",
     )
     add("--all", action="store_true", help="build for every platform")
-    add("--list", action="store_true", help="show the platforms and who accepts them")
+    add("--list", action="store_true", help="list the platforms, and the clients that accept each")
     add("--check", metavar="DIR", type=user_path, help="verify the app versions in DIR")
     add(
         "--try",
         metavar="DIR",
         type=user_path,
         dest="try_out",
-        help="run a small task with the app version in DIR that is for this machine, in its BOINC client",
+        help="let this computer's BOINC client run a small task with an app version in DIR",
     )
     add = parser.add_argument_group("where and which version").add_argument
     add(
@@ -88,9 +92,14 @@ def _parser() -> argparse.ArgumentParser:
         metavar="DIR",
         type=user_path,
         default=Path("apps"),
-        help="build here (%(default)s)",
+        help="write the app versions into this directory (default: %(default)s)",
     )
-    add("--app-version", metavar="V", default="1.00", help="version MAJOR.MINOR (default: %(default)s)")
+    add(
+        "--app-version",
+        metavar="V",
+        default="1.00",
+        help="the version, as MAJOR.MINOR (default: %(default)s)",
+    )
     recipes.add_python_options(parser)
     recipes.add_runtime_options(parser)
     _add_trust(parser)
@@ -106,20 +115,20 @@ def _add_trust(parser: argparse.ArgumentParser) -> None:
         type=user_path,
         action="append",
         default=[],
-        help="only tasks signed with this key (the .pub file of `pymw keys create`); may be repeated "
-        "(default: all tasks)",
+        help="run only tasks that are signed with this key, such as lab/keys/task.pub or the .pub file of "
+        "`pymw keys create`; may be repeated (default: run any task that the server sends)",
     )
     add(
         "--revoked",
         metavar="ID|FILE",
         action="append",
         default=[],
-        help="except tasks signed with this former key",
+        help="refuse tasks that are signed with this former key; may be repeated",
     )
     add(
         "--network",
         action="store_true",
-        help="give the network to tasks that were submitted with network=True (default: no task has it)",
+        help="let tasks that are submitted with network=True use the network (default: no task may)",
     )
 
 

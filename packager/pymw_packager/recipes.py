@@ -67,17 +67,32 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
         "--interpreter",
         metavar="auto|none|freeze|debian|PATH",
         default="auto",
-        help="auto: the platform's usual source; none; freeze: the Python that runs this command, "
-        "for this machine's platform only; debian: from this machine's apt sources, for Linux; PATH: a "
-        "folder or archive with a Python (default: %(default)s)",
+        help="which Python to embed. auto: download one for the platform; none: embed no Python; freeze: "
+        "the Python that runs this command, only for this computer's platform; debian: one from this "
+        "computer's apt sources, only for Linux; PATH: the Python in this directory or archive "
+        "(default: %(default)s)",
     )
     add(
         "--python-version",
         metavar="X.Y",
-        help="the version of that Python, such as 3.11 (default: the source's choice)",
+        help="the version of the embedded Python, such as 3.11 (default: the version that runs this "
+        "command, if it is available)",
     )
-    add("--requirement", metavar="FILE", action="append", default=[], help="add the packages that FILE names")
-    add("--package", metavar="NAME", nargs="+", action="extend", default=[], help="add these packages")
+    add(
+        "--requirement",
+        metavar="FILE",
+        action="append",
+        default=[],
+        help="install the packages that FILE lists into the embedded Python",
+    )
+    add(
+        "--package",
+        metavar="NAME",
+        nargs="+",
+        action="extend",
+        default=[],
+        help="install these packages into the embedded Python",
+    )
     add(
         "--allow-different-versions",
         action="store_true",
@@ -100,8 +115,8 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
     add(
         "--prefer",
         choices=["system", "embedded"],
-        help="system: use the volunteer's Python, and unpack the embedded one only if needed; embedded: the "
-        "reverse (default: system, but embedded if there are packages)",
+        help="system: use the volunteer's Python, and unpack the embedded one only if needed; embedded: "
+        "try the embedded Python first (default: system, or embedded if it has packages)",
     )
 
 
@@ -111,8 +126,8 @@ def add_runtime_options(parser: argparse.ArgumentParser) -> None:
     add(
         "--runtime",
         choices=[WASI],
-        help="wasi: tasks run in a Python that computes the same bits on all platforms; it is built "
-        "once, in a few minutes; the embedded Python only supervises them",
+        help="wasi: run tasks in a Python that computes the same bits on all platforms; building it takes "
+        "a few minutes, once. The embedded Python then only supervises the tasks",
     )
     add(
         "--runtime-to",
@@ -131,13 +146,13 @@ def add_runtime_sources(add: Callable[..., argparse.Action]) -> None:
         type=user_path,
         action="append",
         default=[],
-        help="a source archive of the runtime, used instead of fetching it; may be repeated",
+        help="build the runtime from this source archive instead of downloading it; may be repeated",
     )
     add(
         "--runtime-from",
         metavar="FILE",
         type=user_path,
-        help="use a runtime that another machine has built with `pymw-package --runtime-to`",
+        help="use a runtime that another computer has built with `pymw-package --runtime-to`",
     )
 
 

@@ -82,7 +82,7 @@ def test_settings_are_read_as_editors_save_them(project: Project, content: bytes
     [
         (SETTINGS.encode("cp1252"), "line 1 has a character of another encoding; save it as UTF-8"),
         (SETTINGS.encode("utf-16-le"), "save it as UTF-8"),
-        (b"name = Our lab\n", "line 1: name is Our lab; allowed are a text in"),
+        (b"name = Our lab\n", "line 1: name is Our lab; it must be a string in"),
         (b'url = "http://192.0.2.7/"\nwrong line\n', "line 2, 'wrong line', is not of the form NAME = VALUE"),
         (SETTINGS.encode() + b'max_in_progress = "many"', "line 4: .* must be a whole number, and is 'many'"),
         (SETTINGS.encode() + b"next_rpc_delay = -1", "line 4: .* must be greater than 0, and is -1"),

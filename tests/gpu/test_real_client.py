@@ -51,7 +51,7 @@ def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) 
         assert on_processor.result(SOON) == 3
         assert "gpu" not in on_processor.log and "gpu" not in on_processor.log["sandbox"]
         assert lab.project.counts().results_unsent == 2
-        assert master.why() == "2 tasks: no known computer can take it: it needs a graphics card for OpenCL"
+        assert master.why() == "2 tasks: no known computer can take it: it needs a GPU for OpenCL"
 
         client = lab.add_client(ncpus=2, gpus=True)
 
@@ -67,7 +67,7 @@ def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) 
         assert not have_ended()
         client.answer("--project", client.url, "nomorework")
         last = master.options(gpu="webgpu").submit(webgpu_squares, 100)
-        asks = "next computer that asks for work for a graphics card for WebGPU"
+        asks = "next computer that asks for work for a GPU for WebGPU"
         wait_for(lambda: asks in master.why(), SOON, "the reason", master.why)
         client.answer("--project", client.url, "allowmorework")
         client.answer("--set_gpu_mode", "always")

@@ -98,7 +98,7 @@ def test_the_project_says_which_card_is_missing(
     client.ask(0, coprocs(card("coproc_ati", "Radeon <b>")))
     with only_server(Layout(project.folder)):
         reasons = project.reasons(["large", "failing"])
-    assert reasons["large"].text.endswith("it needs a graphics card for OpenCL with 6 GB of memory")
+    assert reasons["large"].text.endswith("it needs a GPU for OpenCL with 6 GB of memory")
     assert reasons["failing"].text.startswith("every computer has failed it")  # only that one counts
     site.sign_in()
     for page in ("computers", f"computer/{client.hostid}"):

@@ -51,7 +51,7 @@ def test_each_card_has_one_task_at_a_time(interface: str, cards: Path, tmp_path:
         assert [future.result(120) for future in ordinary] == [None] * 3
         assert [future.log["gpu-device"] for future in futures] == [f"ATI {f.result()}" for f in futures]
         assert not any("gpu" in future.log for future in ordinary)
-        with pytest.raises(InterfaceError, match=r"no graphics card for OpenCL with 8000000000 bytes: T"):
+        with pytest.raises(InterfaceError, match=r"no GPU for OpenCL with 8000000000 bytes: T"):
             master.options(gpu_memory=8e9).submit(abs, -1).result(60)
 
 

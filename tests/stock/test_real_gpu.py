@@ -37,9 +37,7 @@ def test_only_tasks_with_gpu_wait_for_a_card(
             crowd = [local.submit(card_of_the_task) for _ in range(120)]  # more than the feeder holds
             ordinary = [master.options(gpu=None).submit(abs, -3) for master in (local, remote)]
             assert [future.result(2 * SOON) for future in ordinary] == [3, 3]
-            assert (
-                local.why() == "121 tasks: no known computer can take it: it needs a graphics card for OpenCL"
-            )
+            assert local.why() == "121 tasks: no known computer can take it: it needs a GPU for OpenCL"
             for future in crowd:
                 future.cancel()
 

@@ -313,7 +313,7 @@ def test_only_tasks_with_gpu_need_a_card(fresh_project: FreshProject, key: Path,
             fresh_project.database.change(add_host, (cards,))
             assert [backend._table._knows_card(*need) for need in needs] == known
             reasons = backend._table.reasons(["b_", "b_webgpu"], backend._app, "", "opencl", 0)
-            assert ["needs a graphics card" in reasons[name].text for name in sorted(reasons)] == [
+            assert ["needs a GPU" in reasons[name].text for name in sorted(reasons)] == [
                 False,
                 not known[0],
             ]

@@ -10,9 +10,9 @@ from typing import Any
 from pymw.errors import KeyFileError
 
 DESCRIPTION = """\
-To a project named by its URL (-p https://project.example/), a program submits with your account key there.
-The command asks for the key, or reads it from a pipe. It does not accept the key as an argument, which other
-users of this computer could see."""
+A program that names a project by its URL, as in project="https://project.example/", needs your account key
+for that project. `pymw account add` asks for the key, or reads it from a pipe, and saves it on this computer.
+You cannot pass the key as an argument, because other users of this computer could see it there."""
 
 
 def add_to(commands: Any) -> None:
@@ -28,7 +28,7 @@ def add_to(commands: Any) -> None:
     remove = actions.add_parser("remove", help="remove a key from this computer")
     remove.set_defaults(command=_remove)
     for action in (add, remove):
-        action.add_argument("url", metavar="URL", help="the project's URL, as in programs")
+        action.add_argument("url", metavar="URL", help="the project's URL, as your programs name it")
 
 
 def _add(options: argparse.Namespace) -> int:

@@ -12,8 +12,9 @@ from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import PyMWError
 
 DESCRIPTION = """\
-PyMW keeps downloads, layers and parts of app versions, so that the next program or build is faster. All of it
-is fetched or made again when it is needed. Don't clear it while a program or a build is running."""
+Shows how much disk space PyMW's cache takes. The cache holds downloads, layers (archives of the packages that
+tasks need) and parts of app versions, so that the next program or build is faster. PyMW downloads or builds
+them again when it needs them. Don't clear the cache while a program or a build is running."""
 
 _CONTENTS = {
     "layers": "packages and Pythons for tasks; removed two weeks after their last use",
@@ -35,8 +36,13 @@ def add_to(commands: Any) -> None:
     parser.set_defaults(command=_show)
     actions = parser.add_subparsers(metavar="ACTION")
     actions.add_parser("dir", help="print the cache's directory").set_defaults(command=_directory)
-    clear = actions.add_parser("clear", help="remove all of it, or some kinds of files")
-    clear.add_argument("kinds", metavar="KIND", nargs="*", help="such as layers (default: all)")
+    clear = actions.add_parser("clear", help="remove everything in the cache, or some kinds of files")
+    clear.add_argument(
+        "kinds",
+        metavar="KIND",
+        nargs="*",
+        help="a kind that `pymw cache` lists, such as layers (default: all kinds)",
+    )
     clear.set_defaults(command=_clear)
 
 

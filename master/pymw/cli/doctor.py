@@ -22,13 +22,12 @@ from pymw.errors import ProjectError, PyMWError
 from pymw.terminal import in_a_line, typed
 
 DESCRIPTION = """\
-Checks this computer, or what you name:
-a project's folder or URL, an app version, or a folder with several."""
+Checks this computer, a project or app versions, and shows how to fix the problems that it finds."""
 
 EXAMPLES = """\
 examples:
   pymw doctor
-      Check that tasks run on this computer, and list the projects in this folder.
+      Check that tasks run on this computer, and list the projects in the current directory.
   pymw doctor lab
       Find out why the volunteers of the project lab get no tasks, and how to fix that.
   pymw doctor lab/apps
@@ -49,7 +48,11 @@ def add_to(commands: Any) -> None:
         epilog=EXAMPLES,
     )
     doctor.add_argument(
-        "what", metavar="WHAT", nargs="?", help="a project or an app version (default: this computer)"
+        "what",
+        metavar="WHAT",
+        nargs="?",
+        help="a project's directory or URL, or a directory with one or more app versions (default: check "
+        "this computer)",
     )
     doctor.set_defaults(command=_run)
 

@@ -14,10 +14,11 @@ from pymw.errors import KeyFileError
 from pymw.tasks import task_keys
 
 DESCRIPTION = f"""\
-Volunteers run only tasks that are signed with your task key. Create it once, on your own computer; the server
-never needs it. Its public half goes into the app version: pymw-package --key FILE.pub.
+Volunteers run only tasks that are signed with your task key. An embedded project already has its
+own key; use this command for a stock BOINC server, or to keep the key off the server. Create the key once, on
+your own computer, and give its public half (FILE.pub) to the --key option of pymw_setup or pymw-package.
 
-The passphrase is read from the terminal, or from {task_keys.PASSPHRASE}."""
+The passphrase is read from the terminal, or from the environment variable {task_keys.PASSPHRASE}."""
 
 
 def add_to(commands: Any) -> None:
@@ -25,7 +26,7 @@ def add_to(commands: Any) -> None:
     keys = commands.add_parser("keys", help="create and show keys that sign tasks", description=DESCRIPTION)
     actions = keys.add_subparsers(metavar="ACTION", required=True)
     create = actions.add_parser("create", help="create a key")
-    create.add_argument("--passphrase", action="store_true", help="encrypt it with a passphrase")
+    create.add_argument("--passphrase", action="store_true", help="encrypt the key with a passphrase")
     create.set_defaults(command=_create)
     show = actions.add_parser("show", help="show a key's id and public half")
     show.set_defaults(command=_show)

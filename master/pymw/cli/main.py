@@ -24,36 +24,40 @@ _COMMANDS = {
 
 DESCRIPTION = """\
 PyMW runs the function calls of a Python program on this computer's cores, on a cluster, or on volunteers'
-computers through BOINC. Programs use it with `import pymw`.
+computers through BOINC. Programs use it with `import pymw`; this command does the work around them.
 
-This command shows runs: the tasks and results that programs save with pymw.Master(run=NAME), even while they
-run. `pymw project` creates and serves a BOINC project; `pymw keys` creates the keys that sign tasks."""
+`pymw project` creates and serves a BOINC project for volunteers. `pymw map` runs any program once for each
+of many arguments. The commands runs, status, export, log, cancel and retry work with a run: the tasks and
+results that a program saves with pymw.Master(run=NAME). You can look at a run at any time."""
 
 EXAMPLES = """\
 examples:
+  pymw project create lab
+      Create a BOINC project in the directory lab. `pymw project serve lab` then starts its server.
+  pymw map -- ./sim --x {1} ::: 1 2 3
+      Run ./sim three times, once for each value.
+  pymw doctor
+      Check that this computer has what PyMW needs. `pymw doctor lab` checks a project.
   pymw runs
-      List the runs in pymw_runs, and whether a program is working on them.
+      List the runs in pymw_runs, and show whether a program is working on them.
   pymw status sweep-7
-      Show its progress, its speed, its failures with their causes, and each worker's share.
+      Show the run's progress and speed, its failures with their causes, and each worker's share.
   pymw export sweep-7 --output results.jsonl
-      Write all tasks with arguments and values, one JSON object per line, for jq, pandas and others.
+      Write all tasks with their arguments and values, one JSON object per line, for jq or pandas.
   pymw export sweep-7 --failed | head
       Write only the failed tasks.
-  pymw map -- ./sim --x {1} ::: 1 2 3
-      Run a program for many arguments.
-  pymw doctor
-      Check that this computer has what PyMW needs; `pymw doctor lab` checks a project.
   pymw log sweep-7 4
       Show what task 4 printed, and how it ended.
   pymw retry sweep-7 --failed
       Run the failed tasks again.
   pymw cancel sweep-7
-      Cancel its jobs that volunteers still have.
+      Cancel the run's jobs that volunteers have not finished.
 
-RUN is the name of a folder in pymw_runs here (or in the folder that PYMW_RUNS names), or a path.
+RUN is the name of a run in ./pymw_runs (or in the directory that PYMW_RUNS names), or the path of a run.
+`pymw COMMAND --help` describes a command's options.
 
-exit status: 0 success; 1 tasks have failed (status), or some values could not be read (export);
-2 an error; 130 interrupted"""
+exit status: 0 success; 1 tasks have failed, doctor has found a problem, or export could not read some
+values; 2 an error; 130 interrupted"""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -31,12 +31,13 @@ from pymw.programs.command import Command, FileName, is_file, is_folder
 from pymw.programs.named_files import parcels
 
 DESCRIPTION = """\
-Runs a program once for each argument after `:::`, or for all combinations if there are several `:::`.
-{1} in the command stands for the argument of the first one, {} for that of the only one. `:::: FILE` reads
-the lines of a file (- is standard input). With --from, {NAME} stands for the column NAME of a table.
+Runs a program once for each value after `:::`. With several `:::`, it runs once for each combination. In the
+command, {1} stands for the value from the first list, {2} for the value from the second, and {} for the value
+from the only list. `:::: FILE` takes the values from the lines of a file (- is standard input). With --from,
+the program runs once for each row of a CSV file, and {NAME} stands for the column NAME.
 
-The command and its arguments do not go through a shell, except with --shell. A program with a path, such as
-./sim, and the files and folders that arguments name are sent along.
+The command does not go through a shell unless you give --shell. PyMW sends each task the program, if it has a
+path such as ./sim, and the files and directories that its arguments name.
 
 Each task prints one line of JSON when it ends, with these fields: task (its number), arguments, returncode,
 stdout, stderr, error (null if there is none), files, worker, seconds."""
@@ -60,39 +61,76 @@ def add_to(commands: Any) -> None:
     """Add the command to those of `pymw`."""
     parser = commands.add_parser(
         "map",
-        help="run a program for many arguments",
+        help="run a program once for each of many arguments",
         description=DESCRIPTION,
         epilog=EXAMPLES,
         usage="pymw map [options] -- COMMAND [ARGUMENT ...] [::: VALUE ...] ...",
     )
     add_interface_to(parser)
-    parser.add_argument("--run", metavar="RUN", help="save results: the same command continues from there")
     parser.add_argument(
-        "--from", metavar="TABLE", dest="table", type=user_path, help="a CSV file with a header"
+        "--run",
+        metavar="RUN",
+        help="save the results under this name; the same command then runs only the remaining tasks",
     )
-    parser.add_argument("--encoding", default="", help="of the table or list; default: detected")
-    parser.add_argument("--decimal", choices=[",", "."], default="", help="decimal separator of the table")
-    parser.add_argument("--outputs", metavar="NAME", action="append", default=[], help="files to return")
     parser.add_argument(
-        "--files", metavar="FILE", action="append", default=[], help="input files of the tasks"
+        "--from",
+        metavar="TABLE",
+        dest="table",
+        type=user_path,
+        help="take the arguments from a CSV file with a header",
     )
-    parser.add_argument("--files-to", metavar="DIR", help="folder for output files; default: pymw_files")
-    parser.add_argument("--in-place", action="store_true", help="put output files into the current folder")
+    parser.add_argument(
+        "--encoding", default="", help="the encoding of the CSV file or list (default: detect it)"
+    )
+    parser.add_argument(
+        "--decimal", choices=[",", "."], default="", help="the decimal separator of the CSV file"
+    )
+    _add_files(parser)
     parser.add_argument("--retries", metavar="N", type=int, default=0, help="retry failed tasks N times")
     parser.add_argument("--timeout", metavar="SECONDS", type=float, help="stop tasks that run longer")
     parser.add_argument(
-        "--runtime", choices=["wasi"], default="", help="run a Python program in PyMW's own Python"
+        "--runtime",
+        choices=["wasi"],
+        default="",
+        help="run a Python program in the wasi runtime, which computes the same bits on every computer",
     )
-    parser.add_argument("--gpu", choices=list(TITLES), help="give each task a graphics card to itself")
+    parser.add_argument("--gpu", choices=list(TITLES), help="give each task its own GPU of this kind")
     parser.add_argument(
         "--shell", action="store_true", help="pass the command to bash, or the system's shell"
     )
-    parser.add_argument("--environment", metavar="FILE", help="packages for the command, such as uv.lock")
-    parser.add_argument("-k", "--keep-order", action="store_true", help="print in the order of the arguments")
+    parser.add_argument(
+        "--environment", metavar="FILE", help="give the command the packages that FILE lists, such as uv.lock"
+    )
+    parser.add_argument(
+        "-k", "--keep-order", action="store_true", help="print the results in the order of the arguments"
+    )
     parser.add_argument("--halt", action="store_true", help="stop all tasks at the first failure")
     parser.add_argument("--raw", action="store_true", help="print the tasks' own output instead of JSON")
     parser.add_argument("words", nargs=argparse.REMAINDER, help=argparse.SUPPRESS)
     parser.set_defaults(command=_map)
+
+
+def _add_files(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--outputs",
+        metavar="NAME",
+        action="append",
+        default=[],
+        help="bring back the output files that match this pattern; may be repeated",
+    )
+    parser.add_argument(
+        "--files",
+        metavar="FILE",
+        action="append",
+        default=[],
+        help="send this file or directory to every task; may be repeated",
+    )
+    parser.add_argument(
+        "--files-to",
+        metavar="DIR",
+        help="put output files into this directory (default: pymw_files, or the run's directory)",
+    )
+    parser.add_argument("--in-place", action="store_true", help="put output files into the current directory")
 
 
 def _map(options: argparse.Namespace) -> int:

@@ -10,8 +10,9 @@ from pymw_packager.command import FAULTY, OK
 from pymw.runs import again, run_folder
 
 RETRY = """\
-Runs the failed tasks of a run again, where its program ran them, or where -i and -p say. The program finds
-their values when it is started again. After Ctrl-C, volunteers keep their jobs."""
+Runs the failed tasks of a run again, without its program. They run where the program ran them, unless you
+give -i or -p. The program finds their values at its next start. If you press Ctrl-C, volunteers keep working
+on their jobs."""
 
 
 def add_to(commands: Any) -> None:
@@ -22,16 +23,20 @@ def add_to(commands: Any) -> None:
     retry.add_argument("--failed", action="store_true", required=True, help="select the failed tasks")
     retry.set_defaults(command=_retry)
     for subparser in (cancel, retry):
-        subparser.add_argument("run", metavar="RUN", help="its name, or its folder")
+        subparser.add_argument("run", metavar="RUN", help="the run's name, or its directory")
         add_interface_to(subparser)
 
 
 def add_interface_to(parser: argparse.ArgumentParser) -> None:
     """Add the options that choose where tasks run."""
-    parser.add_argument("-i", "--interface", choices=["multicore", "generic", "mpi", "boinc"])
-    parser.add_argument("-p", "--project", metavar="DIR", help="a BOINC project's folder or URL")
     parser.add_argument(
-        "-n", "--workers", metavar="N", type=int, help="tasks that run at once on this computer"
+        "-i", "--interface", choices=["multicore", "generic", "mpi", "boinc"], help="where tasks run"
+    )
+    parser.add_argument(
+        "-p", "--project", metavar="DIR", help="the directory or URL of a BOINC project; implies -i boinc"
+    )
+    parser.add_argument(
+        "-n", "--workers", metavar="N", type=int, help="how many tasks run at once; not for -i boinc"
     )
 
 

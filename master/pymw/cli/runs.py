@@ -24,39 +24,49 @@ if TYPE_CHECKING:
 _PROGRAM = "pymw"
 
 EXPORT = """\
-Each line is one task, by number: task (its number), function, args and kwargs, state (finished,
-failed, running, waiting), value or error (type, message, traceback), stdout_length, log (the worker's
-facts), submitted, started, finished (UTC), elapsed (seconds), attempts, worker.
+Writes one JSON object for each task of a run, in the order of their numbers. Its fields are: task (the
+number), function, args, kwargs, state (finished, failed, running or waiting), value or error (with type,
+message and traceback), stdout_length, log (details of the worker's computer), submitted, started and finished
+(in UTC), elapsed (in seconds), attempts, and worker.
 
-A value is written as JSON: tuples, sets and numpy arrays are lists, bytes {"base64": ...}, complex numbers
-{"real": ..., "imag": ...}, dates ISO 8601, Decimals and infinities text. An object of a class of your
-program, which is not run here, is {"class": NAME, its attributes}. An argument without a JSON form is
-text, as Python prints it."""
+Tuples, sets and numpy arrays become lists. Bytes become {"base64": ...}, and complex numbers become
+{"real": ..., "imag": ...}. Dates become ISO 8601 strings; Decimals and infinities become strings, too. This
+command does not run your program, so an instance of one of its classes becomes {"class": NAME, ...} with its
+attributes. An argument that has no JSON form becomes a string, as Python prints it."""
 
 
 def add_to(commands: Any) -> None:
     """Add the commands to those of `pymw`."""
-    runs = commands.add_parser("runs", help="show the runs of a folder")
-    runs.add_argument("--folder", metavar="DIR", type=user_path, help="default: pymw_runs, or PYMW_RUNS")
+    runs = commands.add_parser("runs", help="list the runs that programs have saved")
+    runs.add_argument(
+        "--folder",
+        metavar="DIR",
+        type=user_path,
+        help="the directory that holds the runs (default: $PYMW_RUNS, or else pymw_runs)",
+    )
     runs.set_defaults(command=_runs)
     status = commands.add_parser("status", help="show a run's progress")
     status.set_defaults(command=_status)
     export = commands.add_parser("export", help="write the tasks of a run as JSON lines", description=EXPORT)
-    export.add_argument("--output", metavar="FILE", type=user_path, help="default: standard output")
-    export.add_argument("--failed", action="store_true", help="only the tasks that failed")
+    export.add_argument(
+        "--output", metavar="FILE", type=user_path, help="write to this file (default: standard output)"
+    )
+    export.add_argument("--failed", action="store_true", help="write only the tasks that failed")
     export.add_argument(
         "--all-versions",
         action="store_true",
-        help="also tasks of functions before you edited them",
+        help="also write the tasks of earlier versions of a function that you have edited",
     )
     export.set_defaults(command=_export)
     log = commands.add_parser("log", help="show a task's output, and how it ended")
     log.set_defaults(command=_log)
     for subparser in (status, export, log):
-        subparser.add_argument("run", metavar="RUN", help="its name, or its folder")
-    log.add_argument("task", metavar="TASK", type=int, help="its number in `pymw status` and `pymw export`")
+        subparser.add_argument("run", metavar="RUN", help="the run's name, or its directory")
+    log.add_argument(
+        "task", metavar="TASK", type=int, help="the task's number, as `pymw status` and `pymw export` show it"
+    )
     for subparser in (runs, status):
-        subparser.add_argument("--json", action="store_true", help="print it as JSON")
+        subparser.add_argument("--json", action="store_true", help="print JSON instead of text")
 
 
 def _runs(options: argparse.Namespace) -> int:

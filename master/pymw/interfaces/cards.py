@@ -43,7 +43,7 @@ class LocalCards:
         if not fitting:
             listed = ", ".join(f"{card.name} has {card.memory or 'unknown'} bytes" for card in present)
             needed = cards.TITLES[options.gpu] + (f" with {least} bytes" if least else "")
-            raise InterfaceError(f"this computer has no graphics card for {needed}: {listed or reason}")
+            raise InterfaceError(f"this computer has no GPU for {needed}: {listed or reason}")
         return fitting
 
     def _find(self, kind: str) -> tuple[list[Any], str]:
@@ -52,5 +52,5 @@ class LocalCards:
         except NoCard as error:
             return [], str(error)
         if present and all(card.driver.endswith(cards.SOFTWARE) for card in present):
-            log.warning("this computer has no graphics card for WebGPU: tasks use %s", present[0].name)
+            log.warning("this computer has no GPU for WebGPU: tasks use %s", present[0].name)
         return present, "no driver shows one"

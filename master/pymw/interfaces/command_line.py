@@ -1,4 +1,4 @@
-"""The command-line options that every PyMW program accepts, and the interface that they select."""
+"""The command-line options that `parse_options` adds to a program, and the interface that they select."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ _OPTIONS = (
     ),
     ("-n", "--num_workers", "n_workers", "4", "N", "number of workers"),
     ("-g", "--ganga_loc", "g_loc", "", "FILE", "ignored; for programs written for the original PyMW"),
-    ("-p", "--project_home", "p_home", "", "DIR", "the project's folder or URL (boinc)"),
-    ("-c", "--app_path", "custom_app_dir", "", "DIR", "folder of your own worker application (boinc)"),
+    ("-p", "--project_home", "p_home", "", "DIR", "the project's directory or URL (boinc)"),
+    ("-c", "--app_path", "custom_app_dir", "", "DIR", "directory of your own worker application (boinc)"),
     ("-a", "--app_args", "custom_app_args", "", "ARGS", "arguments of that application (boinc)"),
 )
 

@@ -30,7 +30,7 @@ _AT_LINE = re.compile(r"\(at line (\d+)")
 
 # For each type: the accepted Python types, and its name in messages.
 _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
-    "str": ((str,), 'a text in "quotes"'),
+    "str": ((str,), 'a string in "quotes"'),
     "bool": ((bool,), "true or false"),
     "int": ((int,), "a whole number"),
     "float": ((int, float), "a number"),
@@ -84,7 +84,7 @@ def _refusal(number: int, line: str, error: Exception) -> str:
         return f"line {number}, {line.strip()[:100]!r}, is not of the form NAME = VALUE ({error})"
     return (
         f"line {number}: {match[1]} is {match[2][:100] or 'empty'}; "
-        f'allowed are a text in "quotes", a number, true and false ({error})'
+        f'it must be a string in "quotes", a number, true or false ({error})'
     )
 
 
@@ -101,39 +101,39 @@ class Settings:
     """The settings. Each field is an entry of the file, with its text here as a comment.
 
     Attributes:
-        name: the project's name, as clients show it.
-        url: the master URL, at which clients attach. If it changes, they must attach again.
-        files_url: where clients get and upload files, if `pymw project serve --files` serves them in a
-            separate process. It differs from `url` only in its host or port.
-        description: what the project is for, on its web page; an empty line begins a paragraph.
-        home_page: a URL with more about the project, which its web page links to.
-        contact: an e-mail address or a URL for questions, on its web page.
-        show_account_names: whether its web page shows the names of accounts beside the top computers.
-        unsigned: whether app versions may run unsigned tasks.
-        create_accounts: whether anybody may make an account; otherwise only the keys of `pymw project key`
-            attach.
-        one_result_per_account: whether an account, and not only a computer, gets at most one result of a
-            workunit. For projects in which strangers check each other's results.
-        next_rpc_delay: seconds until an idle client asks again. A lower value starts tasks sooner, but causes
-            more requests. Clients with other projects wait at least 75 seconds.
-        deadline_grace: seconds for which late results are accepted after their deadline, and after the
-            server's start.
-        retry_patience: seconds for which a failed task waits for another computer, if all computers of the
-            last day have tried it. Then it has failed for good.
-        max_in_progress: the most tasks that a computer has at once, per processor.
-        max_results_per_rpc: the most tasks in one reply.
-        max_processors: the most processors of a computer that count for the limits of its tasks.
-        daily_quota: the most tasks that a computer gets in a day, per processor. A new computer gets 24 until
-            it succeeds; each success doubles its quota, and each error halves it, down to 24.
-        daily_new_computers: the most computers that an account may attach in a day.
-        requests_per_minute: the most requests of one address.
-        connections_per_address: the most open connections of one address.
-        disk_reserve: megabytes of free disk that are kept for the database. When less is left, clients keep
-            their results, and programs their tasks, until there is room.
-        keep_batches: days for which a batch is kept after its last task has ended, with results and logs; 0
-            for as long as its program wants it.
-        keep_computers: days for which a computer is kept after its last request, and likewise an account
-            without computers and credit; 0: forever.
+        name: The project's name, which clients show.
+        url: The project's URL, at which clients attach. If you change it, they must attach again.
+        files_url: The URL at which `pymw project serve --files` serves downloads and uploads in a separate
+            process. Only its host or port may differ from `url`.
+        description: The web page shows this description of the project. An empty line begins a paragraph.
+        home_page: The web page links to this URL for more about the project.
+        contact: The web page shows this e-mail address or URL for questions.
+        show_account_names: If true, the web page shows the account's name beside each of the top computers.
+        unsigned: If true, the project accepts app versions that run unsigned tasks.
+        create_accounts: If true, anyone can create an account. If false, new volunteers need the key that
+            `pymw project key DIR --volunteers` prints.
+        one_result_per_account: If true, the copies of a task go to different accounts, not only to different
+            computers. Use it if strangers check each other's results, but not if they share one key.
+        next_rpc_delay: An idle client asks for work again after this many seconds. A lower value starts tasks
+            sooner, but causes more requests. Clients that have other projects wait longer.
+        deadline_grace: Wait this many seconds after a task's deadline, and after the server's start, before
+            the task counts as late.
+        retry_patience: If a task has failed on every computer seen in the last 24 hours, wait this many
+            seconds for a new one before giving up.
+        max_in_progress: A computer has at most this many tasks at once, for each of its processors.
+        max_results_per_rpc: A client gets at most this many tasks in one reply.
+        max_processors: At most this many processors of a computer count for max_in_progress and daily_quota.
+        daily_quota: A computer gets at most this many tasks a day, for each of its processors. Its quota
+            starts at 24, doubles with each success, and halves with each error, down to 24.
+        daily_new_computers: An account may attach at most this many new computers a day.
+        requests_per_minute: One IP address may make at most this many requests a minute.
+        connections_per_address: One IP address may have at most this many open connections.
+        disk_reserve: Keep this many megabytes of the disk free for the database. When less is free, clients
+            keep their results and programs keep their tasks until there is room.
+        keep_batches: Keep a program's jobs, results and logs for this many days after its last task has
+            ended. With 0, they stay until the program removes them.
+        keep_computers: Forget a computer this many days after its last request, and likewise an account
+            without computers and credit. With 0, they stay forever.
     """
 
     name: str

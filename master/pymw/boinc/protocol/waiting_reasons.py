@@ -379,9 +379,7 @@ def size(nbytes: float) -> str:
 
 def card(gpu: str, memory: int) -> str:
     """Describe the graphics card that the options gpu and gpu_memory ask for."""
-    return f"a graphics card for {TITLES.get(gpu, gpu)}" + (
-        f" with {size(memory)} of memory" if memory else ""
-    )
+    return f"a GPU for {TITLES.get(gpu, gpu)}" + (f" with {size(memory)} of memory" if memory else "")
 
 
 def with_card(reason: Reason, needed: tuple[str, int] | None) -> Reason:
@@ -390,7 +388,7 @@ def with_card(reason: Reason, needed: tuple[str, int] | None) -> Reason:
         return reason
     text = (
         f"it goes to the next computer that asks for work for {card(*needed)}; clients don't ask while "
-        "their cards are busy, excluded, or suspended, as they are by default while the computer is in use"
+        "their GPUs are busy, excluded, or suspended, as they are by default while the computer is in use"
     )
     return replace(reason, kind="card", text=text)
 

@@ -22,7 +22,7 @@ from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import ServerHome
 from pymw.boinc.stock.setup import preflight
 from pymw.boinc.stock.setup.installation import read_installation
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, Plan, make_plan
+from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, WINDOWS, Plan, make_plan
 from pymw.boinc.stock.setup.steps import Setup, Step
 from pymw.errors import ProjectError, PyMWError
 
@@ -30,11 +30,14 @@ _PROGRAM = "pymw_setup"
 
 DESCRIPTION = f"""\
 Prepares a project of the stock BOINC server for PyMW's programs. Run it on the server, in the project's
-folder or its bin/, as the user that the project belongs to. It adds the application to the project, for
-{", ".join(DEFAULT_PLATFORMS)},
-and PyMW's daemons to config.xml. If the project already has the application, it only changes the
-assimilator's TASK_DIR. It reports each step, and checks its effect. If it is interrupted, run the same
-command again."""
+directory or its bin/, as the user who owns the project. It adds PyMW's daemons to config.xml, and builds and
+adds PyMW's application for these platforms:
+
+  {", ".join([*DEFAULT_PLATFORMS, WINDOWS])}
+
+The last one is left out if you give --runtime wasi, if the code signing key is not on the server, or if it
+cannot be built. If the project already has the application, only the daemons' settings change, unless you
+give --upgrade. Each step is reported and checked. After an interruption, run the same command again."""
 
 EXAMPLES = """\
 examples:
@@ -46,7 +49,7 @@ examples:
   pymw_setup -p ~/tasks --key alice.pub --quorum 2 --platform aarch64-unknown-linux-gnu
       Two computers must agree on each result; the application is built for 64-bit ARM, too.
   pymw_setup -p /srv/tasks --restart
-      In a project that already has the application: change the assimilator's folder, and restart the daemons.
+      In a project that already has the application: save results in /srv/tasks, and restart the daemons.
   pymw_setup --upgrade --package numpy
       Create a new version of the application, with numpy, for all platforms that have one.
   pymw_setup --upgrade --runtime wasi --quorum 2
@@ -54,7 +57,7 @@ examples:
   pymw_setup --upgrade --key new.pub --key alice.pub
       Volunteers accept either of two keys. Later, --key new.pub --revoked alice.pub revokes the old one.
   pymw_setup --check
-      Check daemons, keys, versions and web pages.
+      Check the project's daemons, keys, app versions and web pages.
 
 exit status: 0 success, 1 --check has found a fault, 2 an error, 130 interrupted"""
 
@@ -74,13 +77,13 @@ def _parser() -> argparse.ArgumentParser:
         "--pymw",
         metavar="TASK_DIR",
         type=user_path,
-        help="folder for results; created if it does not exist (default: as before)",
+        help="the directory in which results are saved; it is created if necessary (default: as before)",
     )
     add(
         "--project-home",
         metavar="DIR",
         type=user_path,
-        help="the project's folder (default: the current one)",
+        help="the project's directory (default: the current one)",
     )
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="check the project; change nothing")
@@ -88,6 +91,15 @@ def _parser() -> argparse.ArgumentParser:
     add("--upgrade", action="store_true", help="install a new version of the application")
     add("--restart", action="store_true", help="restart the project's daemons at the end")
     _add_comparison(parser)
+    _add_application(parser)
+    _add_trust(parser)
+    recipes.add_python_options(parser)
+    _add_runtime(parser)
+    return parser
+
+
+def _add_application(parser: argparse.ArgumentParser) -> None:
+    """Add the options that say for which computers the application is built."""
     add = parser.add_argument_group("the application").add_argument
     add(
         "--platform",
@@ -101,25 +113,36 @@ def _parser() -> argparse.ArgumentParser:
         dest="platform",
         action="append_const",
         const=BROWSER,
-        help="build for web browsers, too, and install the page by which they take part (docs/browser.md); "
+        help="also build for web browsers, and install the page on which they take part (docs/browser.md); "
         "needs --runtime wasi",
     )
     add("--all", action="store_true", help="build for all platforms that this computer can build for")
-    add("--cores", metavar="N", type=int, help="processors that each task has (default: 1, or as before)")
+    add(
+        "--cores",
+        metavar="N",
+        type=int,
+        help="give each task this many processors (default: 1, or as before)",
+    )
     add(
         "--gpu",
         nargs="?",
         const=OPENCL,
         choices=[*TITLES, NO_GPU],
-        help="add an application for tasks with gpu=, which get a graphics card (docs/gpu.md): any vendor's "
-        "for opencl (the default) and webgpu, NVIDIA's for cuda. Without this option: none, or as before",
+        help="add an application for tasks that ask for a GPU with gpu= (docs/gpu.md). opencl (the "
+        "default) and webgpu use any vendor's GPU, and cuda uses NVIDIA's. Without this option, the "
+        "project keeps what it has",
     )
-    add("--gpu-memory", metavar="BYTES", type=float, help="memory that the card must have, such as 4e9")
-    add("--app-version", metavar="V", help="its version MAJOR.MINOR (default: the next free one)")
-    _add_trust(parser)
-    recipes.add_python_options(parser)
-    _add_runtime(parser)
-    return parser
+    add(
+        "--gpu-memory",
+        metavar="BYTES",
+        type=float,
+        help="use only GPUs with at least this much memory, such as 4e9",
+    )
+    add(
+        "--app-version",
+        metavar="V",
+        help="the application's version, as MAJOR.MINOR (default: the next free one)",
+    )
 
 
 def _add_trust(parser: argparse.ArgumentParser) -> None:
@@ -132,21 +155,24 @@ def _add_trust(parser: argparse.ArgumentParser) -> None:
         type=user_path,
         action="append",
         default=[],
-        help="tasks signed with this key (the .pub of `pymw keys create`); may be repeated (default: the "
-        "keys that the project trusts, or the key that `pymw keys create` made here)",
+        help="run tasks that are signed with this key (the .pub file of `pymw keys create`); may be "
+        "repeated (default: the keys that the project trusts, or the key that `pymw keys create` made "
+        "on this computer)",
     )
-    keys.add_argument("--unsigned", action="store_true", help="anybody's tasks")
+    keys.add_argument(
+        "--unsigned", action="store_true", help="run any task that the server sends, signed or not"
+    )
     trust.add_argument(
         "--revoked",
         metavar="ID|FILE",
         action="append",
         default=[],
-        help="but not with this former key",
+        help="refuse tasks that are signed with this former key; may be repeated",
     )
     trust.add_argument(
         "--network",
         action="store_true",
-        help="allow network access to tasks submitted with network=True (default: no task has it)",
+        help="let tasks that are submitted with network=True use the network (default: no task may)",
     )
 
 
@@ -156,8 +182,9 @@ def _add_runtime(parser: argparse.ArgumentParser) -> None:
     add(
         "--runtime",
         choices=[WASI, PYTHON],
-        help="wasi: a Python that computes the same bits on all platforms, and is built once, in a few "
-        'minutes; programs set runtime="wasi"; python: a normal one (default: python, or as before)',
+        help="wasi: run all tasks in a Python that computes the same bits on all platforms; building it "
+        'takes a few minutes, once, and programs must set runtime="wasi". python: run them in a '
+        "normal Python (default: python, or as before)",
     )
     recipes.add_runtime_sources(add)
 
@@ -165,7 +192,12 @@ def _add_runtime(parser: argparse.ArgumentParser) -> None:
 def _add_comparison(parser: argparse.ArgumentParser) -> None:
     """Add the options that decide when a result is correct."""
     add = parser.add_argument_group("which results count").add_argument
-    add("--quorum", metavar="N", type=int, help="results of a task that must agree (default: 1)")
+    add(
+        "--quorum",
+        metavar="N",
+        type=int,
+        help="accept a task's result when N computers agree on it (default: 1, or as before)",
+    )
     add(
         "--agreement",
         action="store_true",
@@ -174,7 +206,7 @@ def _add_comparison(parser: argparse.ArgumentParser) -> None:
     add(
         "--alike",
         action=argparse.BooleanOptionalAction,
-        help="send all results of a task to computers of one kind (default: as before)",
+        help="send all copies of a task to computers of one kind (default: as before)",
     )
 
 

@@ -199,7 +199,7 @@ def _gpu(options: argparse.Namespace, state: Installation, runtime: str) -> tupl
     # Clients don't look for WebGPU: drivers for OpenCL bring it.
     gpu = {None: state.gpu, NO_GPU: "", CUDA: CUDA}.get(options.gpu, OPENCL)
     if gpu and runtime:
-        raise ProjectError(f"a task in the {runtime} runtime reaches no graphics card: use --gpu {NO_GPU}")
+        raise ProjectError(f"a task in the {runtime} runtime cannot use a GPU: use --gpu {NO_GPU}")
     if options.gpu_memory is None:
         return gpu, (gpu and state.facts and state.facts.gpu_memory) or 0
     if not gpu or not (options.gpu_memory == 0 or 1e6 <= options.gpu_memory <= 1e15):

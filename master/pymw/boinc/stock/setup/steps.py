@@ -136,11 +136,11 @@ class Setup:
         yield Step("bin/xadd, which puts the application into the database", self._add_application)
         if any(plan.plan_classes):
             kind = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
-            kind = "with a graphics card" if plan.gpu else kind
+            kind = "with a GPU" if plan.gpu else kind
             yield Step(f"{plan_classes.NAME}, for tasks {kind}", self._put_plan_class)
         yield Step("bin/update_versions, which gives it to volunteers", self._publish)
         if plan.gpu:
-            yield Step(f"the same files as {CARD_APP}, for graphics cards", self._publish_for_cards)
+            yield Step(f"the same files as {CARD_APP}, for GPUs", self._publish_for_cards)
         if BROWSER in [platform.name for platform in plan.platforms]:
             yield Step(f"html/user/{BROWSER_PAGE}, the page for browsers", self._put_browser_page)
         if self._other_classes(self._state) or self._other_classes(self._cards):

@@ -16,17 +16,12 @@ NOT_RUN = [
     ),
     (
         "docs/embedded-project.md",
-        "boinccmd",
-        "needs the key that `create` printed; tests/embedded has such clients",
-    ),
-    (
-        "docs/embedded-project.md",
         "pymw project create lab --url https",
         "needs a certificate of Let's Encrypt",
     ),
-    ("docs/wasi.md", "", "builds a Python, which takes minutes; tests/wasi does it"),
-    ("docs/browser.md", "", "the same"),
     ("docs/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
+    ("docs/wasi.md", "pymw-package", "builds a Python, which takes minutes; tests/wasi does it"),
+    ("docs/browser.md", "", "needs a browser, or a stock server; tests/wasi has a browser"),
     ("docs/embedded-project.md", "pymw project systemd", "changes the computer's services"),
     (
         "docs/embedded-project.md",
@@ -37,7 +32,7 @@ NOT_RUN = [
     ("docs/embedded-project.md", "docker build", "needs Docker"),
     (
         "docs/interfaces.md",
-        "python program.py -i mpi",
+        "python program.py",
         "needs MPI; tests/master/interfaces/test_mpi.py has it",
     ),
     ("docs/interfaces.md", "from pymw.interfaces.boinc import Manager", "needs a stock BOINC server"),

@@ -14,13 +14,20 @@ PLACES = ("native", "32-bit", "Wine", "real client")
 INTRODUCTION = """\
 # The fault matrix
 
-The faults of volunteers' machines that launcher and worker withstand. `make fault-matrix` writes this page
-from a run of the tests; in each linked file, `@pytest.mark.fault` names the fault on the tests that provoke
-it. [catalogue.toml](../tests/faults/catalogue.toml) lists the faults; [testing.md](testing.md) says how to
-add one.
+Volunteers' computers crash, fill their disks and get switched off. This page lists the faults that PyMW's
+launcher and worker withstand, and the tests that cause each of them. "Held" means that all of a fault's
+tests have passed.
 
-*native*: 64-bit Linux. *32-bit*: a 32-bit Linux, or a root that has only our package. *Wine*: 32-bit
-Windows under Wine. *real client*: an unmodified BOINC client, where the others use a fake one.
+`make fault-matrix` runs these tests and writes this page. [catalogue.toml](../tests/faults/catalogue.toml)
+lists the faults, and in each linked file, `@pytest.mark.fault` marks the tests that cause one.
+[Testing](testing.md#faults) says how to add a fault.
+
+The column "where" names the systems on which a fault was caused:
+
+* *native* is 64-bit Linux.
+* *32-bit* is a 32-bit Linux, or an empty root directory that has only our app version.
+* *Wine* is 32-bit Windows under Wine.
+* *real client* is an unmodified BOINC client. The other tests use an imitation of it.
 """
 
 

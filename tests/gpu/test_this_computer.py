@@ -61,7 +61,7 @@ def test_wrong_uses_are_explained() -> None:
         ({"gpu": "vulkan"}, ValueError, '"opencl", "webgpu", "cuda"'),
         ({"gpu": "cuda", "gpu_memory": 4096}, ValueError, "must be in bytes"),
         ({"gpu_memory": 1e9}, ValueError, "set gpu="),
-        ({"gpu": "cuda", "runtime": "wasi"}, ValueError, "reach no card"),
+        ({"gpu": "cuda", "runtime": "wasi"}, ValueError, "have no GPU"),
     ):
         with pytest.raises(error, match=words):
             pymw.Master(**options)  # type: ignore[arg-type]

@@ -1,6 +1,6 @@
 """Tasks on the processes of an MPI job, through mpi4py.
 
-`python program.py -i mpi -n 4` lets MPI start the workers; `mpiexec -n 5 python -m mpi4py.futures program.py`
+`python program.py` lets MPI start the workers; `mpiexec -n 5 python -m mpi4py.futures program.py`
 uses the job's own processes but the first, as batch systems of clusters want it.
 """
 

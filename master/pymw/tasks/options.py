@@ -38,7 +38,7 @@ _WASI_MEMORY = (4 << 30) - (64 << 10)  # bytes that a task can have in the wasi 
 
 def _python(name: str, value: Any) -> str:
     if not isinstance(value, str):
-        raise TypeError(f'{name} is {value!r}: it must be text such as "3.11" or "2.7-3.12"')
+        raise TypeError(f'{name} is {value!r}: it must be a string such as "3.11" or "2.7-3.12"')
     try:
         if value:
             bundle.check_python(value)
@@ -146,11 +146,11 @@ def _card_memory(name: str, value: Any) -> int:
 def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> None:
     """Check the other options of a task in the runtime. Raises ValueError for unsupported ones."""
     if network:
-        raise ValueError('network=True does not go with runtime="wasi": tasks there have no network')
+        raise ValueError('network=True cannot be used with runtime="wasi": its tasks have no network')
     if cores is not None and cores > 1:
-        raise ValueError(f'cores={cores} does not go with runtime="wasi": a task there has one thread')
+        raise ValueError(f'cores={cores} cannot be used with runtime="wasi": its tasks have one thread')
     if memory is not None and memory > _WASI_MEMORY:
-        raise ValueError(f'memory={memory} does not go with runtime="wasi": a task there has 4 GiB at most')
+        raise ValueError(f'memory={memory} cannot be used with runtime="wasi": the limit there is 4 GiB')
 
 
 def _count(name: str, value: Any) -> int:
@@ -307,11 +307,9 @@ class Options:
             if value is not _DEFAULTS[name]:
                 object.__setattr__(self, name, declaration.check(name, value))
         if self.gpu_memory and not self.gpu:
-            raise ValueError(
-                'gpu_memory is for tasks with a graphics card: set gpu="opencl", "webgpu" or "cuda"'
-            )
+            raise ValueError('gpu_memory is for tasks with a GPU: set gpu="opencl", "webgpu" or "cuda"')
         if self.gpu and self.runtime:
-            raise ValueError(f'gpu="{self.gpu}" does not go with runtime="wasi": tasks there reach no card')
+            raise ValueError(f'gpu="{self.gpu}" cannot be used with runtime="wasi": its tasks have no GPU')
         if self.runtime:
             _check_for_wasi(self.network, self.cores, self.memory)
 

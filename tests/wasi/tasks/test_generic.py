@@ -122,7 +122,7 @@ def test_short_calls_of_a_map_come_in_order(master: pymw.Master) -> None:
 
 @pytest.mark.parametrize("options", [{"network": True}, {"cores": 2}, {"memory": 5e9}])
 def test_unsupported_options_are_refused(options: dict[str, Any]) -> None:
-    with pytest.raises(ValueError, match='does not go with runtime="wasi"'):
+    with pytest.raises(ValueError, match='cannot be used with runtime="wasi"'):
         pymw.Master("generic", runtime="wasi", **options)
 
 

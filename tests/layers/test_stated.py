@@ -92,6 +92,30 @@ package = [
   { name = "tint", version = "1.0", groups = ["main"], markers = "os_name == 'nt'" },
 ]
 """
+POETRY_1_LOCK = """\
+[[package]]
+name = "fitter"
+version = "2.0"
+dependencies.base = [
+  { version = "<2", markers = "python_version < '3.9'" },
+  { version = ">=2", markers = "python_version >= '3.9'" }
+]
+dependencies.tint = { version = "*", optional = true, markers = "os_name == 'nt' and extra == 'io'" }
+dependencies.checker = { version = "*", optional = true, markers = "extra == 'all'" }
+extras = { io = ["tint (>=1)"], all = ["checker"] }
+[[package]]
+name = "base"
+version = "1.0"
+[[package]]
+name = "base"
+version = "2.0"
+[[package]]
+name = "tint"
+version = "1.0"
+[[package]]
+name = "checker"
+version = "1.0"
+"""
 PIXI = """\
 workspace = { channels = ["conda-forge"] }
 dependencies = { python = ">=3.10" }
@@ -123,6 +147,56 @@ def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path,
     file = stated.as_requirements(tmp_path / name)
     assert on("x86_64-pc-linux-gnu", file) == {"fitter==2.0"}
     assert on("windows_x86_64", file) == {"fitter==2.0", "tint==1.0"}
+
+
+def test_a_lock_file_of_poetry_1_gets_its_groups_and_markers_from_the_project(
+    index: Index, tmp_path: Path
+) -> None:
+    (tmp_path / "pyproject.toml").write_text(
+        '[tool.poetry.dependencies]\nFitter = { version = "^2", extras = ["io"] }\n'
+        '[tool.poetry.group.dev.dependencies]\nchecker = "*"\n'
+    )
+    (tmp_path / "poetry.lock").write_text(POETRY_1_LOCK)
+    file = stated.as_requirements(tmp_path / "poetry.lock")
+    assert on("x86_64-pc-linux-gnu", file) == {"fitter==2.0", "base==2.0"}
+    assert on("windows_x86_64", file) == {"fitter==2.0", "base==2.0", "tint==1.0"}
+
+
+@pytest.mark.parametrize(
+    "tables",
+    [
+        """uv.sources = { a = { git = "https://git.example/a", tag = "v1" }, own = { workspace = true } }
+        uv.index = [{ name = "lab", url = "https://lab.example/simple" }]""",
+        """poetry.dependencies.a = { git = "https://git.example/a", tag = "v1" }
+        poetry.dependencies.own = { path = "own", develop = true }
+        poetry.source = [{ name = "lab", url = "https://lab.example/simple" }]""",
+    ],
+)
+def test_a_project_s_sources_are_followed(index: Index, tmp_path: Path, tables: str) -> None:
+    file = tmp_path / "pyproject.toml"
+    file.write_text(f'project.dependencies = ["A[io] (>=1)", "b", "own"]\n[tool]\n{tables}')
+    assert stated.as_requirements(file).read_text().splitlines() == [
+        "--extra-index-url https://lab.example/simple",
+        "A[io] @ git+https://git.example/a@v1",
+        "b",
+    ]
+
+
+def test_pip_freeze_inside_conda_is_noticed_in_a_nested_file(index: Index, tmp_path: Path) -> None:
+    (tmp_path / "base.txt").write_text("six @ file:///feedstock_root/work\r\n", "utf-16")
+    (tmp_path / "requirements.txt").write_text("-r base.txt\n")
+    with pytest.raises(PackagerError, match="pip list --format=freeze"):
+        stated.read(tmp_path / "requirements.txt")
+
+
+@pytest.mark.parametrize("specs", ["python=3.9.1=h_0, vc=14.3=h_1", "python=3.9.1, six=1.17.0, vc=14.3"])
+def test_an_export_of_another_system_or_python_names_the_command(
+    index: Index, tmp_path: Path, specs: str
+) -> None:
+    (tmp_path / "e.yml").write_text(f"dependencies: [{specs}]")
+    statement = stated.read(tmp_path / "e.yml")
+    assert statement.conda and "conda env export --from-history" in statement.conda.remedy
+    assert "conda env export --from-history" in statement.conflict_with("3.11")
 
 
 @pytest.mark.parametrize(
@@ -263,7 +337,8 @@ def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None
         ("poetry.lock", '[[package]]\nname = "six"\n', "poetry lock --regenerate"),
         ("Pipfile.lock", '{\n  "default": {}\n}\n', "does not state packages"),
         ("pixi.lock", "version: 6\n", "does not state packages"),
-        ("conda-list.txt", "# platform: linux-64\nsix=1.17.0=pyhd8ed1ab_0\n", "does not state packages"),
+        ("conda-list.txt", "# platform: linux-64\nsix=1.17.0=pyhd8ed1ab_0\n", "export --from-history"),
+        ("pyproject.toml", 'project.name = "a"\ntool.uv.override-dependencies = ["b"]', "name uv.lock"),
         ("absent.txt", None, "does not exist"),
     ],
 )

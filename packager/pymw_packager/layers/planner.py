@@ -230,10 +230,7 @@ class Planner:
                 return minor
         if wanted.statement is None:
             return oldest
-        raise UsageError(
-            f"{wanted.statement.file} asks for Python {wanted.statement.python}, but the task needs "
-            f"{request.pythons}: start the program with such a Python, or remove that line from the file."
-        )
+        raise UsageError(wanted.statement.conflict_with(request.pythons))
 
     def _warn(self, text: str) -> None:
         if text:

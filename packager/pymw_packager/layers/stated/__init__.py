@@ -19,7 +19,8 @@ from urllib.parse import unquote
 
 from pymw_packager import cache
 from pymw_packager.errors import FormatError, UsageError
-from pymw_packager.files import read_text
+from pymw_packager.files import error_context, read_text
+from pymw_packager.interpreters import markers
 from pymw_packager.layers import store
 from pymw_packager.layers.stated.statement import Statement
 
@@ -31,7 +32,8 @@ _SCRIPT = re.compile(r"(?m)^# /// script$\s(?P<content>(^#(| .*)$\s)+)^# ///$")
 # No requirements file has such lines: those of TOML, JSON, YAML and conda's lists.
 _FOREIGN = re.compile(r"^([\[{@]|\w[\w.-]*(:\s| ?=[^=]))", re.MULTILINE)
 # Inside conda, `pip freeze` prints the folder in which each package was built.
-_AT_A_PATH = re.compile(r"^(?P<name>[\w.-]+) @ file://(/(?=\w:))?(?P<path>[^\s#;]+)", re.MULTILINE)
+_AT_A_PATH = re.compile(r"(?P<name>[\w.-]+) ?@ file://(/(?=\w:))?(?P<path>[^\s#;]+)")
+_CONDA_LIST = re.compile(r"^(@EXPLICIT|# platform: \w+-\w+)\s*$", re.MULTILINE)
 _WRONG_STRUCTURE = (KeyError, TypeError, AttributeError, IndexError)
 
 
@@ -76,9 +78,16 @@ def _unknown(file: Path) -> FormatError:
 
 
 def _of_requirements(text: str, file: Path) -> Statement:
+    if _CONDA_LIST.search(text):
+        raise FormatError(
+            f"{file} is a list from `conda list`, which fits only one system: write an environment.yml with "
+            "`conda env export --from-history`."
+        )
     if _FOREIGN.search(text):
         raise _unknown(file)
-    for match in _AT_A_PATH.finditer(text):
+    with error_context(file, "read"), store.new_file() as unused:
+        selection = markers.Selection(["-r", str(file)], markers.here(), unused.parent)  # with nested files
+    for match in filter(None, map(_AT_A_PATH.match, [*selection.projects, *selection.lines])):
         if not Path(unquote(match["path"])).exists():
             raise FormatError(
                 f"{file} takes {match['name']} from {match['path']}, which does not exist. `pip freeze` "
@@ -107,12 +116,12 @@ def _of_script(text: str, file: Path) -> Statement:
 
 
 def _of_toml(content: Mapping[str, Any], file: Path) -> Statement:
-    from pymw_packager.layers.stated import conda_files, locks, poetry
+    from pymw_packager.layers.stated import conda_files, locks
 
     name, folder = file.name.lower(), file.absolute().parent
     python = content.get("requires-python", "")
     if name.endswith("poetry.lock"):
-        return _for_pip(file, poetry.of_lock(content, file), "")
+        return _of_poetry_lock(content, file)
     if name.endswith(".lock"):
         return _for_pip(file, locks.of_uv(content, folder), python)
     if "lock-version" in content:
@@ -122,8 +131,23 @@ def _of_toml(content: Mapping[str, Any], file: Path) -> Statement:
     return _of_pyproject(content, file)
 
 
+def _of_poetry_lock(lock: Mapping[str, Any], file: Path) -> Statement:
+    from pymw_packager.layers.stated import poetry
+
+    if all("groups" in package for package in lock["package"]):
+        return _for_pip(file, poetry.of_lock(lock, file), "")
+    project = file.with_name("pyproject.toml")
+    if not project.is_file():
+        raise FormatError(
+            f"{file} is from Poetry 1, and does not say which packages the project needs: put its "
+            "pyproject.toml beside it, or run `poetry lock --regenerate` with Poetry 2."
+        )
+    table = _toml(read_text(project), project)["tool"]["poetry"]
+    return _for_pip(file, poetry.of_lock(poetry.with_groups(lock, table), file), "")
+
+
 def _of_pyproject(content: Mapping[str, Any], file: Path) -> Statement:
-    from pymw_packager.layers.stated import conda_files, poetry
+    from pymw_packager.layers.stated import conda_files, poetry, project_sources
 
     tools = content.get("tool", {})
     project = content.get("project", {})
@@ -134,6 +158,7 @@ def _of_pyproject(content: Mapping[str, Any], file: Path) -> Statement:
         files = tools["setuptools"]["dynamic"]["dependencies"]["file"]
         names = [files] if isinstance(files, str) else files
         lines = [f"-r {shlex.quote(str(file.absolute().parent / name))}" for name in names]
+    lines = list(project_sources.applied(lines, tools, file))
     if "pixi" in tools:
         return _for_conda(file, conda_files.of_pixi(tools["pixi"], lines, file))
     return _for_pip(file, lines, project.get("requires-python", ""))
@@ -161,7 +186,15 @@ def _for_pip(file: Path, lines: Iterable[str], python: str) -> Statement:
 
 def _for_conda(file: Path, content: CondaFile) -> Statement:
     requirements = _written(content.lines, file)
-    return Statement(file, requirements, content.conda, content.python, content.variables, content.warnings)
+    return Statement(
+        file,
+        requirements,
+        conda=content.conda,
+        python=content.python,
+        variables=content.variables,
+        warnings=content.warnings,
+        without_python=content.without_python,
+    )
 
 
 def _written(lines: Iterable[str], original: Path) -> Path:

@@ -10,9 +10,12 @@ from pymw_packager.errors import FormatError
 from pymw_packager.layers.conda.request import CondaRequest
 from pymw_packager.layers.stated import poetry
 
+FROM_HISTORY = "`conda env export --from-history`"
+
 _CHANNELS = ("conda-forge", "defaults", "nodefaults", "main", "r")  # conda-forge has what the others have
 _KEYS = ("name", "prefix", "channels", "dependencies", "variables", "platforms", "category")
 _EXPORTED = re.compile(r"([\w.-]+)=([^=]+)=([^=]+)")  # by `conda env export`; the solver needs spaces
+_PINNED = re.compile(r"[\w.-]+==?\d")
 _PYTHON = re.compile(r"python(?![\w.-])\s*(?P<version>[^\s]*)")
 _PIP = re.compile(r"pip(?![\w.-])")
 _ARCHIVE = re.compile(r"/(?P<channel>[^/]+)/(?P<path>[^/]+/[^/]+)$")
@@ -34,6 +37,7 @@ class CondaFile(NamedTuple):
     python: str
     variables: dict[str, str]
     warnings: list[str]
+    without_python: str = "remove that line from the file"
 
 
 def of_environment(content: Mapping[str, Any], file: Path) -> CondaFile:
@@ -46,17 +50,16 @@ def of_environment(content: Mapping[str, Any], file: Path) -> CondaFile:
             lines += [_beside(file, str(line)) for line in entry["pip"] or ()]
         else:
             specs.append(_without_channel(entry, file))
-    remedy = ""
-    if any(map(_EXPORTED.fullmatch, specs)):
-        remedy = (
-            f"; {file.name} names the builds of one system and one Python, so write it with "
-            "`conda env export --from-history`"
-        )
+    # With or without builds, an export pins each package, also those that only its own system has.
+    is_export = any(map(_EXPORTED.fullmatch, specs)) or (len(specs) > 2 and all(map(_PINNED.match, specs)))
+    remedy = f"; an export fits only one system and one Python, so write {file.name} with {FROM_HISTORY}"
     specs = [_EXPORTED.sub(r"\1 ==\2 \3", spec) for spec in specs if not _PIP.match(spec)]
+    request = CondaRequest(tuple(specs), remedy=remedy if is_export else "")
     variables = {str(name): str(value) for name, value in (content.get("variables") or {}).items()}
-    return _file(
-        CondaRequest(tuple(specs), remedy=remedy), lines, variables, content.get("channels") or (), file
-    )
+    stated = _file(request, lines, variables, content.get("channels") or (), file)
+    if is_export:
+        return stated._replace(without_python=f"write the file with {FROM_HISTORY}, and remove its Python")
+    return stated
 
 
 def of_pixi(manifest: Mapping[str, Any], lines: Iterable[str], file: Path) -> CondaFile:
@@ -64,13 +67,15 @@ def of_pixi(manifest: Mapping[str, Any], lines: Iterable[str], file: Path) -> Co
     workspace = manifest.get("workspace", manifest.get("project", {}))
     default = manifest.get("environments", {}).get("default", [])
     features = default.get("features", []) if isinstance(default, dict) else default
-    tables = [manifest, *(manifest["feature"][name] for name in features)]
-    specs, lines = list[str](), list(lines)
+    tables = [manifest["feature"][name] for name in features]
+    if not (isinstance(default, dict) and default.get("no-default-feature")):
+        tables.insert(0, manifest)
+    specs, lines = list[str](), [*_pixi_indexes(workspace, file), *lines]
     by_subdir: dict[str, tuple[str, ...]] = {}
     variables: dict[str, str] = {}
     for table in tables:
         specs += _pixi_specs(table, file)
-        lines += _pixi_lines(table, file, "")
+        lines += [*_pixi_indexes(table, file), *_pixi_lines(table, file, "")]
         variables |= _pixi_variables(table, file)
         for target, inner in table.get("target", {}).items():
             if "activation" in inner:
@@ -99,7 +104,10 @@ def of_pixi_lock(lock: Mapping[str, Any], file: Path) -> CondaFile:
                 lines += _locked_for_pip(packages[entry["pypi"]], _SUBDIRS[subdir], file.parent)
     remedy = "; add the platform with `pixi workspace platform add`"
     python = f"=={pythons.pop()}.*" if len(pythons) == 1 else ""
-    return CondaFile(CondaRequest(archives=archives, is_locked=True, remedy=remedy), lines, python, {}, [])
+    request = CondaRequest(archives=archives, is_locked=True, remedy=remedy)
+    return CondaFile(
+        request, lines, python, {}, [], "lock the program's version with `pixi add python=VERSION`"
+    )
 
 
 def _locked_for_pip(package: Mapping[str, Any], marker: str, folder: Path) -> list[str]:
@@ -172,6 +180,18 @@ def _pixi_specs(table: Mapping[str, Any], file: Path) -> Iterator[str]:
             raise FormatError(f"{file} gives {name} the key {unknown.pop()}, which PyMW cannot follow.")
         spec = f"{name} {details.get('version', '*')} {details.get('build', '')}".strip()
         yield _without_channel(f"{details.get('channel', '')}::{spec}", file)
+
+
+def _pixi_indexes(table: Mapping[str, Any], file: Path) -> Iterator[str]:
+    options = table.get("pypi-options", {})
+    if "dependency-overrides" in options:
+        raise FormatError(f"{file} has dependency-overrides, which pip cannot follow: name pixi.lock.")
+    if "index-url" in options:
+        yield f"--index-url {options['index-url']}"
+    for url in options.get("extra-index-urls", ()):
+        yield f"--extra-index-url {url}"
+    for place in options.get("find-links", ()):
+        yield f"--find-links {poetry.address_of(place, file.parent)}"
 
 
 def _pixi_lines(table: Mapping[str, Any], file: Path, marker: str) -> Iterator[str]:

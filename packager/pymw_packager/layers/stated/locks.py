@@ -44,14 +44,20 @@ def of_uv(lock: Mapping[str, Any], folder: Path) -> Iterator[str]:
         package for package in own if package["name"] in (manifest.get("members") or [package["name"]])
     ]
     edges = [edge for project in projects for edge in project.get("dependencies", ())]
-    conditions = _conditions(packages, edges + manifest.get("requirements", []))
-    for (number, extra), paths in sorted(conditions.items()):
+    for number, marker in markers_in(packages, edges + manifest.get("requirements", [])).items():
         package = packages[number]
-        if extra or package in own:
-            continue
-        either = " or ".join(" and ".join(f"({marker})" for marker in sorted(path)) for path in paths)
-        marker = f" ; {either}" if all(paths) else ""
-        yield _uv_requirement(package, folder) + marker + _hashes(package)
+        if package not in own:
+            yield _uv_requirement(package, folder) + (f" ; {marker}" if marker else "") + _hashes(package)
+
+
+def markers_in(packages: list[Any], roots: list[Any]) -> dict[int, str]:
+    """Return the marker of each package that these edges lead to, by its position in a uv.lock."""
+    markers = {}
+    for (number, extra), paths in sorted(_conditions(packages, roots).items()):
+        if not extra:
+            either = " or ".join(" and ".join(f"({marker})" for marker in sorted(path)) for path in paths)
+            markers[number] = either if all(paths) else ""
+    return markers
 
 
 def _conditions(packages: list[Any], roots: list[Any]) -> dict[tuple[int, str], list[frozenset[str]]]:

@@ -1,29 +1,48 @@
 """Turns Poetry's `pyproject.toml` and `poetry.lock` into the lines of a requirements file."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_name
+from packaging.version import Version
+
 from pymw_packager.errors import FormatError
+from pymw_packager.layers.stated import locks
 
 _CONSTRAINT = re.compile(r"(\^|~=|~|[<>!=]=?)?\s*([\w.*+!-]+)")
+_EXTRA = re.compile(r"""extra\s*==\s*["'][^"']*["']""")
 
 
 def of_project(poetry: Mapping[str, Any], file: Path) -> Iterator[str]:
     """Yield the main dependencies of the table `[tool.poetry]`. Raises FormatError."""
-    for source in poetry.get("source", ()):
-        if "url" in source:
-            yield f"--extra-index-url {source['url']}"
+    yield from indexes_of(poetry)
+    for name, table in _needed(_main_dependencies(poetry)):
+        yield _requirement(name, table, file)
+
+
+def indexes_of(poetry: Mapping[str, Any]) -> list[str]:
+    """Return pip's options for the sources in the table `[tool.poetry]`."""
+    return [f"--extra-index-url {source['url']}" for source in poetry.get("source", ()) if "url" in source]
+
+
+def _main_dependencies(poetry: Mapping[str, Any]) -> dict[str, Any]:
     main_group = poetry.get("group", {}).get("main", {}).get("dependencies", {})
-    for name, entries in {**poetry.get("dependencies", {}), **main_group}.items():
+    return {**poetry.get("dependencies", {}), **main_group}
+
+
+def _needed(dependencies: Mapping[str, Any], optional: Collection[str] = ()) -> Iterator[tuple[str, Any]]:
+    """Yield each dependency's name and table; of the optional ones only those with these names."""
+    for name, entries in dependencies.items():
         if name == "python":
             continue
         alternatives = entries if isinstance(entries, list) else [entries]
         for entry in alternatives:
             table = {"version": entry} if isinstance(entry, str) else entry
-            if not table.get("optional"):
-                yield _requirement(name, table, file)
+            if not table.get("optional") or canonicalize_name(name) in optional:
+                yield name, table
 
 
 def python_of(poetry: Mapping[str, Any]) -> str:
@@ -55,7 +74,7 @@ def _next_breaking(operator: str, version: str) -> str:
 
 
 def _requirement(name: str, table: Mapping[str, Any], file: Path) -> str:
-    if "|" in table.get("version", "") + table.get("python", ""):
+    if "|" in table.get("version", ""):
         raise FormatError(
             f"{file} has alternatives for {name}, which pip cannot express: "
             "run `poetry lock`, and name poetry.lock."
@@ -63,13 +82,27 @@ def _requirement(name: str, table: Mapping[str, Any], file: Path) -> str:
     extras = f"[{','.join(table['extras'])}]" if table.get("extras") else ""
     address = address_of(table, file.parent)
     line = f"{name}{extras} @ {address}" if address else name + extras + specifier(table.get("version", ""))
+    marker = _marker(table)
+    return f"{line} ; {marker}" if marker else line
+
+
+def _marker(table: Mapping[str, Any]) -> str:
+    """Return the condition of a dependency in pip's form; "" if it has none."""
     conditions = [f"({table['markers']})"] if "markers" in table else []
     if "platform" in table:
         conditions.append(f"sys_platform == '{table['platform']}'")
-    for operator, version in _CONSTRAINT.findall(specifier(table.get("python", ""))):
+    alternatives = list(map(_python_marker, re.split(r"\|+", table.get("python", ""))))
+    if all(alternatives):
+        conditions.append(f"({' or '.join(alternatives)})")
+    return " and ".join(conditions)
+
+
+def _python_marker(constraint: str) -> str:
+    conditions = []
+    for operator, version in _CONSTRAINT.findall(specifier(constraint)):
         variable = "python_full_version" if version.count(".") > 1 else "python_version"
         conditions.append(f"{variable} {operator} '{version}'")
-    return f"{line} ; {' and '.join(conditions)}" if conditions else line
+    return " and ".join(conditions)
 
 
 def address_of(table: Mapping[str, Any], folder: Path) -> str:
@@ -85,13 +118,8 @@ def address_of(table: Mapping[str, Any], folder: Path) -> str:
 
 
 def of_lock(lock: Mapping[str, Any], file: Path) -> Iterator[str]:
-    """Yield the packages of the group `main` in a poetry.lock, without extras. Raises FormatError."""
+    """Yield the packages of the group `main` in a poetry.lock, without extras."""
     for package in lock["package"]:
-        if "groups" not in package:
-            raise FormatError(
-                f"{file} is from Poetry 1, and does not say which platform needs a package: run "
-                "`poetry lock --regenerate` with Poetry 2, or name pyproject.toml."
-            )
         source = package.get("source", {})
         if "main" not in package["groups"] or package.get("develop"):  # an editable project's modules travel
             continue
@@ -103,6 +131,45 @@ def of_lock(lock: Mapping[str, Any], file: Path) -> Iterator[str]:
         line = _locked(package, source, file.parent) + (f" ; {marker}" if marker else "")
         hashes = [entry["hash"] for entry in package.get("files", ()) if entry["hash"].startswith("sha256:")]
         yield line + "".join(f" --hash={digest}" for digest in hashes)
+
+
+def with_groups(lock: Mapping[str, Any], poetry: Mapping[str, Any]) -> dict[str, Any]:
+    """Add the groups and markers that a lock file of Poetry 1 lacks, from the table `[tool.poetry]`."""
+    packages = lock["package"]
+
+    def edges(dependencies: Mapping[str, Any], optional: Collection[str] = ()) -> list[dict[str, Any]]:
+        return [_edge(name, table, packages) for name, table in _needed(dependencies, optional)]
+
+    graph = []  # in the form of uv.lock
+    for package in packages:
+        dependencies = package.get("dependencies", {})
+        extras = {
+            extra: edges(dependencies, [canonicalize_name(re.split(r"[^\w.-]", line)[0]) for line in lines])
+            for extra, lines in package.get("extras", {}).items()
+        }
+        node = {"name": canonicalize_name(package["name"]), "version": package["version"]}
+        graph.append({**node, "dependencies": edges(dependencies), "optional-dependencies": extras})
+    markers = locks.markers_in(graph, edges(_main_dependencies(poetry)))
+    needed = [
+        {**packages[number], "groups": ["main"], "markers": marker} for number, marker in markers.items()
+    ]
+    return {"package": needed}
+
+
+def _edge(name: str, table: Mapping[str, Any], packages: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return a dependency in the form of uv.lock. Of several locked versions, it names the one that fits."""
+    edge = {"name": canonicalize_name(name), "extras": table.get("extras", ())}
+    # The marker of an optional dependency names its extra, which the edge has decided already.
+    if marker := _EXTRA.sub("os_name != ''", _marker(table)):
+        edge["marker"] = marker
+    versions = [
+        package["version"] for package in packages if canonicalize_name(package["name"]) == edge["name"]
+    ]
+    if len(versions) > 1:
+        allowed = [SpecifierSet(specifier(part)) for part in re.split(r"\|+", table.get("version", ""))]
+        fitting = [version for version in versions if any(version in each for each in allowed)]
+        edge["version"] = max(fitting or versions, key=Version)
+    return edge
 
 
 def _locked(package: Mapping[str, Any], source: Mapping[str, Any], folder: Path) -> str:

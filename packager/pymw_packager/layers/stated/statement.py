@@ -31,6 +31,7 @@ class Statement:
         python: the versions of Python that it allows, such as ``>=3.10``.
         variables: environment variables of the task.
         warnings: about its parts that have no effect.
+        without_python: how the user gets such a file that leaves the version of Python open.
     """
 
     file: Path
@@ -39,6 +40,7 @@ class Statement:
     python: str = ""
     variables: Mapping[str, str] = field(default_factory=dict)
     warnings: Sequence[str] = ()
+    without_python: str = "remove that line from the file"
 
     def accepts_python(self, minor: str) -> bool:
         """Return whether it allows any release of a minor version of Python."""
@@ -47,6 +49,13 @@ class Statement:
         except InvalidSpecifier:  # conda knows more forms; its solver checks them
             return True
         return any(allowed.contains(f"{minor}.{patch}") for patch in range(_LATEST_PATCH))
+
+    def conflict_with(self, pythons: str) -> str:
+        """Return the message for a task that needs versions of Python which the file does not allow."""
+        return (
+            f"{self.file} asks for Python {self.python}, but the task needs {pythons}: start the program "
+            f"with such a Python, or {self.without_python}."
+        )
 
     def fixes_for_conda(self, name: str) -> bool:
         """Return whether it asks conda for one version of a package."""

@@ -12,7 +12,7 @@ from pymw_packager.interpreters import markers, requirements
 from pymw_packager.layers import stated
 from pymw_packager.layers.stated import poetry
 
-from tests.layers.index import Index
+from tests.layers.index import Index, install
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip")]
 
@@ -180,6 +180,27 @@ def test_a_project_s_sources_are_followed(index: Index, tmp_path: Path, tables: 
         "A[io] @ git+https://git.example/a@v1",
         "b",
     ]
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("pyproject.toml", 'project.dependencies = ["fitter>=2"]\ntool.uv.sources.fitter.index = "lab"'),
+        ("pyproject.toml", 'tool.poetry.dependencies.fitter = { version = "^2", source = "lab" }'),
+        (
+            "pixi.toml",
+            'workspace = {}\npypi-dependencies.fitter = { version = ">=2", index = "file:///lab" }',
+        ),
+    ],
+)
+def test_a_package_from_one_certain_index_must_be_installed(
+    index: Index, site: Path, tmp_path: Path, name: str, text: str
+) -> None:
+    (tmp_path / name).write_text(text)
+    with pytest.raises(PackagerError, match="may take a stranger's package"):
+        stated.read(tmp_path / name)
+    install(site, index.add("fitter", "2.0"))
+    assert "fitter>=2" in stated.as_requirements(tmp_path / name).read_text()
 
 
 def test_pip_freeze_inside_conda_is_noticed_in_a_nested_file(index: Index, tmp_path: Path) -> None:

@@ -394,6 +394,13 @@ def installed() -> dict[str, Distribution]:
     return distributions
 
 
+def is_satisfied(requirement: Requirement, distribution: Distribution | None) -> bool:
+    """Return whether an installed distribution is what a user's requirement asks for."""
+    if distribution is None or requirement.url:
+        return False
+    return not requirement.specifier or requirement.specifier.contains(distribution.version, prereleases=True)
+
+
 def _is_left_by_build(folder: Path) -> bool:
     """Return whether setuptools has written this `.egg-info` into a project's sources."""
     is_installed = folder.parent.name.endswith("-packages") or "-" in folder.stem

@@ -67,7 +67,7 @@ def with_conda(wanted: Wanted) -> Wanted | None:
     programs = []
     for name, requirement in wanted.named.items():
         # A version that differs from the program's is pip's business, and so are the user's own changes.
-        if not is_satisfied(requirement, wanted.installed.get(name)):
+        if not distributions.is_satisfied(requirement, wanted.installed.get(name)):
             names.discard(name)
         if name not in wanted.installed and not requirement.specifier:
             programs.append(name)
@@ -89,13 +89,6 @@ def certain(wanted: Wanted) -> set[str]:
 def name_of(requirement: Requirement) -> str:
     """Return the normalized name of a requirement."""
     return str(canonicalize_name(requirement.name))
-
-
-def is_satisfied(requirement: Requirement, distribution: Distribution | None) -> bool:
-    """Return whether an installed distribution is what a user's requirement asks for."""
-    if distribution is None or requirement.url:
-        return False
-    return not requirement.specifier or requirement.specifier.contains(distribution.version, prereleases=True)
 
 
 def _parsed(text: str) -> Requirement:

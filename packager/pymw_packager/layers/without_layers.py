@@ -79,7 +79,7 @@ def _versions(wanted: Wanted, target: Target | None = None) -> dict[str, str]:
     from packaging.requirements import Requirement  # noqa: PLC0415  slow to import
 
     from pymw_packager.interpreters import markers  # noqa: PLC0415
-    from pymw_packager.layers import needs  # noqa: PLC0415
+    from pymw_packager.layers import distributions, needs  # noqa: PLC0415
     from pymw_packager.layers.stated.statement import Asked  # noqa: PLC0415
 
     roots = Asked.of(wanted.statement, wanted.named.values(), markers.here()).requirements
@@ -92,7 +92,7 @@ def _versions(wanted: Wanted, target: Target | None = None) -> dict[str, str]:
     for root in roots:
         name = needs.name_of(root)
         pins = [specifier.version for specifier in root.specifier if specifier.operator == "=="]
-        is_installed = needs.is_satisfied(root, wanted.installed.get(name))
+        is_installed = distributions.is_satisfied(root, wanted.installed.get(name))
         versions[name] = wanted.installed[name].version if is_installed else "".join(pins[:1])
     return dict(sorted(versions.items()))
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from pymw_packager.errors import FormatError
 from pymw_packager.layers.conda.request import CondaRequest
-from pymw_packager.layers.stated import poetry
+from pymw_packager.layers.stated import one_index, poetry
 
 FROM_HISTORY = "`conda env export --from-history`"
 
@@ -50,8 +50,7 @@ def of_environment(content: Mapping[str, Any], file: Path) -> CondaFile:
             lines += [_beside(file, str(line)) for line in entry["pip"] or ()]
         else:
             specs.append(_without_channel(entry, file))
-    # With or without builds, an export pins each package, also those that only its own system has.
-    is_export = any(map(_EXPORTED.fullmatch, specs)) or (len(specs) > 2 and all(map(_PINNED.match, specs)))
+    is_export = _is_export(specs)
     remedy = f"; an export fits only one system and one Python, so write {file.name} with {FROM_HISTORY}"
     specs = [_EXPORTED.sub(r"\1 ==\2 \3", spec) for spec in specs if not _PIP.match(spec)]
     request = CondaRequest(tuple(specs), remedy=remedy if is_export else "")
@@ -60,6 +59,11 @@ def of_environment(content: Mapping[str, Any], file: Path) -> CondaFile:
     if is_export:
         return stated._replace(without_python=f"write the file with {FROM_HISTORY}, and remove its Python")
     return stated
+
+
+def _is_export(specs: list[str]) -> bool:
+    """With or without builds, an export pins each package, also those that only its own system has."""
+    return any(map(_EXPORTED.fullmatch, specs)) or (len(specs) > 2 and all(map(_PINNED.match, specs)))
 
 
 def of_pixi(manifest: Mapping[str, Any], lines: Iterable[str], file: Path) -> CondaFile:
@@ -208,6 +212,7 @@ def _pixi_lines(table: Mapping[str, Any], file: Path, marker: str) -> Iterator[s
             if address
             else name + extras + poetry.specifier(details.get("version", ""))
         )
+        one_index.require_installed(line, details.get("index", ""), file)
         yield f"{line} ; {marker}" if marker else line
 
 

@@ -10,7 +10,7 @@ from packaging.utils import canonicalize_name
 from packaging.version import Version
 
 from pymw_packager.errors import FormatError
-from pymw_packager.layers.stated import locks
+from pymw_packager.layers.stated import locks, one_index
 
 _CONSTRAINT = re.compile(r"(\^|~=|~|[<>!=]=?)?\s*([\w.*+!-]+)")
 _EXTRA = re.compile(r"""extra\s*==\s*["'][^"']*["']""")
@@ -82,6 +82,7 @@ def _requirement(name: str, table: Mapping[str, Any], file: Path) -> str:
     extras = f"[{','.join(table['extras'])}]" if table.get("extras") else ""
     address = address_of(table, file.parent)
     line = f"{name}{extras} @ {address}" if address else name + extras + specifier(table.get("version", ""))
+    one_index.require_installed(line, table.get("source", ""), file)
     marker = _marker(table)
     return f"{line} ; {marker}" if marker else line
 

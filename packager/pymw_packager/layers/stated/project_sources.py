@@ -16,7 +16,7 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name
 
 from pymw_packager.errors import FormatError
-from pymw_packager.layers.stated import poetry
+from pymw_packager.layers.stated import one_index, poetry
 
 
 def applied(lines: Iterable[str], tools: Mapping[str, Any], file: Path) -> Iterator[str]:
@@ -39,9 +39,11 @@ def applied(lines: Iterable[str], tools: Mapping[str, Any], file: Path) -> Itera
             yield line
             continue
         source = by_name.get(canonicalize_name(requirement.name))
+        for table in _tables(source):
+            one_index.require_installed(line, table.get("index") or table.get("source", ""), file)
         if isinstance(source, dict) and "marker" not in source:
             yield from _from_source(requirement, source, file)
-        elif isinstance(source, dict | list) and _has_address(source, file):
+        elif any(poetry.address_of(table, file.parent) for table in _tables(source)):
             raise FormatError(
                 f"{file} has conditions for the source of {requirement.name}: name its lock file."
             )
@@ -60,6 +62,7 @@ def _from_source(requirement: Requirement, source: Mapping[str, Any], file: Path
         yield str(requirement)
 
 
-def _has_address(sources: Any, file: Path) -> bool:
-    tables = sources if isinstance(sources, list) else [sources]
-    return any(poetry.address_of(table, file.parent) for table in tables)
+def _tables(source: object) -> list[Mapping[str, Any]]:
+    """Return the alternatives of a source. Poetry's entry may also be a string with only a version."""
+    alternatives = source if isinstance(source, list) else [source]
+    return [table for table in alternatives if isinstance(table, dict)]

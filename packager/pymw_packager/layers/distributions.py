@@ -28,7 +28,7 @@ from packaging import tags
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from pymw_packager import cache, hashing
+from pymw_packager import cache, hashing, record_file
 from pymw_packager.errors import StorageError
 from pymw_packager.files import error_context
 from pymw_packager.interpreters import wheel_files
@@ -179,7 +179,7 @@ class Distribution:
     @cached_property
     def tops(self) -> set[str]:
         """The names of its top-level modules."""
-        return set(re.findall(r"\n(\w+)(?:/|\.py,|\.[\w.-]*(?:so|pyd),)", self._listing)) - {"__pycache__"}
+        return record_file.top_level_modules(self._listing)
 
     def provides(self, module: str) -> bool:
         """Return whether it has this module, or a part of this namespace package."""

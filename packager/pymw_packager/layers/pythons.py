@@ -1,6 +1,5 @@
 """Makes a layer with a Python, for app versions that have another version, or only a lean one."""
 
-import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -10,6 +9,7 @@ from pymw_platforms import Platform
 from pymw_packager import cache
 from pymw_packager.executables.missing_libraries import libraries_among
 from pymw_packager.interpreters import expected_libraries
+from pymw_packager.interpreters.conda import channel
 from pymw_packager.layers import archives, workshop
 from pymw_packager.layers.store import Layer
 from pymw_packager.progress import Progress
@@ -51,8 +51,6 @@ def usual_libraries(platform: Platform, minor: str) -> set[str]:
 
 def glibc(platform: Platform) -> str | None:
     """Return the version of the C library that PyMW's Pythons for a platform bring; None if unknown."""
-    pins = Path(__file__).parents[1] / "interpreters" / "conda" / "pins.txt"
-    # The module that reads this file imports httpx.
-    pattern = rf"^{re.escape(platform.name)} \S+ \S+/sysroot_[\w-]+?-(\d+\.\d+)-"
-    match = re.search(pattern, pins.read_text(encoding="utf-8"), re.MULTILINE)
-    return match[1] if match else None
+    for pins in channel.pinned(platform.name).values():
+        return channel.glibc_in(pins)  # all Pythons of a platform have the same
+    return None

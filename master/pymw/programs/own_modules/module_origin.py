@@ -26,11 +26,12 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from typing import NamedTuple
 
+from pymw_packager import record_file
+
 _MASTER_PACKAGES = {"pymw", "pymw_packager", "pymw_platforms"}
 _IN_EVERY_WORKER = {"pymw_worker", "cloudpickle", "__main__", "__mp_main__"}
 # An installer's folder has the version in its name; the one that setuptools leaves among sources has not.
 _METADATA_FOLDER = re.compile(r".+-.+\.(dist|egg)-info")
-_TOP_IN_RECORD = re.compile(r"^(\w+)(?:/|\.py,|\.[\w.-]*(?:so|pyd),)", re.MULTILINE)
 _COMPILED_IN_RECORD = re.compile(r"\.(so|pyd),")
 
 
@@ -93,7 +94,7 @@ def _installed_in(folder: str) -> _Installed:
     has_compiled = False
     for name in filter(_METADATA_FOLDER.fullmatch, names):
         if record := _text_of(Path(folder, name, "RECORD")):
-            modules.update(_TOP_IN_RECORD.findall(record))
+            modules.update(record_file.top_level_modules(record))
             has_compiled = has_compiled or _COMPILED_IN_RECORD.search(record) is not None
         else:  # `setup.py install` and Linux distributions write no such list
             modules.update(_text_of(Path(folder, name, "top_level.txt")).split())

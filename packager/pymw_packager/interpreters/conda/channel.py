@@ -1,5 +1,8 @@
 """Fetches pinned files of conda-forge, from the mirror that the user has set for conda, mamba or pixi."""
 
+# Each program with packages reads the pins, and should not wait for httpx to be imported.
+# ruff: noqa: PLC0415
+
 import os
 import sys
 from collections.abc import Callable, Sequence
@@ -8,7 +11,6 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw_packager import cache, downloads, tools
-from pymw_packager.downloader import Downloader
 from pymw_packager.errors import FetchError, FormatError
 from pymw_packager.files import error_context, read_text
 from pymw_packager.threads import in_parallel
@@ -53,6 +55,11 @@ def pinned(platform: str) -> dict[str, list[Pin]]:
     return dict(sorted(pins.items()))
 
 
+def glibc_in(pins: Sequence[Pin]) -> str | None:
+    """Return the version of the C library among the files of a Python; None if they have none."""
+    return next((pin.version for pin in pins if pin.package.startswith("sysroot_")), None)
+
+
 def fetch(pins: Sequence[Pin], say: Say) -> list[Path]:
     """Return the files, from the cache or downloaded.
 
@@ -74,6 +81,8 @@ class Mirror:
     """
 
     def __init__(self, say: Say) -> None:
+        from pymw_packager.downloader import Downloader
+
         settings = conda_settings()
         self.addresses = addresses(settings, say)
         verify = os.environ.get("CONDA_SSL_VERIFY", settings.get("ssl_verify"))

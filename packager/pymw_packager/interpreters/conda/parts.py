@@ -66,7 +66,7 @@ class Parts:
         pins = _pins(platform, minor)
         self._platform, self._minor = platform, minor
         self.version = next(pin.version for pin in pins if pin.package == "python")
-        self.glibc = next((pin.version for pin in pins if pin.package.startswith("sysroot_")), None)
+        self.glibc = channel.glibc_in(pins)
         self._parts: dict[str, dict[str, bytes]] = {kind: {} for kind in PLACES}
         with zipfile.ZipFile(cache.made("parts.zip", _key(pins), partial(_cut, pins, say))) as archive:
             for path in archive.namelist():

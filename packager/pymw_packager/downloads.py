@@ -1,6 +1,7 @@
 """Explains failed downloads in the same words, whether pip, apt or httpx has tried them."""
 
 import re
+from typing import NamedTuple
 
 from pymw_packager.errors import FetchError, NetworkError
 
@@ -10,25 +11,40 @@ FOR_CONDA = "of conda-forge in the variable CONDA_CHANNEL_ALIAS"
 FOR_APT = "in apt's sources"
 
 _NETWORK = "check the network and any proxy"
-# The words of these tools and of the three operating systems; the cause; the remedy. The first match counts.
+
+
+class _Cause(NamedTuple):
+    """A fault of the network in plain words. `can_pass` is False if only the user can end it."""
+
+    words: str
+    remedy: str = _NETWORK
+    can_pass: bool = True
+
+
+# By the words of these tools and of the three operating systems. The first match counts.
 _CAUSES = {
-    r"certificate[ _]verif\w+ failed|invalid peer certificate": (
+    r"certificate[ _]verif\w+ failed|invalid peer certificate": _Cause(
         "the server's certificate is not trusted",
-        "check this computer's clock, install the certificate of your network's proxy",
+        "check this computer's clock, install the certificate of your network "
+        "or name its file in the variables SSL_CERT_FILE and PIP_CERT",
+        can_pass=False,
     ),
-    r"ProxyError|\b407 +Proxy": ("the proxy does not let it through", _NETWORK),
+    r"\b407 +Proxy|(ProxyError|Tunnel connection failed): 40[137]\b|status 407\b": _Cause(
+        "the proxy refuses it",
+        "check the proxy and its login in the variable HTTPS_PROXY",
+        can_pass=False,
+    ),
+    r"ProxyError": _Cause("the proxy does not let it through"),
     r"name resolution|service not known|nor servname|getaddrinfo failed|No address associated|dns error"
-    r"|Could not resolve (host|')|failure resolving": ("the server's name was not found", _NETWORK),
-    r"Connection refused|actively refused": ("the connection was refused", _NETWORK),
-    r"(connect\w*|read|operation) timed out|(Connect|Read|Write|Pool)Timeout": (
-        "the server does not answer",
-        _NETWORK,
+    r"|Could not resolve (host|')|failure resolving": _Cause("the server's name was not found"),
+    r"Connection refused|actively refused": _Cause("the connection was refused"),
+    r"(connect\w*|read|operation) timed out|(Connect|Read|Write|Pool)Timeout": _Cause(
+        "the server does not answer"
     ),
     r"Network is unreachable|No route to host|Connection (reset|aborted|broken)|establish a new connection"
     r"|(Unable|Failed|Could not) (to )?connect to|error sending request"
-    r"|^(Connect|Read|Write|RemoteProtocol)Error|Download failed after|incomplete-download": (
-        "the connection failed",
-        _NETWORK,
+    r"|^(Connect|Read|Write|RemoteProtocol)Error|Download failed after|incomplete-download": _Cause(
+        "the connection failed"
     ),
 }
 # HTTP statuses of a server that is overloaded or restarting, in the words of pip and of `downloader`.
@@ -45,9 +61,9 @@ def failed(address: str, reason: str, mirror: str) -> FetchError:
         reason: the tool's own words, which are shown only if they are not about the network.
         mirror: `FOR_PIP`, `FOR_CONDA` or `FOR_APT`.
     """
-    cause, remedy = _cause(reason) or (reason, _NETWORK)
-    message = f"the download from {address} failed: {cause}; {remedy}, or name a mirror {mirror}."
-    kind = NetworkError if _cause(reason) or _BUSY.search(reason) else FetchError
+    cause = _cause(reason) or _Cause(reason, can_pass=bool(_BUSY.search(reason)))
+    message = f"the download from {address} failed: {cause.words}; {cause.remedy}, or name a mirror {mirror}."
+    kind = NetworkError if cause.can_pass else FetchError
     return kind(without_passwords(message))
 
 
@@ -65,5 +81,5 @@ def without_passwords(text: str) -> str:
     return re.sub(r"(?<=://)([^/@\s:]+:)?[^/\s]+(?=@)", r"\1***", text)
 
 
-def _cause(text: str) -> tuple[str, str] | None:
+def _cause(text: str) -> _Cause | None:
     return next((cause for words, cause in _CAUSES.items() if re.search(words, text, re.IGNORECASE)), None)

@@ -10,6 +10,7 @@ import json
 import lzma
 import random
 import shutil
+import ssl
 import tarfile
 import threading
 import zipfile
@@ -171,9 +172,14 @@ class Server(http.server.ThreadingHTTPServer):
 
 
 @contextlib.contextmanager
-def served(folder: Path) -> Iterator[Server]:
-    """Serve a folder."""
+def served(folder: Path, tls: tuple[Path, Path] | None = None) -> Iterator[Server]:
+    """Serve a folder. tls: the files of a certificate and its key, for HTTPS."""
     with Server(folder) as server:
+        if tls:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(*tls)
+            server.socket = context.wrap_socket(server.socket, server_side=True)
+            server.url = server.url.replace("http:", "https:")
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         try:

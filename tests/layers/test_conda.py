@@ -15,7 +15,8 @@ from pymw_packager.errors import IncompleteError, PostponedError
 from pymw_packager.layers.targets import Target
 from pymw_worker.layers import relocation
 
-from tests.layers.index import install
+from tests.embedded.conftest import make_certificate
+from tests.layers.index import install, served
 from tests.layers.planning import LINUX, MAC, WINDOWS, files_for, plan
 
 pytestmark = pytest.mark.usefixtures("index", "site")
@@ -194,6 +195,24 @@ def test_pixi_s_lock_file_names_the_archives_of_each_platform(channel, tmp_path,
     made = plan(LINUX, WINDOWS, imports=[], file=stated(tmp_path, json.dumps(lock), "pixi.lock"))
     assert {name: each.versions["fitter"] for name, each in made.platforms.items()} == {LINUX.platform: "1.0"}
     assert "pixi workspace platform add" in caplog.text
+
+
+def test_a_mirror_with_its_own_certificate_and_a_login_in_condarc(channel, tmp_path, monkeypatch):
+    for name in ("CONDA_CHANNEL_ALIAS", "NETRC"):
+        monkeypatch.delenv(name)
+    condarc = tmp_path / "condarc"
+    monkeypatch.setenv("CONDARC", str(condarc))
+    file = stated(tmp_path, "dependencies: [dock]")
+    certificate, key = make_certificate(tmp_path)
+    with served(tmp_path, (certificate, key)) as server:
+        alias = f"channel_alias: {server.url.replace('//', '//me:secret@')}/private\n"
+        condarc.write_text(alias)
+        with pytest.raises(IncompleteError, match="certificate is not trusted") as refusal:
+            plan(MAC, imports=[], file=file)
+        condarc.write_text(f"{alias}ssl_verify: {certificate}\n")
+        made = plan(MAC, imports=[], file=file)
+    assert "etc/dock" in files_for(made, MAC)
+    assert "secret" not in f"{refusal.value} {made.fact} {files_for(made, MAC)}"
 
 
 def test_a_silent_mirror_postpones(channel, tmp_path, monkeypatch):

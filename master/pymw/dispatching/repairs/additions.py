@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from pymw_packager import cache
-from pymw_packager.errors import NetworkError, StorageError
+from pymw_packager.errors import FetchError, StorageError
 from pymw_packager.layers import store
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.wanted import Reported
@@ -127,7 +127,7 @@ class Additions:
 def _private(names: Iterable[str], catalogue: Catalogue, is_sent: bool) -> list[str]:
     try:
         return catalogue.not_public(names)
-    except NetworkError:
+    except FetchError:
         if is_sent:
             raise
         return []  # nothing is published, so a laptop without a network can rehearse

@@ -10,8 +10,8 @@ from pymw.boinc.protocol import project_facts
 from pymw_packager.errors import IncompleteError
 from pymw_packager.layers import archives, pythons
 
-from tests.layers.index import install
-from tests.layers.planning import FOR_LINUX, LINUX, MAC, plan
+from tests.layers.index import Index, came_from, install
+from tests.layers.planning import FOR_LINUX, LINUX, MAC, files_for, plan
 from tests.packager.programs import linked
 
 FOR_MAC = "py3-none-macosx_11_0_arm64"
@@ -38,6 +38,29 @@ def test_a_platform_on_which_a_package_cannot_load_is_left_out(fitter, index, ca
     assert list(plan(LINUX, MAC).platforms) == [LINUX.platform]
     (warning,) = caplog.messages
     assert "fitter 1.0 is linked to /opt/homebrew/lib/libomp.dylib" in warning
+
+
+@pytest.mark.parametrize(
+    ("content", "is_sent"),
+    [
+        (library("libc.so.6", "libbase.so"), True),
+        (library("libc.so.6", "libhdf5.so.310"), False),
+        (library("libc.so.6") + b"\0GLIBC_2.99\0", False),
+    ],
+    ids=["a dependency's library", "this computer's library", "a newer glibc"],
+)
+def test_what_was_compiled_here_travels_if_it_needs_nothing_else_of_this_computer(
+    index, site, tmp_path, content, is_sent
+):
+    install(site, index.add("base", files={"base/libbase.so": library("libc.so.6")}, tag=FOR_LINUX))
+    own = Index(tmp_path / "own")
+    install(site, own.add("fitter", files={CORE: content}, tag="py3-none-linux_x86_64", needs=["base"]))
+    came_from(site, "fitter", url="file:///Users/me/fitter", dir_info={})
+    if is_sent:
+        assert files_for(plan(LINUX), LINUX)[f"lib/{CORE}"] == content
+    else:
+        with pytest.raises(IncompleteError, match="no index has a wheel"):
+            plan(LINUX)
 
 
 def test_without_any_platform_the_task_is_refused_unless_it_may_never_import_the_package(fitter, caplog):

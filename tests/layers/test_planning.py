@@ -21,7 +21,8 @@ from pymw_packager.layers import store, xz
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 
-from tests.layers.index import BALLAST, Index, came_from, install, note_conda
+from tests.embedded.conftest import make_certificate
+from tests.layers.index import BALLAST, Index, came_from, install, note_conda, served
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, MAC, WINDOWS, files_for, packages_for, plan
 from tests.packager.interpreters import small_wheels
 
@@ -374,18 +375,51 @@ def test_an_import_that_may_never_run_only_warns(index, own, site, caplog):
     assert list(plan(LINUX, WINDOWS, optional=["plots"]).platforms) == [LINUX.platform]
 
 
-def test_built_in_packages_need_no_layer_and_stand_in_for_private_ones(
-    index, own, site, server, caplog, monkeypatch
-):
+def test_built_in_packages_need_no_layer_and_stand_in_for_private_ones(index, own, site, caplog):
     install(site, index.add("fitter", needs=["inhouse"]), own.add("inhouse", "2.0"))
     target = replace(LINUX, packages={"fitter": "1.0", "inhouse": "1.0"})
     assert plan(target) == Plan()
     (warning,) = caplog.messages
     assert warning.startswith("tasks get the app version's inhouse 1.0, not the program's 2.0")
     assert packages_for(plan(target, packages=["inhouse"]), target) == {"inhouse-2.0"}
+
+
+@pytest.mark.parametrize(
+    ("built_in", "words"), [("2.0", "whose files may differ"), ("1.0", "not the program's")]
+)
+def test_without_the_network_a_built_in_package_stands_in_with_a_warning(
+    own, site, server, caplog, monkeypatch, built_in, words
+):
+    install(site, own.add("fitter", "2.0"))
     monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")
     server.drops = 100
-    assert plan(replace(LINUX, packages={"fitter": "1.0", "inhouse": "2.0"})) == Plan()
+    target = replace(LINUX, packages={"fitter": built_in})
+    assert plan(target) == Plan()
+    (warning,) = caplog.messages
+    assert f"the app version's fitter {built_in}, {words}" in warning and "the connection failed" in warning
+    assert packages_for(plan(target, packages=["fitter"]), target) == {"fitter-2.0"}
+
+
+def test_a_named_package_waits_for_its_wheel_although_another_version_is_built_in(
+    index, site, server, monkeypatch
+):
+    install(site, index.add("fitter", "2.0", tag=FOR_LINUX))
+    monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")
+    server.drops = 100
+    with pytest.raises(PostponedError):
+        plan(replace(WINDOWS, packages={"fitter": "1.0"}), packages=["fitter"])
+
+
+def test_an_untrusted_certificate_is_refused_with_a_remedy_that_works(index, site, tmp_path, monkeypatch):
+    install(site, index.add("fitter"))
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    certificate, key = make_certificate(tmp_path)
+    with served(tmp_path, (certificate, key)) as server:
+        monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")
+        with pytest.raises(IncompleteError, match=r"certificate is not trusted.* PIP_CERT"):
+            plan(LINUX)
+        monkeypatch.setenv("PIP_CERT", str(certificate))
+        assert packages_for(plan(LINUX), LINUX) == {"fitter-1.0"}
 
 
 @pytest.mark.parametrize(

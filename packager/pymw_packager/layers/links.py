@@ -35,6 +35,7 @@ _EXTENSION_MODULE = re.compile(r"\.(pyd|(abi3|cpython-[\w-]+)\.so)$")
 _OF_DRIVERS = re.compile(r"lib(cuda|nvidia-[\w-]+|OpenCL|vulkan|amdhip64|hsa-runtime64|ze_loader)\.so.*")
 # The manylinux policies let wheels expect these. A Linux with a desktop has them, and our loader finds them.
 _OF_DESKTOPS = re.compile(r"lib(GL|X11|Xext|Xrender|ICE|SM|xcb|g(lib|object|thread)-2\.0)\.so.*")
+_GLIBC_SYMBOL = re.compile(rb"\0GLIBC_2\.(\d+)")
 
 
 class Gap(NamedTuple):
@@ -122,6 +123,14 @@ class Links:
                     unusable[library_key(file, self._platform)] = cause
                     del pending[file]
         return causes
+
+
+def newest_glibc(package: Package) -> int:
+    """Return the minor version of the oldest glibc 2 with all symbols of a package; 0 if it needs none."""
+    newest = 0
+    for _, content in _compiled_files(package):
+        newest = max([newest, *map(int, _GLIBC_SYMBOL.findall(content))])
+    return newest
 
 
 def _is_loaded_here(gap: Gap) -> bool:

@@ -7,19 +7,20 @@ compiled, otherwise                the wheel of the same release; or as installe
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from packaging.requirements import Requirement
 from packaging.specifiers import InvalidSpecifier, SpecifierSet
 from packaging.utils import parse_wheel_filename
 
-from pymw_packager.errors import FormatError, NetworkError, NoWheelError
-from pymw_packager.executables import elf, macho
+from pymw_packager.errors import FetchError, NetworkError, NoWheelError
+from pymw_packager.executables.missing_libraries import libraries_among
 from pymw_packager.interpreters import wheel_tags
-from pymw_packager.layers.distributions import Distribution, is_compiled
+from pymw_packager.layers import links, needs, pythons
+from pymw_packager.layers.distributions import Distribution
 from pymw_packager.layers.package import Package
 from pymw_packager.layers.releases import Proof, Releases
 from pymw_packager.layers.task_python import TaskPython
@@ -28,9 +29,6 @@ from pymw_packager.layers.wanted import Wanted
 MARKED = "it is marked as private or proprietary"
 NOT_PUBLIC = "pip's main index does not give the same release to anyone"
 
-# What every wheel for Linux may expect of the system, and so what our Pythons bring.
-_MANYLINUX = re.compile(r"(lib(c|m|dl|rt|pthread|util|resolv|z|gcc_s|stdc\+\+|gomp)\.so|ld-).*")
-_GLIBC_SYMBOL = re.compile(rb"\0GLIBC_2\.(\d+)")
 _USUAL_GLIBC = "2.28"
 
 
@@ -92,21 +90,24 @@ class Sources:
             NoWheelError: it does not exist for the platform.
             PackagerError: the index does not answer, or the disk is full.
         """
-        name, version = distribution.name, distribution.version
-        built_in = self._destination.built_in.get(name)
+        built_in = self._destination.built_in.get(distribution.name)
         # An app version knows only names and versions. They mean the same files if the release is public.
-        if built_in == version and self._is_probably_public(distribution):
-            return Source(version)
+        if built_in == distribution.version and self._is_known_public(distribution):
+            return Source(built_in)
         try:
             return self._travelling(distribution)
-        except (WithheldError, NoWheelError) as error:
-            if built_in is None:
+        except (WithheldError, FetchError) as error:
+            if built_in is None or self._must_wait(distribution, built_in, error):
                 raise
-            reason = str(error).rstrip(".")
-            warning = f"tasks get the app version's {name} {built_in}, not the program's {version}: {reason}"
-            if isinstance(error, WithheldError):
-                warning += f'. To send yours, add "{name}" to packages='
-            return Source(built_in, warning=warning)
+            return Source(built_in, warning=_warning_of_stand_in(distribution, built_in, error))
+
+    def _must_wait(self, distribution: Distribution, built_in: str, error: Exception) -> bool:
+        """Return whether the user has asked for more than the built-in package, and the index may come back.
+
+        Other programs must not wait: with built-in packages, they also work in a lab without the Internet.
+        """
+        is_asked_for = self.is_named(distribution.name) and built_in != distribution.version
+        return is_asked_for and isinstance(error, NetworkError)
 
     def is_named(self, name: str) -> bool:
         """Return whether the user has allowed a package to travel. A stated file allows all that it needs."""
@@ -116,11 +117,12 @@ class Sources:
         """Return whether the main index gives a distribution's release to anyone. Raises PackagerError."""
         return not distribution.is_own_project and self._releases.proof(distribution) is not Proof.NONE
 
-    def _is_probably_public(self, distribution: Distribution) -> bool:
+    def _is_known_public(self, distribution: Distribution) -> bool:
+        """As `is_public`, but False while the index is out of reach."""
         try:
             return self.is_public(distribution)
-        except NetworkError:  # built-in packages have never needed the network
-            return not distribution.origin and not distribution.edited
+        except FetchError:
+            return False
 
     def _travelling(self, distribution: Distribution) -> Source:
         is_allowed = self._is_allowed(distribution)
@@ -152,7 +154,7 @@ class Sources:
             return Proof.NONE
         try:
             proof = self._releases.proof(distribution)
-        except NetworkError:
+        except FetchError:
             if not self._destination.is_rehearsal:
                 raise
             return Proof.SAME  # nothing is published, so a laptop without a network can rehearse
@@ -170,7 +172,7 @@ class Sources:
     def _is_proved(self, distribution: Distribution) -> bool:
         try:
             return not distribution.is_own_project and self._releases.proof(distribution) is Proof.SAME
-        except NetworkError:
+        except FetchError:
             return False
 
     def _from_index(self, distribution: Distribution, proof: Proof) -> Source:
@@ -222,27 +224,26 @@ class Sources:
             return False
         if self._destination.is_rehearsal:
             return True
-        own = {name.rpartition("/")[2] for name in distribution.files}
-        for name, file in distribution.files.items():
-            if is_compiled(name) and not self._finds_libraries(Path(file.path), own):
-                return False
-        return True
-
-    def _finds_libraries(self, file: Path, own: set[str]) -> bool:
-        system = self._python.platform.system
-        if system == "windows":  # a compiler there links only to Windows' libraries unless it is told more
-            return True
-        content = file.read_bytes()
-        try:
-            if system == "macos":
-                return all(
-                    name.startswith(("/usr/lib/", "/System/", "@"))
-                    for name in macho.needed(content, file.name)
-                )
-            needed = elf.links(content, file.name).needed
-        except FormatError:  # a library for another system, which is never loaded here
-            return True
-        newest = max(map(int, _GLIBC_SYMBOL.findall(content)), default=0)
-        if newest > int((self._python.glibc or _USUAL_GLIBC).split(".")[1]):
+        platform = self._python.platform
+        package = self._package(distribution, distribution, is_public=False)
+        if links.newest_glibc(package) > int((self._python.glibc or _USUAL_GLIBC).split(".")[1]):
             return False
-        return all(name in own or _MANYLINUX.fullmatch(name) for name in needed)
+        libraries = pythons.usual_libraries(platform, self._python.minor)
+        installed = self._wanted.installed
+        for name in needs.closure(
+            installed, [Requirement(distribution.name)]
+        ):  # as torch, for its extensions
+            libraries.update(libraries_among(installed[name].files, platform))
+        return not links.Links([package], platform).lacking(libraries)
+
+
+def _warning_of_stand_in(distribution: Distribution, built_in: str, error: Exception) -> str:
+    """Return the warning for a package of the app version that takes the place of the program's."""
+    name = distribution.name
+    difference = f"not the program's {distribution.version}"
+    if built_in == distribution.version:
+        difference = "whose files may differ from the program's"
+    warning = f"tasks get the app version's {name} {built_in}, {difference}: {str(error).rstrip('.')}"
+    if isinstance(error, WithheldError):
+        warning += f'. To send yours, add "{name}" to packages='
+    return warning

@@ -42,7 +42,7 @@ def docstring_as_rst(
     for line in lines:
         is_indented = line.startswith("    ")
         if line and not is_indented:
-            in_section, in_example = bool(SECTION.match(line)), False
+            in_section, in_example = bool(SECTION.match(line)), line.endswith("::")
         elif is_indented and not in_section and not in_example:
             written += ["::", ""]
             in_example = True

@@ -175,7 +175,8 @@ class CommandFailed(TaskError):
 
     Attributes:
         returncode: Its exit status, or -N if signal N killed it.
-        stdout, stderr: Its output.
+        stdout: What it has printed.
+        stderr: What it has written to its standard error.
     """
 
     returncode: int = 1

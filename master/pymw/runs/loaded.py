@@ -34,7 +34,9 @@ class KeptTask:
         function: The function's name.
         state: "finished", "failed", "running" or "waiting".
         attempts: How often it was started.
-        submitted, started, finished: Unix times, None if that has not happened.
+        submitted: The Unix time of its submission.
+        started: The Unix time of its start; None before.
+        finished: The Unix time of its end; None before.
         elapsed: Its run time in seconds; None before the end.
         worker: The worker that ran it, such as "computer 7"; None before.
         version: The function's version in this run, starting at 1: each edit creates a new one.

@@ -10,6 +10,7 @@ call's job. Only the program decides this: nothing that a worker reports ever se
 
 strings.py    the strings of a function and of a call
 search.py     the files that these strings name
+companions.py the files that libraries read together with these
 parcels.py    how the files of a call travel
 
 dispatching/named_files.py does these steps for each task.

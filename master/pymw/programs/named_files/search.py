@@ -5,7 +5,7 @@
     f"tables/run_{n}.npy"             the files that begin with "tables/run_"
     f"{name}.json", with_suffix(…)    for each string and whole number of the call, the file with this ending
 
-Only the function's strings count as patterns, beginnings and endings.
+Only the function's strings count as patterns, beginnings and endings. companions.py adds to what they name.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ from typing import NamedTuple
 
 from pymw_worker import outputs
 
+from pymw.programs.named_files import companions
+from pymw.programs.named_files.strings import looks_like_path
 from pymw.tasks.file_names import program_folders
 
 _LONGEST = 1024  # characters of a path
@@ -45,16 +47,20 @@ class Search:
     def __init__(self, written: Iterable[str] = ()) -> None:
         """Take the patterns of the files that tasks write into the program's folder."""
         self._folders = program_folders()
+        self._outputs = list(written)
         # If "results/" counted as input, a run would repeat every task because the last start has filled it.
-        self._written = [pattern for pattern in written if not re.search(r"[*?[]", pattern.split("/")[0])]
+        self._written = [
+            pattern for pattern in self._outputs if not re.search(r"[*?[]", pattern.split("/")[0])
+        ]
 
     def of_function(self, strings: Iterable[str]) -> list[NamedPath]:
         """Return what the strings of a function name."""
         named_paths: set[NamedPath] = set()
         for string in filter(_may_be_path, strings):
-            exact = list(self._exact(string))
-            named_paths.update(exact or self._matching(string))
-        return sorted(named_paths)
+            named_paths.update(
+                list(self._existing(string)) or [*self._exact(string), *self._matching(string)]
+            )
+        return self._with_companions(named_paths, are_of_function=True)
 
     def of_call(self, strings: Iterable[str], numbers: Iterable[int], endings: set[str]) -> list[NamedPath]:
         """Return what the arguments of a call name, given the `endings_among` its function's strings."""
@@ -64,8 +70,26 @@ class Search:
             stems = whole | {os.path.splitext(string)[0] for string in whole} | set(map(str, numbers))  # noqa: PTH122
             for completed in {stem + ending for stem in stems for ending in endings}:
                 named_paths.update(
-                    named for named in self._exact(completed) if not self._is_written(named.name)
+                    named for named in self._existing(completed) if not self._is_written(named.name)
                 )
+        return self._with_companions(named_paths, are_of_function=False)
+
+    def _with_companions(self, named_paths: set[NamedPath], are_of_function: bool) -> list[NamedPath]:
+        """Return these paths, and those that libraries read together with them."""
+        pending = [named for named in named_paths if not named.is_folder]
+        while pending:
+            named = pending.pop()
+            paths = [str(path) for path in companions.with_same_stem(named.path)]
+            # An argument may be an earlier task's output, and a volunteer must not choose what is sent.
+            may_be_output = not are_of_function and named.path.suffix.lower() == ".json"
+            if not may_be_output and not self._may_be_output(named.name):
+                words = list(filter(looks_like_path, companions.in_settings(named.path)))
+                paths += [*words, *(str(named.path.parent / word) for word in words)]
+            for path in filter(_may_be_path, paths):
+                for other in self._exact_files(path):
+                    if other not in named_paths and not self._may_be_output(other.name):
+                        named_paths.add(other)
+                        pending.append(other)
         return sorted(named_paths)
 
     def files_of(self, named: NamedPath) -> dict[str, Path]:
@@ -78,7 +102,24 @@ class Search:
                 files[name] = path
         return files
 
-    def _exact(self, string: str) -> Iterator[NamedPath]:
+    def _exact(self, string: str) -> list[NamedPath]:
+        """Return what a path names, or else the files that have it as their stem."""
+        named_paths = list(self._existing(string))
+        if named_paths or "/" not in string.replace(os.sep, "/").strip(
+            "/"
+        ):  # a single word is too little evidence
+            return named_paths
+        paths = [path for folder in self._folders for path in self._with_stem(folder / string)]
+        return [named for path in paths for named in self._exact_files(str(path))]
+
+    def _with_stem(self, stem: Path) -> list[Path]:
+        is_inside = self._name_of(Path(os.path.normpath(stem)))
+        return companions.with_same_stem(stem) if is_inside and os.path.isdir(stem.parent) else []  # noqa: PTH112
+
+    def _exact_files(self, string: str) -> list[NamedPath]:
+        return [named for named in self._existing(string) if not named.is_folder]
+
+    def _existing(self, string: str) -> Iterator[NamedPath]:
         """Yield what a path names. It may be relative to the script, as in `HERE / "data"`."""
         for folder in self._folders:
             path = os.path.normpath(os.path.join(folder, string))  # noqa: PTH118  most strings name nothing
@@ -116,11 +157,14 @@ class Search:
             except (OSError, ValueError):  # such as a regular expression
                 continue
             for path in paths:
-                yield from (named for named in self._exact(str(path)) if self._is_input(named))
+                yield from (named for named in self._existing(str(path)) if self._is_input(named))
 
     def _is_input(self, named: NamedPath) -> bool:
         """Return whether a pattern means this match: as in a shell, it matches no hidden files."""
         return "/." not in f"/{named.name}" and not self._is_written(named.name)
+
+    def _may_be_output(self, name: str) -> bool:
+        return name.startswith("pymw_files/") or bool(outputs.chosen({name: None}, self._outputs, {}))
 
     def _is_written(self, name: str) -> bool:
         return bool(self._written and outputs.chosen({name: None}, self._written, {}))

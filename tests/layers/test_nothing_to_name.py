@@ -1,8 +1,14 @@
 """Programs that need what no import statement shows run on a real client, with one project for all."""
 
+import ctypes
 import json
+import os
+import random
+import re
+import shutil
 import subprocess
 import sys
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -80,3 +86,98 @@ def test_a_program_of_conda_forge_is_added(volunteer, libraries, channel, tmp_pa
         future = master.submit(align)
         assert (future.result(SOON), future.repairs) == ("aligned\n", 1)
     assert "align needs mafft" in caplog.text
+
+
+FILES_PROGRAM = """
+import ctypes, glob, itertools, os, pathlib, sys
+import pymw
+
+HERE = pathlib.Path(__file__).parent
+zlib = ctypes.CDLL(str(HERE / "libmine.so"))
+GRID = str(HERE / "grid.nc")
+
+def open_dataset(path):
+    '''Stands for xarray and HDF5, which open files in compiled code.'''
+    libc = ctypes.CDLL(None, use_errno=True)
+    descriptor = libc.open(os.fsencode(path), 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), "unable to open file", str(path))
+    return os.read(descriptor, 100).decode()
+
+def thumbnail(path, flat_field):
+    return os.listdir(os.path.dirname(path)), os.path.getsize(path), os.path.getsize(flat_field)
+
+def mean(path):
+    return path, open_dataset(path), zlib.adler32(1, b"a", 1)
+
+def regrid():
+    return open_dataset(GRID)
+
+def embed():
+    '''Stands for Hugging Face.'''
+    cache = os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache"))
+    path = os.path.join(cache, "hub", "model", "snapshot", "weights")
+    if not os.path.exists(path):
+        raise LookupError("check your internet connection")
+    return os.path.getsize(path)
+
+def show(future):
+    error = future.exception(300)
+    print("".join(getattr(error, "__notes__", ())) if error else future.result(), flush=True)
+
+with pymw.Master("boinc", project=sys.argv[1], files=True) as master:
+    with_model = master.options(files=[True, "~/.cache/hub/model/"])
+    futures = [
+        master.submit(mean, HERE / "ocean.nc"),
+        master.submit(regrid),
+        master.submit(embed),
+        with_model.submit(embed),
+        with_model.submit(lambda: -embed()),
+    ]
+    print(list(master.map(thumbnail, sorted(glob.glob("photos/*.jpg")), itertools.repeat("flat.tif"))))
+    for future in futures:
+        show(future)
+"""
+
+
+@pytest.fixture
+def study(tmp_path):
+    """The folder of FILES_PROGRAM, beside a home folder `me` with a model in Hugging Face's layout."""
+    chance = random.Random(66)
+    sizes = {"study/flat.tif": 2_000_000, "me/.cache/hub/model/blobs/1": 5_000_000}
+    sizes |= {"study/photos/0.jpg": 1_000_000, "study/photos/1.jpg": 1_000_001}
+    for name, size in sizes.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(chance.randbytes(size))
+    (tmp_path / "me/.cache/hub/model/snapshot").mkdir()
+    (tmp_path / "me/.cache/hub/model/snapshot/weights").symlink_to("../blobs/1")
+    for name, text in {"ocean.nc": "warm", "grid.nc": "fine", "program.py": FILES_PROGRAM}.items():
+        (tmp_path / "study" / name).write_text(text)
+    ctypes.CDLL("libz.so.1")
+    loaded_zlib = re.findall(r"/\S+/libz\.so\S*", Path("/proc/self/maps").read_text())[0]
+    shutil.copy(loaded_zlib, tmp_path / "study/libmine.so")
+    return tmp_path / "study"
+
+
+def test_named_files_absolute_paths_and_the_home_folder(volunteer, study):
+    done = subprocess.run(
+        [sys.executable, "program.py", volunteer],
+        cwd=study,
+        env={**os.environ, "HOME": str(study.parent / "me")},
+        capture_output=True,
+        text=True,
+        timeout=SOON,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr
+    photos, mean, regrid, without_model, *with_model = done.stdout.splitlines()
+    assert photos == str([(["0.jpg"], 1_000_000, 2_000_000), (["1.jpg"], 1_000_001, 2_000_000)])
+    assert mean == str((study / "ocean.nc", "warm", zlib.adler32(b"a")))
+    assert with_model == ["5000000", "-5000000"]
+    assert "volunteers can read" in done.stderr
+    assert "only by its relative path: 'grid.nc'" in (regrid or done.stderr)  # a warning before Python 3.11
+    assert "files=[True, '~/.cache/hub/model/']" in (without_model or done.stderr)
+    # The volunteer has kept the flat field and the model, once each, and deletes photos with their jobs.
+    downloads = [path for path in volunteer.parent.glob("client0/projects/*/*") if path.is_file()]
+    kept = [path.stat().st_size // 100_000 for path in downloads if not path.name.startswith("arguments")]
+    assert (kept.count(10), kept.count(20), kept.count(50)) == (0, 1, 1)

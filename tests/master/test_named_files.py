@@ -13,9 +13,11 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.dispatching import file_hints
 from pymw.programs.named_files import parcels, strings
 from pymw.programs.named_files.search import Search, endings_among
 from pymw.tasks.options import Options
+from pymw_worker import moved_paths
 
 pytestmark = pytest.mark.slow
 
@@ -115,6 +117,32 @@ def test_an_ending_in_the_function_completes_the_arguments():
     ]
 
 
+@pytest.mark.parametrize(
+    ("argument", "others"),
+    [
+        ("maps/stands.shp", ["maps/stands.dbf"]),
+        ("maps/stands", ["maps/stands.dbf", "maps/stands.shp"]),
+        ("a.txt", []),
+        ("maps/my.ini", ["a.txt", "maps/dark frame.fits"]),
+        ("maps/result.json", []),
+        ("pymw_files/result.yaml", []),
+    ],
+)
+def test_a_file_brings_the_rest_of_its_format_and_what_its_settings_name(argument, others):
+    settings = (
+        "[frames]\ndark = dark frame.fits\nflat: 'a.txt'  # not b.txt\nkey = ../outside.txt\nkind = tables"
+    )
+    for name in ["stands.shp", "stands.dbf", "stands.csv", "stands.py", "stands2.dbf", "dark frame.fits"]:
+        Path("maps").mkdir(exist_ok=True)
+        Path("maps", name).touch()
+    Path("pymw_files").mkdir()
+    for name in ("maps/my.ini", "maps/result.json", "pymw_files/result.yaml"):
+        Path(name).write_text(settings, encoding="utf-16")
+    assert [
+        named.name for named in Search().of_call([argument], [], set()) if named.name != argument
+    ] == others
+
+
 def test_no_string_names_anything_outside_of_the_program_s_folder(folder):
     chance = random.Random(66)
     pieces = ["..", "/", "/", "*", "**", ".", "tables", "outside", ".txt", "{}", "\0", "~", "[", str(folder)]
@@ -210,6 +238,99 @@ def test_listed_files_go_with_named_ones(generic):
     both = generic.options(files=[True, "tables/x.csv", "../outside.txt"])
     task = function_of("def task(path): return [open(each).read() for each in (path, '../outside.txt')]")
     assert both.submit(task, "a.txt").result(60) == ["a.txt", "../outside.txt"]
+
+
+def note_of(future, caplog):
+    return "".join(getattr(future.exception(60), "__notes__", ())) or caplog.text  # before Python 3.11
+
+
+def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic, caplog):
+    # As with cv2.imread, Python does not see the file being opened, and the exception does not name it.
+    blind = function_of("def task(path): assert os.system(f'test -e {path}') == 0")
+    plain = generic.options(files=False)
+    assert note_of(plain.submit(blind, Path("tables/x.csv")), caplog).strip().endswith("files=True")
+    assert (
+        note_of(generic.submit(blind, "../outside.txt"), caplog).strip().endswith("True, '../outside.txt']")
+    )
+    reworded = function_of(
+        "def task(word):\n    try: open(word[::-1])\n    except OSError: raise KeyError('no settings')"
+    )
+    other = generic.submit(reworded, "vsc.x/selbat")
+    assert note_of(other, caplog).strip().endswith("files=[True, 'tables/']")
+    assert not hasattr(
+        generic.submit(function_of("def task(path): 1 / 0"), "a.txt").exception(60), "__notes__"
+    )
+
+
+@pytest.mark.parametrize(
+    ("missed", "line"),
+    [
+        ("~/nltk_data", "files=['~/nltk_data/']"),
+        ("~/hub/models--a/refs/main", "files=['~/.cache/hub/models--a/']"),
+        ("~/.cache/hub/models--a/blobs/weights", "files=['~/.cache/hub/models--a/blobs/weights']"),
+        ("~/.ssh/id_rsa", ""),
+        ("~/.ssh", ""),
+        ("~/.cache", ""),
+        ("~/.cache/hub/token", ""),
+        ("~/.bash_history", ""),
+        ("~/nltk_data/../.bash_history", ""),
+        ("~/", ""),
+    ],
+)
+def test_a_miss_in_the_task_s_home_names_a_library_s_data_and_no_secret(missed, line, tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path / "me"))
+    models = ["models--a/refs/main", "models--a/blobs/weights", "models--b/weights", "token"]
+    for name in [
+        "nltk_data/words",
+        ".ssh/id_rsa",
+        ".bash_history",
+        *(f".cache/hub/{each}" for each in models),
+    ]:
+        (tmp_path / "me" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "me" / name).write_bytes(bytes(1_000_000 if "weights" in name else 1))
+    error = LookupError()
+    hint = file_hints.explain(error, "", Options(), [missed]) + "".join(getattr(error, "__notes__", ()))
+    assert hint.rpartition(" ")[2] == line
+
+
+def test_links_in_a_folder_arrive_and_their_contents_are_sent_once(generic, caplog):
+    Path("tables/x.csv").write_bytes(bytes(100_000))
+    Path("tables/latest.csv").symlink_to("x.csv")
+    shutil.copytree("results", "tables/2020")
+    Path("tables/more").symlink_to("2020")
+    Path("tables/again").symlink_to(".")
+    Path("tables/out").symlink_to("../results")
+    task = function_of("def task(): return os.path.getsize('tables/latest.csv'), os.listdir('tables/more')")
+    future = generic.options(files=["tables"]).submit(task)
+    assert future.result(60) == (100_000, ["old.txt"]) and future.bundle.data.count(bytes(100_000)) == 1
+    task = function_of("def task(): return open('tables/out/old.txt').read()")
+    note = note_of(generic.options(files=["tables"]).submit(task), caplog)
+    assert note.strip().endswith("files=['tables', 'tables/out/']")
+    assert generic.options(files=["tables", "tables/out/"]).submit(task).result(60) == "results/old.txt"
+
+
+def test_a_file_that_a_sent_one_refers_to_is_suggested(generic, caplog):
+    Path("tables/index.h5").write_bytes(b"\x89HDF\0y.txt\0/energy")
+    task = function_of("def task(path): raise KeyError('unable to open object')")
+    assert "has tables/y.txt" in note_of(generic.submit(task, "tables/index.h5"), caplog)
+
+
+def test_moved_paths_come_back_as_the_program_s_in_any_value(folder):
+    def find(path):
+        return path.replace("/laptop/study", str(folder))
+
+    def task(config, fixed):
+        path = config.tables
+        return Config({str(path): path.read_text()}), path.with_suffix(".png"), [path.parent.parent], fixed
+
+    call = moved_paths.moving(task, find, ["/laptop/study/results"])
+    path = Path("/laptop/study/tables/x.csv")
+    assert call(Config(path), fixed="/laptop/study/results/old.txt") == (
+        Config({str(path): "tables/x.csv"}),
+        Path("/laptop/study/tables/x.png"),
+        [Path("/laptop/study")],
+        "/laptop/study/results/old.txt",
+    )
 
 
 PROGRAM = """

@@ -164,7 +164,7 @@ def test_the_hint_has_the_whole_line(generic, caplog):
     with caplog.at_level(logging.WARNING, "pymw"):
         future = generic.submit(count, "data")
         assert (future.result(60), future.stderr) == (0, "")
-    assert caplog.text.count("send it with files=['data/']") == 1
+    assert caplog.text.count("send it with files=True") == 1
 
 
 @pytest.mark.parametrize(("name", "lines"), [("a/x.txt", ["files", "outputs"]), ("a/new.txt", ["outputs"])])

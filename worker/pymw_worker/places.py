@@ -5,6 +5,8 @@ file has the program's relative path, too. A path outside of the task's folder c
 volunteer's computer, so Python's functions for files are given the place in the folder instead. Arguments and
 variables are left alone: a task that returns a path must return the program's, and the same on each computer.
 
+Files from the user's home folder are also at the same place in the task's home, where libraries keep caches.
+
 The master sends this file with the function, so that app versions of any age can run it.
 """
 
@@ -15,7 +17,7 @@ import sys
 
 from pymw_worker import names, text
 
-VERSION = 1  # a worker that has another one uses the file that comes with the function
+VERSION = 2  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line of stderr, which the master takes out
 _MAX_MISSED = 20
 _MAX_NOTED = 1000
@@ -35,10 +37,22 @@ _HOLDERS = (
     ("os", "", _OF_OS),
     ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
     ("glob", "_StringGlobber", ("scandir", "lstat", "lexists")),  # since Python 3.13
+    ("ctypes", "", ("_dlopen",)),
+    ("sqlite3", "", ("connect",)),
     ("ntpath", "", ("exists", "lexists", "isdir", "isfile")),  # on Windows they don't call os.stat
 )
 
+# The folders that libraries use if these variables are not set, as on most laptops.
+_IN_HOME = {"XDG_CACHE_HOME": ".cache", "XDG_CONFIG_HOME": ".config", "XDG_DATA_HOME": ".local/share"}
+
 _active = []  # the Places of the running task
+_loaded = []  # the same, also before and after the call
+
+
+def is_about_program(message):
+    """Return whether an error names a path of the program's computer: other computers lack it, too."""
+    message = _slashed(message.replace(os.environ.get(names.SLOT_VARIABLE, "\0"), ""))
+    return bool([places for places in _loaded if places.is_named_in(message)])
 
 
 class Places(object):
@@ -51,29 +65,49 @@ class Places(object):
         folders: Folders to create.
         known: Folders that stand for the program's folders of the same name.
         outputs: Patterns of files that go back to the program's folder.
+        in_home: Pairs of a name in the folder and its path from the user's home folder.
+        modules: Standard modules with functions for files that the task may import later.
     """
 
-    def __init__(self, links, roots, homes, folders, known, outputs):
+    def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules):
         if not text.PYTHON_3:
-            links, roots, homes, folders, known, outputs = _read_again(
-                (links, roots, homes, folders, known, outputs)
+            links, roots, homes, folders, known, outputs, in_home = _read_again(
+                (links, roots, homes, folders, known, outputs, in_home)
             )
+        self._in_home, self._modules = in_home, modules
         self._links, self._roots, self._homes = links, roots, homes
         self._folders, self._known, self._outputs = folders, set(known), outputs
         # Other processes are on the program's computer, where its absolute paths work.
-        self._is_worker = names.SLOT_VARIABLE in os.environ
+        self.is_worker = names.SLOT_VARIABLE in os.environ
         self._folder = ""
         self._depth = 0
-        self._made, self._replaced, self._missed, self._listed = [], [], set(), set()
+        # On a volunteer's computer the task has an empty home. Elsewhere it is the user's own.
+        home = os.environ.get("HOME")
+        self._home = self.is_worker and home == os.environ.get("TMPDIR") and home and _joinable(home)
+        self._made, self._replaced, self._missed, self._listed = [], [], [], set()
 
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
+        _loaded[:] = [self]
+        for module in self.is_worker and self._modules or ():
+            try:
+                __import__(module)
+            except ImportError:  # the task itself reports that, if it needs the module
+                pass
         self._enter(())
+        if self._home and self._folder and self._in_home:
+            self._fill_home()
         return self.wrap
 
-    def wrap(self, function, module=None):
-        """Return a function that calls this one with the files in place, and takes its name in `module`."""
-        if self._is_worker:  # it has this one task, and keeps them for the arguments and for new processes
+    def wrap(self, function, module=None, instead=None):
+        """Return a function that calls this one with the files in place, and takes its name in `module`.
+
+        instead: What to call in its place, such as the result of moved_paths.moving.
+        """
+        called = function
+        if instead is not None:
+            called = instead
+        if self.is_worker:  # it has this one task, and keeps them for the arguments and for new processes
             self._depth = 0
         else:
             self._leave()
@@ -82,7 +116,7 @@ class Places(object):
             process = os.getpid()
             self._enter(self._folders)
             try:
-                return function(*args, **kwargs)
+                return called(*args, **kwargs)
             finally:
                 if os.getpid() == process:
                     self._leave()
@@ -98,7 +132,7 @@ class Places(object):
             return
         if not self._folder:
             folder = _quietly(_current_folder)
-            if not folder or (not self._is_worker and (not self._known or _slashed(folder) in self._homes)):
+            if not folder or (not self.is_worker and (not self._known or _slashed(folder) in self._homes)):
                 return  # this is the program's own folder, or was until the program removed it
             self._folder = folder
             for name, path in self._links:
@@ -107,6 +141,15 @@ class Places(object):
             _active[:] = [self]
         for name in folders:
             self._make_folder(os.path.join(self._folder, name))
+
+    def _fill_home(self):
+        """Put files into the task's home. They stay for all calls of a job: it is a temporary folder."""
+        made, self._made = self._made, []
+        for name, path in self._in_home:
+            self._link(os.path.join(self._folder, name), os.path.join(self._home, path))
+        self._made = made
+        for variable, path in _IN_HOME.items():
+            os.environ[variable] = os.path.join(os.environ["HOME"], *path.split("/"))
 
     def _leave(self):
         self._depth -= 1
@@ -125,7 +168,7 @@ class Places(object):
             elif _quietly(_state, path) == state:
                 _quietly(os.remove, path)
         self._folder = ""
-        self._made, self._replaced, self._missed, self._listed = [], [], set(), set()
+        self._made, self._replaced, self._missed, self._listed = [], [], [], set()
 
     def _make_folder(self, path):
         if not os.path.lexists(path):
@@ -142,7 +185,7 @@ class Places(object):
             if not os.path.lexists(target):
                 self._make_folder(os.path.dirname(target))
                 _quietly(_second_name, source, target)
-            elif not self._is_worker:  # there, it is from before the task's last checkpoint
+            elif not self.is_worker:  # there, it is from before the task's last checkpoint
                 return
             self._made.append((target, _state(source)))
 
@@ -169,7 +212,7 @@ class Places(object):
         path = _text(given)
         if not path or not self._known or self._below(path, [_slashed(self._folder)]):
             return given
-        if not (path.startswith("../") or (self._is_worker and _is_absolute(path))):
+        if not (path.startswith("../") or (self.is_worker and _is_absolute(path))):
             return given
         root, rest = path, ""
         while root not in self._roots and "/" in root:
@@ -185,6 +228,11 @@ class Places(object):
         if name and (name in self._known or self._is_output(name)):
             return os.path.normpath(os.path.join(self._folder, name))
         return given
+
+    def is_named_in(self, message):
+        """Return whether a text has an absolute path in the program's folder, or of a file that was sent."""
+        paths = [home + "/" for home in self._homes] + list(self._roots)
+        return bool([path for path in paths if _is_absolute(path) and path.strip("/") and path in message])
 
     def _is_output(self, name):
         if not self._outputs or not os.path.isdir(os.path.dirname(os.path.join(self._folder, name))):
@@ -205,19 +253,29 @@ class Places(object):
         path = _text(given)
         if path and _is_absolute(path):
             inside = self._below(path, [_slashed(self._folder)])
-            # Libraries list the task's folder by this path, because it is in sys.path.
-            path = inside != "." and (inside or self._below(path, self._homes))
-        noted = (self._missed, self._listed)[is_listed]
-        if path and len(noted) < _MAX_NOTED and not path.endswith((".py", ".pyc")):
-            noted.add(path)
+            in_home = self._home and self._below(path, [_slashed(self._home)])
+            if inside == ".":  # libraries list the task's folder by this path, because it is in sys.path
+                return
+            path = inside or (in_home and "~/" + in_home) or self._below(path, self._homes)
+        if not path or path.endswith((".py", ".pyc")):
+            return
+        if not is_listed:
+            self._missed.append(path)
+            del self._missed[:-_MAX_NOTED]
+        elif len(self._listed) < _MAX_NOTED and not path.startswith("~/"):
+            self._listed.add(path)
 
     def _report(self):
         """Tell the master what the task has looked for in vain; only the master knows what exists there."""
-        paths = [path for path in self._missed if not os.path.exists(os.path.join(self._folder, path))]
-        paths += [path for path in self._listed if _is_empty(os.path.join(self._folder, path))]
-        for path in sorted(paths)[:_MAX_MISSED]:
+        paths = []
+        for path in self._missed[::-1]:  # the last ones are the likely cause of an exception
+            place = path.startswith("~/") and os.path.expanduser(path) or os.path.join(self._folder, path)
+            if len(paths) < _MAX_MISSED and path not in paths and not os.path.exists(place):
+                paths.append(path)
+        paths += [path for path in sorted(self._listed) if _is_empty(os.path.join(self._folder, path))]
+        for path in paths[:_MAX_MISSED]:
             # Without a worker the program may show this line at once.
-            if "\n" not in path and (self._is_worker or os.path.exists(os.path.join(self._homes[0], path))):
+            if "\n" not in path and (self.is_worker or os.path.exists(os.path.join(self._homes[0], path))):
                 line = MISSED + path + "\n"
                 sys.stderr.write(text.PYTHON_3 and line or text.to_bytes(line))
 

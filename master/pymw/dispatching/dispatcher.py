@@ -89,7 +89,7 @@ class Dispatcher(Owner):
         self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
-        self._folders = TaskFolders()
+        self._folders = TaskFolders(interface.on_volunteers)
         self._findings = TaskFindings()
         self._repairer: Repairer | None = None
         if interface.has_runtimes:  # elsewhere tasks have the program's own packages
@@ -333,7 +333,8 @@ class Dispatcher(Owner):
             end = self._files.keep(task, end)
         value, error = results.value_of(end, self._read)
         if end.stderr or error is not None:
-            self._files.explain(task, end, error, self._interface.in_place or self._interface.in_process)
+            may_be_here = self._interface.in_place or self._interface.in_process
+            self._files.explain(task, end, error, may_be_here, self._interface.on_volunteers)
         end.advise(error)
         return value, error, end
 

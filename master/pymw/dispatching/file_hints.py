@@ -13,21 +13,25 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path, PurePath, PurePosixPath
+from typing import Any
 
 from pymw_worker import outputs, text
 from pymw_worker.places import MISSED
 
 from pymw import terminal
+from pymw.dispatching import wanted_files
+from pymw.dispatching.wanted_files import Named
 from pymw.errors import CommandFailed, LoadError
 from pymw.programs.bundles.task_folder import is_hidden
 from pymw.tasks.ending import Ending
-from pymw.tasks.file_names import relative_name
+from pymw.tasks.file_names import last_link, name_in_home, relative_name
 from pymw.tasks.options import Options
 
 _MISSED = re.compile(f"{re.escape(MISSED)}(.*)\n")
 # Programs and compiled libraries name the file only in their message.
 _NOT_FOUND = re.compile(
-    r"no such file|not found|not exist|non-existent|permission denied|(not|can't|unable to) (open|access)",
+    r"no such file|not found|no files? found|(not|n't) (find|load|read)|bad input file|not exist|non-existent"
+    r"|permission denied|(not|can't|unable to) (open|access)",
     re.IGNORECASE,
 )
 _WORDS = re.compile(r"""['"\u2018]([^'"\u2019]+)['"\u2019]|([^\s'":,]+)""")
@@ -37,6 +41,8 @@ _WRITES = re.compile(
     re.MULTILINE,
 )
 _MAX_NAMES = 20
+_MAX_IN_HOME = 3  # the last paths that a task has missed there; libraries try many that they don't need
+_NOTHING = Named()
 
 
 def take_missed(end: Ending) -> list[str]:
@@ -46,12 +52,20 @@ def take_missed(end: Ending) -> list[str]:
     return missed[:_MAX_NAMES]
 
 
+def are_here(missed: Iterable[str]) -> bool:
+    """Return whether the program has one of the paths that a task has missed; libraries try many."""
+    with suppress(OSError, ValueError):  # a name may be no path at all
+        return any(map(_here, missed))
+    return False
+
+
 def explain(
     error: BaseException | None,
     trace: str,
     options: Options,
     missed: Iterable[str] = (),
     as_flags: bool = False,
+    of_call: Named = _NOTHING,
 ) -> str:
     """Add the hint for a task in another folder to its exception; return the hint if that is impossible.
 
@@ -61,6 +75,7 @@ def explain(
         options: The task's options.
         missed: Paths that the task has looked for in vain.
         as_flags: Whether to write the options of `pymw map`.
+        of_call: The paths that the task names.
     """
     hint = ""
     # A name may be no path at all, and an exception's own methods may raise anything.
@@ -69,7 +84,8 @@ def explain(
         writes = _WRITES.search(trace) and not any(name in missed and Path(name).is_file() for name in named)
         written = [name for name in map(_writable, named) if name]
         if not (writes and written):
-            hint = _for_inputs([path for name in named + missed for path in _here(name)], options, as_flags)
+            paths = _wanted(error, named + _named_in(trace), missed, options, of_call)
+            hint = _for_inputs(paths, options, as_flags, of_call)
         # A LoadError has no traceback, so a file that exists may be an old output, too.
         if written and (type(error) is LoadError or (not hint and (writes or type(error) is CommandFailed))):
             hint += "\n" if hint else "The task runs in another folder than the program. "
@@ -78,6 +94,26 @@ def explain(
             BaseException.add_note(error, hint)
             return ""
     return hint
+
+
+def _wanted(
+    error: BaseException | None, in_error: list[str], missed: list[str], options: Options, of_call: Named
+) -> list[Path]:
+    """Return the program's paths that a task lacks, by the best evidence that there is."""
+    in_home = [name.removeprefix("~/") for name in missed if name.startswith("~/")]
+    names = in_error + [name for name in missed if not name.startswith("~/")]
+    paths = [path for name in names for path in _here(name)]
+    if error is None or paths:
+        return paths
+    paths = [path for path in map(wanted_files.in_home, in_home) if path][:_MAX_IN_HOME]
+    if type(error) is FileNotFoundError and getattr(error, "filename", None):  # no other file is to blame
+        return paths
+    suspects = list(of_call.outside)
+    if not options.sends_named_files:
+        suspects = [*of_call.certain, *suspects]
+    if _NOT_FOUND.search(text.message_of(error)):  # as HDF5 says of a file that another one refers to
+        suspects += wanted_files.mentioned_in(of_call.inside)
+    return paths + [path for suspect in suspects for path in _here(str(suspect))]
 
 
 def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
@@ -92,8 +128,8 @@ def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
     return _line("outputs", patterns, as_flags) + (" --in-place" if as_flags else ", in_place=True")
 
 
-def _line(option: str, values: list[str], as_flags: bool) -> str:
-    flags = " ".join(f"--{option} {shlex.quote(value)}" for value in values)
+def _line(option: str, values: list[Any], as_flags: bool) -> str:
+    flags = " ".join(f"--{option} {shlex.quote(value)}" for value in values if value is not True)
     return terminal.visible(flags) if as_flags else f"{option}={values!r}"
 
 
@@ -105,6 +141,16 @@ def _named_by(error: BaseException | None) -> list[str]:
     lines = [] if error is None else text.message_of(error)[-2000:].split("\n")
     if type(error) is CommandFailed:  # each line begins with the program's name
         lines = [re.sub(r"^(.* exit status \d+: )?\S+: ", "", line) for line in lines]
+    return _words_of(lines)
+
+
+def _named_in(trace: str) -> list[str]:
+    """Return the same for the exceptions in a traceback that a library has caught, and reworded."""
+    earlier = re.split("\n(?:During handling of|The above exception was)", trace[-20_000:])[:-1]
+    return _words_of([part.strip().rpartition("\n")[2] for part in earlier])
+
+
+def _words_of(lines: list[str]) -> list[str]:
     lines = [line.rpartition("[Errno ")[2] for line in lines]  # a word before it may be a folder's name, too
     words = [word for line in lines if _NOT_FOUND.search(line) for word in _WORDS.findall(line)]
     return [quoted or plain.rstrip(".") for quoted, plain in words if quoted or plain.rstrip(".")][:100]
@@ -149,30 +195,64 @@ def _here(name: str) -> list[Path]:
     ][:_MAX_NAMES]
 
 
-def _for_inputs(paths: list[Path], options: Options, as_flags: bool) -> str:
+def _for_inputs(paths: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
     """Return the hint for files of the program that a task has not found; "" if there are none."""
-    sent = [Path(path).resolve() for _, path in options.listed_files]
-    lacking = [path for path in paths if not any(map(path.resolve().is_relative_to, sent))]
+    sent = [Path(path) for _, path in options.listed_files]
+    if options.sends_named_files:
+        sent += of_call.inside
+    lacking = [path for path in paths if not _is_among(path, sent)]
     if not lacking:
-        name = next((relative_name(str(path)) for path in paths if path.is_absolute()), None)
-        advice = f"The task has this file, but compiled code finds it only by its relative path: {name!r}"
-        return advice if name else ""
-    files = [(name, path) for name, path in options.listed_files]
-    files += [(Path(path).name, path) for path in dict.fromkeys(map(_to_send, lacking))]
-    line = _line("files", [path for _, path in files], as_flags)
-    if any(name not in (Path(path).name, relative_name(path)) for name, path in files) and not as_flags:
-        line = f"files={dict(files)!r}"
-    return (
-        f"The program has {terminal.in_a_line(str(lacking[0]))}, but the task runs in another folder. If "
-        f"workers may read it, send it with {line}"
-    )
+        return _for_compiled_code([path for path in paths if path.is_absolute()], options)
+    if not options.files and all(_is_among(path, of_call.inside) for path in lacking):
+        line = "files=True"
+    else:
+        line = _files_line(list(dict.fromkeys(map(_to_send, lacking))), options, as_flags)
+    shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
+    cause = f"The program has {shown}, but the task runs in another folder."
+    return f"{cause} If workers may read it, send it with {line}"
+
+
+def _is_among(path: Path, others: Iterable[Path]) -> bool:
+    return any(path.resolve().is_relative_to(other.resolve()) for other in others)
+
+
+def _for_compiled_code(paths: list[Path], options: Options) -> str:
+    """Return the hint for absolute paths of files that the task has, but has not found."""
+    for path in paths:
+        names = [relative_name(str(path))]
+        for name, listed in options.listed_files:
+            if path.is_relative_to(Path(listed).resolve()):
+                names.append(PurePosixPath(name, *path.relative_to(Path(listed).resolve()).parts).as_posix())
+        if name := next(filter(None, names), None):
+            return f"The task has this file, but compiled code finds it only by its relative path: {name!r}"
+    return ""
+
+
+def _files_line(added: list[str], options: Options, as_flags: bool) -> str:
+    """Return the option that sends these paths as well as those that it sends already."""
+    files = [*options.listed_files, *((Path(path).name, path) for path in added)]
+    paths = [_as_typed(path) for _, path in files]
+    if options.sends_named_files:
+        return _line("files", [True, *paths], as_flags)
+    if as_flags or all(name in (Path(path).name, relative_name(path)) for name, path in files):
+        return _line("files", paths, as_flags)
+    return f"files={dict(files)!r}"
+
+
+def _as_typed(path: str) -> str:
+    """Return an absolute path with ~ for the home folder, so that the program works for other users, too."""
+    name = name_in_home(path) if Path(path).is_absolute() else None
+    return f"~/{name}" + "/" * path.endswith("/") if name else path
 
 
 def _to_send(path: Path) -> str:
     """Return a file's folder, as the task will need its neighbours too, unless that is home or the like."""
-    if relative := relative_name(str(path)):
-        path = Path(relative.partition("/")[0])
-    elif path.is_file():
+    is_in_cache = (name_in_home(path) or "").startswith(".")
+    if not is_in_cache and (relative := relative_name(str(path))):
+        # The links in a listed folder are not followed out of it.
+        link = last_link(Path(relative).absolute().parent, Path.cwd())
+        path = link.relative_to(Path.cwd()) if link else Path(relative.partition("/")[0])
+    elif not is_in_cache and path.is_file():
         folder = path.parent.resolve()
         if len(folder.parts) > 2 and not any(
             each.is_relative_to(folder) for each in (Path.cwd(), Path.home())

@@ -23,13 +23,16 @@ from weakref import WeakKeyDictionary, ref
 from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import outcome, outputs
+from pymw_worker.moved_paths import MISMATCH
 
 from pymw import terminal
 from pymw.dispatching import file_hints
+from pymw.dispatching.wanted_files import Named, NamedByTasks
 from pymw.errors import InterfaceError, LoadError
 from pymw.future import Future
 from pymw.programs.bundles.task_folder import is_hidden
 from pymw.programs.command import Command
+from pymw.programs.user_function import UserFunction
 from pymw.system import files
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -62,6 +65,8 @@ class OutputFiles:
         self._temporary: TemporaryFolder | None = None
         self._has_made_folder = False
         self._warnings = WarnOnce()  # by function, and the option that it lacks
+        self._named = NamedByTasks()
+        self._missed: WeakKeyDictionary[UserFunction, list[str]] = WeakKeyDictionary()
         self._homes: WeakKeyDictionary[Task, Path] = WeakKeyDictionary()  # of tasks with in_place
         self._writers: dict[Path, ref[Task]] = {}  # of the files that are in place
         self._writing = threading.Lock()
@@ -204,7 +209,14 @@ class OutputFiles:
             topic,
         )
 
-    def explain(self, task: Task, end: Ending, error: BaseException | None, may_be_here: bool) -> None:
+    def explain(
+        self,
+        task: Task,
+        end: Ending,
+        error: BaseException | None,
+        may_be_here: bool,
+        on_volunteers: bool = False,
+    ) -> None:
         """Say which option a task lacks that has missed files: in its exception, or in one warning.
 
         Args:
@@ -212,16 +224,29 @@ class OutputFiles:
             end: How it has ended.
             error: Its exception.
             may_be_here: Whether tasks without files run in the program's folder.
+            on_volunteers: Whether they run on other computers.
         """
         options = task.options
         if task.done() or (may_be_here and not (options.files or options.outputs)):
             return
+        if MISMATCH in end.stderr:
+            end.stderr = end.stderr.replace(MISMATCH, "")
+            self._warnings.warn(
+                f"a value of {task.work.name} has a worker's path in the place of yours: pass relative paths"
+            )
         missed = file_hints.take_missed(end)
+        if missed:
+            self._missed[task.work] = missed
+        elif on_volunteers and task.work.shares_jobs:  # only the first call of a job gets its stderr
+            missed = self._missed.get(task.work, [])
         # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
         raised = error if end.status == ending.EXCEPTION or isinstance(error, LoadError) else None
         topic = task.work.name, "files"
-        if raised is not None or (missed and not self._warnings.has_warned(topic)):
-            hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task))
+        if raised is not None or (not self._warnings.has_warned(topic) and file_hints.are_here(missed)):
+            named = Named()
+            with contextlib.suppress(Exception):  # the program may be changing the variables that it reads
+                named = self._named.of(task, on_volunteers)
+            hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task), named)
             if hint:
                 self._warnings.warn(f"{task.work.name} has looked for files in vain. {hint}", topic)
 

@@ -74,7 +74,10 @@ def announce(code: CodeBundle, plan: Plan, warnings: WarnOnce) -> None:
     """List once what volunteers can read of a task, if that is more than its function and public packages."""
     members = container.read(code.data, bundle.KIND).members
     modules = [name for name in _names_in(bundle.MODULES, members) if not name.startswith("pymw_")]
-    files = _names_in(bundle.FILES, members) + [file.name for file in code.large]
+    files = [
+        name for name in _names_in(bundle.FILES, members) if not name.startswith("__pycache__/")
+    ]  # PyMW's own
+    files += [file.name for file in code.large]
     packages = sorted({name for each in plan.platforms.values() for name in each.private})
     kinds = {
         "your modules": list(_by_folder(name for name in modules if _is_code(name))),

@@ -57,6 +57,23 @@ def relative_name(path: str) -> str | None:
     return None
 
 
+def name_in_home(path: str | Path) -> str | None:
+    """Return the path from the user's home folder to a file below it, with slashes; None for other files."""
+    home = Path(os.path.expanduser("~"))  # noqa: PTH111  Path.home raises an error for a user without one
+    absolute = Path(os.path.abspath(path))  # noqa: PTH100  a link keeps its own place
+    return absolute.relative_to(home).as_posix() if home in absolute.parents else None
+
+
+def last_link(path: Path, folder: Path) -> Path | None:
+    """Return the last link on the way from a folder to a path below it, which may be that link itself."""
+    for step in (path, *path.parents):
+        if folder not in step.parents:
+            break
+        if step.is_symlink():
+            return step
+    return None
+
+
 def is_short(name: str, path: str) -> bool:
     """Return whether a file is sent under its base name, as files in a list are."""
     return name == Path(path).name

@@ -145,9 +145,7 @@ class Files:
     @pytest.mark.needs("takes_files", "own_processes")
     def test_a_file_that_only_the_program_has_is_explained(self, master):
         error = master.options(outputs="*").submit(read_relative, "README.md").exception(SOON)
-        assert (
-            isinstance(error, FileNotFoundError) and "send it with files=['README.md']" in error.__notes__[0]
-        )
+        assert isinstance(error, FileNotFoundError) and "send it with files=True" in error.__notes__[0]
 
     @pytest.mark.needs("takes_files", "own_processes")
     def test_input_files_are_as_they_were_and_folders_come_whole(self, master, tmp_path):

@@ -135,9 +135,17 @@ def _refusal_of_file(number, path, slot):
     if number == errno.EACCES and _is_forbidden_program(path):
         return "this computer runs no programs from that disk: %s"
     own = [os.path.realpath(folder) for folder in (slot, os.environ.get("TMPDIR", slot))]
+    if _is_about_program(path):
+        return None
     if number == errno.EACCES and not [folder for folder in own if _is_own(os.path.realpath(path), folder)]:
         return "this computer or its sandbox does not let tasks use a file outside of their folder: %s"
     return None
+
+
+def _is_about_program(message):
+    """Return whether a text has a path of the program's computer, which no volunteer has."""
+    places = sys.modules.get("pymw_worker.places")
+    return hasattr(places, "is_about_program") and places.is_about_program(message)
 
 
 def _is_foreign_program(name, number):
@@ -166,6 +174,8 @@ def is_of_program(error):
     """Return whether the program's own code has raised the exception, as it would on any computer."""
     if isinstance(error, EnvironmentError) and error.errno in _BROKEN:
         return False
+    if isinstance(error, EnvironmentError) and _is_about_program(text.message_of(error)):
+        return True
     frames, is_own = getattr(error, "__traceback__", None), False
     while frames is not None:
         code, namespace = frames.tb_frame.f_code, frames.tb_frame.f_globals

@@ -19,17 +19,26 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw_packager import hashing
 from pymw_worker import bundle
 
 from pymw.errors import FunctionError
+from pymw.tasks.file_names import name_in_home, relative_name
 
 AnyPath = str | PathLike[str]
 Files = Mapping[str, AnyPath] | Iterable[AnyPath]
 
 # Files of at least this many bytes are not copied for each function and task: tasks read the original.
 LARGE = 100_000_000
+
+# The largest files of a library's cache are sent like that too, if they have this many bytes. Then volunteers
+# keep a model when the function changes.
+_LARGE_IN_CACHE, _MAX_LARGE_IN_CACHE = 4_000_000, 8
+
+# A data file with a line for each file that has the contents of another one: both names, with a tab between.
+LINKS = "__pycache__/pymw_links"
 
 PATHS = "paths"  # a fact of bundles that stay on this computer: the paths of the large files, in order
 
@@ -47,6 +56,22 @@ class LargeFile:
     path: Path
     nbytes: int
     sha256: str
+
+
+class _Entry(NamedTuple):
+    """A file to send.
+
+    Attributes:
+        name: Its name in the task's folder.
+        path: Its path here.
+        same_as: The name of the file that it is a link to, if that is sent too; otherwise "".
+        is_cached: Whether it is one of the largest in a library's cache.
+    """
+
+    name: str
+    path: Path
+    same_as: str
+    is_cached: bool
 
 
 @dataclass
@@ -71,10 +96,20 @@ def read(files: Files) -> DataFiles:
     large = []
     executables = []
     times = []
-    for name, path in all_files(paths_by_name):
+    links = []
+    entries = []
+    for given_name, given_path in paths_by_name.items():
+        try:
+            entries += _entries(given_name, Path(given_path))
+        except OSError as error:
+            raise FunctionError(f"the data file {error.filename} cannot be read: {error.strerror}") from error
+    for name, path, same_as, is_cached in entries:
+        if same_as:
+            links.append(f"{same_as}\t{name}")
+            continue
         try:
             status = path.stat()
-            if status.st_size >= LARGE:
+            if status.st_size >= LARGE or is_cached:
                 large.append(LargeFile(name, path.absolute(), status.st_size, sha256(path)))
                 continue
             contents[name] = path.read_bytes()
@@ -83,6 +118,8 @@ def read(files: Files) -> DataFiles:
         times.append(f"{int(status.st_mtime)} {name}")
         if status.st_mode & stat.S_IXUSR and os.name != "nt":
             executables.append(name)
+    if links:
+        contents[LINKS] = os.fsencode("\n".join(links))
     lines_by_fact = {
         bundle.EXECUTABLE: executables,
         bundle.TIMES: times,
@@ -90,6 +127,55 @@ def read(files: Files) -> DataFiles:
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large), facts)
+
+
+def _entries(name: str, path: Path) -> list[_Entry]:
+    """Return a file, or those of a folder. Raises OSError."""
+    files = {name: path}
+    if path.is_dir():
+        files = {f"{name}/{file.relative_to(path).as_posix()}": file for file in _walk(path)}
+    # Hugging Face's cache has each file in `blobs`, and a link to it in `snapshots`.
+    real_paths = {each: file.resolve() for each, file in files.items()}
+    first_names: dict[Path, str] = {}
+    for each in sorted(files, key=lambda each: files[each].is_symlink()):
+        first_names.setdefault(real_paths[each], each)
+    cached = _largest(first_names) if _is_cache(path) else []
+    entries = []
+    for each, file in files.items():
+        first_name = first_names[real_paths[each]]
+        entries.append(_Entry(each, file, "" if first_name == each else first_name, each in cached))
+    return entries
+
+
+def _is_cache(path: Path) -> bool:
+    """Return whether a path is where libraries keep data: directly in the home folder, or in a hidden one."""
+    name = name_in_home(path)
+    if name is None or relative_name(str(path)):
+        return False
+    return name.startswith(".") or ("/" not in name and path.is_dir())
+
+
+def _largest(names_by_path: Mapping[Path, str]) -> list[str]:
+    sizes = {name: path.stat().st_size for path, name in names_by_path.items()}
+    names = sorted(sizes, key=sizes.__getitem__, reverse=True)[:_MAX_LARGE_IN_CACHE]
+    return [name for name in names if sizes[name] >= _LARGE_IN_CACHE]
+
+
+def _walk(folder: AnyPath) -> Iterator[Path]:
+    """Yield the files below a folder, also by the names that links to its subfolders give them."""
+    for parent, subfolders, file_names in os.walk(folder, followlinks=True):
+        subfolders[:] = [name for name in sorted(subfolders) if _is_followed(Path(parent, name), folder)]
+        yield from (Path(parent, name) for name in sorted(file_names))
+
+
+def _is_followed(subfolder: Path, listed_folder: AnyPath) -> bool:
+    if not subfolder.is_symlink():
+        return subfolder.name != "__pycache__"
+    target = subfolder.resolve()
+    if not target.is_relative_to(Path(listed_folder).resolve()):  # the user has not agreed to publish that
+        return False
+    is_circle = any(above.resolve().is_relative_to(target) for above in subfolder.absolute().parents)
+    return not is_circle
 
 
 def all_files(paths_by_name: Mapping[str, AnyPath]) -> Iterator[tuple[str, Path]]:
@@ -111,23 +197,25 @@ def stamps(paths: Iterable[AnyPath]) -> object:
 
     If that cannot be promised, the value equals no other. This runs for each task, so it avoids pathlib.
     """
-    file_stamps = []
+    return tuple(map(stamp, _files_in(paths)))
+
+
+def stamp(path: AnyPath) -> object:
+    """Return such a value for one file, or for the names in a folder."""
     now = time.time_ns()
-    for path in _files_in(paths):
-        try:
-            status = os.stat(path)  # noqa: PTH116
-        except OSError:
-            return object()
-        if _may_change_unnoticed(status, now):
-            return object()
-        file_stamps.append((path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
-    return tuple(file_stamps)
+    try:
+        status = os.stat(path)  # noqa: PTH116
+    except (OSError, ValueError):
+        return object()
+    if _may_change_unnoticed(status, now):
+        return object()
+    return path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
 def _files_in(paths: Iterable[AnyPath]) -> Iterator[AnyPath]:
     for path in paths:
         if os.path.isdir(path):  # noqa: PTH112
-            yield from sorted(Path(folder, name) for folder, _, names in os.walk(path) for name in names)
+            yield from _walk(path)
         else:
             yield path
 

@@ -15,6 +15,8 @@ from __future__ import annotations
 import fnmatch
 import os
 import re
+import sys
+from functools import lru_cache
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -22,12 +24,16 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from pymw_worker import bundle, container, outputs, places
 
 from pymw.errors import FunctionError
+from pymw.programs.bundles import data_files
 from pymw.programs.bundles.older_workers import calling_builtin, worker_source
 from pymw.programs.code_bundle import CodeBundle
-from pymw.tasks.file_names import is_short, program_folders, relative_name, spellings
+from pymw.programs.named_files import strings
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.tasks.file_names import is_short, name_in_home, program_folders, relative_name, spellings
 from pymw.tasks.options import Options
 
 _OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
+_OF_PYMW = ("pymw", "cloudpickle")
 _MAX_FOLDERS = 10_000
 _MAX_CACHED_BUNDLES = 1000
 _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
@@ -46,8 +52,22 @@ if getattr(places, "VERSION", None) != {version}:
     import pymw_worker
     places = pymw_worker.places = sys.modules["pymw_worker.places"] = type(sys)("pymw_worker.places")
     exec({source!a}, places.__dict__)
-wrap = places.Places(*{layout!a}).load()
+in_places = places.Places(*{layout!a})
+wrap = in_places.load()
 """
+# Follows _SETUP, and replaces its `wrap` by one that also moves the paths among the arguments.
+_MOVING = """
+def wrap(function, module=None):
+    if sys.version_info[0] < 3 or not in_places.is_worker:
+        return in_places.wrap(function, module)
+    names = {{"__name__": "pymw_moved_paths"}}
+    exec({source!a}, names)
+    return in_places.wrap(function, module, names["moving"](function, in_places.find, {fixed!a}))
+"""
+# These open files with Python's functions, so tasks that use no other libraries keep the program's paths.
+_REDIRECTED_LIBRARIES = frozenset(["PIL", "matplotlib", "numpy", "pandas", "scipy"])
+# Standard modules that give paths to compiled code.
+_COMPILED = ("ctypes", "sqlite3")
 _AFTER_SOURCE = """
 
 def pymw_in_places(function):
@@ -75,12 +95,15 @@ class _Layout(NamedTuple):
     folders: tuple[str, ...]
     known: list[str]
     outputs: tuple[str, ...]
+    in_home: list[tuple[str, str]]
+    modules: list[str]
 
 
 class TaskFolders:
-    """Prepares the bundles of one master."""
+    """Prepares the bundles of one master; `on_volunteers`, its tasks have an empty home folder."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_volunteers: bool = False) -> None:
+        self._on_volunteers = on_volunteers
         self._folders_by_group: WeakKeyDictionary[Any, dict[_Outputs, tuple[str, ...]]] = WeakKeyDictionary()
         self._looks_by_digest: dict[str, bool] = {}
         self._bundles: WeakValueDictionary[tuple[Any, ...], CodeBundle] = WeakValueDictionary()
@@ -91,7 +114,9 @@ class TaskFolders:
         The tasks of one group, such as a map, get the same folders, so that they keep sharing their bundle.
         """
         patterns = options.outputs if options.in_place else ()
-        if not (options.files or patterns or self._looks_for_files(code)):
+        # A library may look for its data in the user's home, and raise any exception if it is not there.
+        may_miss_home = self._on_volunteers and not options.runtime and _libraries(code)
+        if not (options.files or patterns or may_miss_home or self._looks_for_files(code)):
             return code
         try:
             wanted = _Outputs(Path.cwd(), patterns)
@@ -101,7 +126,7 @@ class TaskFolders:
         key = code.digest, options.files, wanted, folders
         wrapped = self._bundles.get(key)
         if wrapped is None:
-            wrapped = _wrapped(code, _layout(options, wanted, folders))
+            wrapped = _wrapped(code, _layout(code, options, wanted, folders))
             self._bundles[key] = wrapped
         return wrapped
 
@@ -140,8 +165,28 @@ def _mentions_file_search(code: CodeBundle) -> bool:
     return False
 
 
-def _layout(options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _Layout:
-    links = []
+def _libraries(code: CodeBundle) -> frozenset[str]:
+    """Return the packages that a function uses and that may open files: installed ones, and _COMPILED."""
+    return _libraries_among(code.speaks_of | code.modules)
+
+
+@lru_cache(maxsize=_MAX_CACHED_BUNDLES)
+def _libraries_among(modules: frozenset[str]) -> frozenset[str]:
+    packages = set(map(top_of, modules)) - sys.stdlib_module_names.difference(_COMPILED)
+    return frozenset(name for name in packages if not is_own(name) and not name.startswith(_OF_PYMW))
+
+
+def _links_in_folders(code: CodeBundle) -> list[tuple[str, str]]:
+    """Return the name of a file that is sent and another name of it, for each link in the listed folders."""
+    box = container.read(code.data, bundle.KIND)
+    member = bundle.FILES + data_files.LINKS
+    lines = os.fsdecode(box.read(member)).split("\n") if member in box.members else []
+    return [(source, link) for source, _, link in (line.partition("\t") for line in lines)]
+
+
+def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _Layout:
+    links = _links_in_folders(code)
+    in_home = []
     roots = {}
     known_folders = set(folders)
     for name_in_bundle, path in dict(options.listed_files).items():
@@ -150,6 +195,9 @@ def _layout(options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _La
         if relative_path and relative_path != name and is_short(name, path):
             links.append((name, relative_path))
             name = relative_path
+        # The program's own folder is often in the home folder, but libraries don't look there.
+        if (home_path := name_in_home(path)) and (not relative_path or relative_path == home_path):
+            in_home.append((name, home_path))
         if name == relative_path:
             known_folders.update(_parents(name))
         for spelling in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
@@ -164,7 +212,8 @@ def _layout(options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _La
     if options.files or wanted.patterns:
         known_folders.add(".")
     homes = [spelling.as_posix() for spelling in spellings(wanted.home)]
-    return _Layout(links, roots, homes, folders, sorted(known_folders), wanted.patterns)
+    modules = sorted(_libraries(code).intersection(_COMPILED)) if roots else []
+    return _Layout(links, roots, homes, folders, sorted(known_folders), wanted.patterns, in_home, modules)
 
 
 def _parents(path: str) -> list[str]:
@@ -222,10 +271,31 @@ def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
     return False
 
 
+def _absolute_paths(code: CodeBundle, layout: _Layout) -> list[str]:
+    """Return the absolute paths in a function's code and variables that lead to the files that are sent."""
+    roots = list(map(Path, layout.roots))
+    related = set()
+    for path in map(Path, strings.of_function(code)):
+        if not path.is_absolute() or path == path.parent:
+            continue
+        if any(path.is_relative_to(root) or root.is_relative_to(path) for root in roots):
+            related.add(path.as_posix())
+    return sorted(related)
+
+
+def _opens_files_unseen(code: CodeBundle) -> bool:
+    """Return whether a function may give paths to code that places.py cannot redirect, such as a shell."""
+    return bool(_libraries(code) - _REDIRECTED_LIBRARIES) or strings.starts_programs(code)
+
+
 def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
     setup = _SETUP.format(
         version=places.VERSION, source=worker_source("pymw_worker.places"), layout=tuple(layout)
     )
+    if layout.roots and _opens_files_unseen(code):
+        setup += _MOVING.format(
+            source=worker_source("pymw_worker.moved_paths"), fixed=_absolute_paths(code, layout)
+        )
     for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
     for_pickle = calling_builtin("eval", f"exec({setup!a}) or wrap")
     return code.wrapped(for_source, for_pickle)

@@ -12,11 +12,14 @@ from __future__ import annotations
 import ast
 import dataclasses
 import functools
+import io
 import os
+import pickle
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from pathlib import PurePath
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -52,10 +55,15 @@ def of_function(code: CodeBundle) -> set[str]:
         module = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
         if module in code.modules:  # the worker imports it, and may read files then
             strings.update(_literals(contents.module(path), with_functions=code.program is None))
-    if code.program is None or not _STARTS_PROGRAMS.isdisjoint(code.program.snapshot.code.names):
+    if code.program is None or starts_programs(code):
         words = [word for string in strings for word in string.replace("=", " ").split()]
-        strings.update(filter(_looks_like_path, words))
+        strings.update(filter(looks_like_path, words))
     return strings
+
+
+def starts_programs(code: CodeBundle) -> bool:
+    """Return whether the code of a pickled function has one of the names that start programs."""
+    return code.program is not None and not _STARTS_PROGRAMS.isdisjoint(code.program.snapshot.code.names)
 
 
 def in_values(values: Iterable[Any]) -> Iterator[str]:
@@ -74,6 +82,38 @@ def in_values(values: Iterable[Any]) -> Iterator[str]:
             pending.extend(_parts(value))
 
 
+def in_pickle(data: bytes) -> set[str]:
+    """Return the strings of pickled arguments, without running their code; none if they cannot be read."""
+    try:
+        return set(in_values([_Reader(io.BytesIO(data)).load()]))
+    except Exception:
+        return set()
+
+
+class _Reader(pickle.Unpickler):
+    """Loads paths as they are, and all other classes and functions as holders of their arguments."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        return PurePath if top_of(module) == "pathlib" else _Holder
+
+
+class _Holder:
+    """Stands for any object of a pickle, and keeps all that it is given."""
+
+    values: list[Any]
+
+    def __new__(cls, *values: Any, **keywords: Any) -> _Holder:
+        holder = super().__new__(cls)
+        holder.values = [values, keywords]
+        return holder
+
+    def __call__(self, *values: Any) -> _Holder:
+        self.values.append(values)
+        return self
+
+    __setstate__ = __setitem__ = append = extend = __call__
+
+
 def _parts(value: Any) -> Iterable[Any]:
     """Return the values that an object holds for the program."""
     if isinstance(value, os.PathLike):
@@ -89,7 +129,7 @@ def _parts(value: Any) -> Iterable[Any]:
         return [opener]
     if isinstance(value, Mapping) and not isinstance(value, type(os.environ)):
         # In {"data": 1}, the key does not mean the folder of that name.
-        keys = [key for key in value if not isinstance(key, str) or _looks_like_path(key)]
+        keys = [key for key in value if not isinstance(key, str) or looks_like_path(key)]
         return [*keys, *value.values()]
     return _parts_of_library_object(value) or _attributes(value)
 
@@ -146,7 +186,8 @@ def _attributes(value: Any) -> list[Any]:
     return attributes
 
 
-def _looks_like_path(string: str) -> bool:
+def looks_like_path(string: str) -> bool:
+    """Return whether a string is more than a word, which may be the name of a folder by chance."""
     return "." in string or "/" in string
 
 

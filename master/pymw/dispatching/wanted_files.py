@@ -1,0 +1,146 @@
+"""Finds the files on this computer that a failed task has probably wanted, for file_hints.py.
+
+    def thumbnail(path):
+        return cv2.imread(path).shape       # AttributeError: 'NoneType' object has no attribute 'shape'
+    def words():
+        return stopwords.words("english")   # LookupError, as the task's home has no nltk_data
+
+Neither exception says which file was missing. The first call names it itself. For the second, the worker
+reports the paths that it has tried. Such a report may come from a stranger, so it only ever leads to a note.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Iterable
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+from weakref import WeakKeyDictionary
+
+from pymw_packager import private_files
+
+from pymw.interfaces.base import Task
+from pymw.programs.command import Command
+from pymw.programs.named_files import parcels, strings
+from pymw.programs.named_files.search import Search, endings_among
+from pymw.programs.user_function import UserFunction
+
+# A volunteer's worker makes the task's home stand for all of these.
+_BASES = ("", ".cache", ".config", ".local/share")
+_CACHES = ((".cache",), (".local", "share"), ("Library", "Caches"))
+_SYSTEM_FOLDERS = ("/bin/", "/dev/", "/etc/", "/lib/", "/proc/", "/sys/", "/usr/")
+_LEAST_MODEL = 1_000_000  # bytes of a folder in a cache that is worth sending by itself
+_MAX_COUNTED = 1000  # files
+_MAX_SEARCHED_FILES = 20
+_SEARCHED_BYTES = 1 << 20  # at the start of each
+_MAX_MENTIONS = 1000  # in each
+_FILE_NAME = re.compile(rb"(?<![\w./-])[\w./-]{1,200}\.[A-Za-z]\w{0,9}")
+
+
+class Named(NamedTuple):
+    """The existing paths that a call names.
+
+    Attributes:
+        inside: Those that `files=True` sends.
+        certain: Those of them that are plainly paths, unlike a word such as "data".
+        outside: The files that are not in the program's folder.
+    """
+
+    inside: tuple[Path, ...] = ()
+    certain: tuple[Path, ...] = ()
+    outside: tuple[Path, ...] = ()
+
+
+class NamedByTasks:
+    """Looks up what the failed tasks of one master name."""
+
+    def __init__(self) -> None:
+        self._of_functions: WeakKeyDictionary[UserFunction, set[str]] = WeakKeyDictionary()
+
+    def of(self, task: Task, on_volunteers: bool) -> Named:
+        """Return the paths that a task names. Absolute ones outside count only `on_volunteers`."""
+        if task.bundle is None or not isinstance(task.call, bytes) or isinstance(task.work.function, Command):
+            return Named()
+        if task.work not in self._of_functions:
+            self._of_functions[task.work] = strings.of_function(task.bundle.without_arguments or task.bundle)
+        of_function = self._of_functions[task.work]
+        of_call = strings.in_pickle(parcels.plain(task.call))
+        search = Search()
+        inside = search.of_call(of_call, (), endings_among(of_function)) + search.of_function(of_function)
+        certain = search.of_call(of_call, (), set())
+        certain += search.of_function(filter(strings.looks_like_path, of_function))
+        inside_paths = tuple(named.path for named in inside)
+        outside = []
+        for string in sorted(of_call | of_function):
+            is_absolute = string.startswith("~/") or os.path.isabs(string)  # noqa: PTH117
+            if not (string.startswith("..") or (is_absolute and on_volunteers)):
+                continue
+            path = Path(string).expanduser()
+            if path not in inside_paths and _is_users_file(path):
+                outside.append(path)
+        return Named(inside_paths, tuple(named.path for named in certain), tuple(outside))
+
+
+def mentioned_in(paths: Iterable[Path]) -> list[Path]:
+    """Return the existing files whose names are in these files, as an index has those of its parts."""
+    files = [path for path in paths if path.is_file()]
+    mentioned = []
+    for file in files[:_MAX_SEARCHED_FILES]:
+        with file.open("rb") as stream:
+            names = _FILE_NAME.findall(stream.read(_SEARCHED_BYTES))
+        for name in map(os.fsdecode, names[:_MAX_MENTIONS]):
+            mentioned += filter(_is_users_file, [file.parent / name, Path(name)])
+    return [path for path in mentioned if path.absolute() not in files]
+
+
+def in_home(name: str) -> Path | None:
+    """Return what to send for a path that a task has missed in its home, such as a model; or None."""
+    parts = PurePosixPath(name).parts
+    if ".." in parts or "\\" in name or PurePosixPath(name).is_absolute():
+        return None
+    for base in _BASES:
+        path = Path.home().joinpath(base, *parts)
+        depth = _depth_of_library_folder(path.relative_to(Path.home()).parts)
+        if depth and path.exists() and not _may_be_secret(path):
+            return _part_to_send(path, depth)
+    return None
+
+
+def _may_be_secret(path: Path) -> bool:
+    file = path / "any_file" if path.is_dir() else path
+    return private_files.is_secret(file.as_posix(), b"")
+
+
+def _depth_of_library_folder(parts: tuple[str, ...]) -> int:
+    """Return how many parts of a path in the home name a library's folder; 0 if that may be private."""
+    for cache in _CACHES:
+        if parts[: len(cache)] == cache:
+            return len(cache) + 1 if len(parts) > len(cache) else 0
+    if not parts or (parts[0].startswith(".") and parts[0][1:] not in sys.modules):  # unlike .astropy
+        return 0
+    return 1
+
+
+def _part_to_send(path: Path, depth: int) -> Path:
+    """Return the smallest part of a library's folder that has this path and some data: not all its models."""
+    library_folder = Path.home().joinpath(*path.relative_to(Path.home()).parts[:depth])
+    while path != library_folder and not _has_data(path):
+        path = path.parent
+    return path
+
+
+def _has_data(path: Path) -> bool:
+    files: Iterable[Path] = path.rglob("*") if path.is_dir() else [path]
+    total = 0
+    for count, file in enumerate(files):
+        total += file.lstat().st_size  # a link's target is elsewhere, and the library may need that place
+        if total >= _LEAST_MODEL or count > _MAX_COUNTED:
+            return True
+    return False
+
+
+def _is_users_file(path: Path) -> bool:
+    is_of_system = path.as_posix().startswith(_SYSTEM_FOLDERS)
+    return os.path.isfile(path) and not is_of_system and not path.is_relative_to(sys.prefix)  # noqa: PTH113

@@ -20,6 +20,10 @@ def save(number):
         raise ValueError("Unable to find a usable engine: pip install one")
     return f"{number} saved by {engine.__name__}"
 
+def convert(style):
+    from importlib.metadata import entry_points
+    return {entry.name: entry for entry in entry_points(group="frames.styles")}[style].load()
+
 def add(number):
     return number + 1, bool(importlib.util.find_spec("speedup"))
 
@@ -59,6 +63,12 @@ def add(number):
     import frames
 
     return frames.add(number)
+
+
+def convert(style):
+    import frames
+
+    return frames.convert(style)
 
 
 def instantiate(target):

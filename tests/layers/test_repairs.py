@@ -13,7 +13,7 @@ from pymw.errors import ModuleMissing
 from tests.bench.soak import more, only_soaking
 from tests.layers import late_imports
 from tests.layers.index import Index, came_from, install
-from tests.layers.late_imports import add, correlate, instantiate, notes_of, save
+from tests.layers.late_imports import add, convert, correlate, instantiate, notes_of, save
 
 pytestmark = pytest.mark.slow
 
@@ -24,7 +24,7 @@ SOON = 120
 def _libraries(index, site, installed_in_site, monkeypatch):
     late_imports.publish(index, site)
     # Otherwise tasks get this package of tests, and with it all that its modules import.
-    for function in (add, correlate, instantiate, save, start):
+    for function in (add, convert, correlate, instantiate, save, start):
         monkeypatch.setattr(function, "__module__", "__main__")
 
 
@@ -59,6 +59,14 @@ def test_a_reworded_import_is_repaired_in_the_chunks_of_a_map_in_a_run(tmp_path)
         with pymw.Master("generic", environment=True, run=tmp_path / "run") as master:
             assert list(master.map(save, [1, 2], chunksize=2)) == ["1 saved by columns", "2 saved by columns"]
     assert [(task.state, task.attempts) for task in pymw.load_run(tmp_path / "run")] == [("finished", 2)]
+
+
+def test_the_plug_in_that_an_exception_names_is_added(master, index, site):
+    for name, group in (("fancy", "frames.styles"), ("unrelated", "other.styles")):
+        entry = f"[{group}]\ngfm = {name}:VERSION\n"
+        install(site, index.add(name, files={f"{name}-1.0.dist-info/entry_points.txt": entry}))
+    future = master.submit(convert, "gfm")
+    assert (future.result(SOON), future.log["packages"]) == ("1.0", "fancy==1.0 frames==1.0")
 
 
 def test_a_pool_is_repaired():

@@ -40,6 +40,23 @@ class Catalogue:
                 return name
         return records.with_program(self._of_conda, program)
 
+    def with_plug_in(self, name: str, hosts: Set[str]) -> list[str]:
+        """Return the packages that have an entry point of this name for one of these packages."""
+        plug_ins = self._plug_ins.get(name.lower())
+        if not plug_ins:
+            return []
+        tops = {top for host in hosts & self._installed.keys() for top in self._installed[host].tops}
+        return [package for package, group in plug_ins if tops & needs.owners_of_group(group)]
+
+    @cached_property
+    def _plug_ins(self) -> dict[str, list[tuple[str, str]]]:
+        """The package and the group of each entry point, by its name in lower case."""
+        plug_ins: dict[str, list[tuple[str, str]]] = {}
+        for package, distribution in self._installed.items():
+            for entry in distribution.entry_points:
+                plug_ins.setdefault(entry.name.lower(), []).append((package, entry.group))
+        return plug_ins
+
     def sizes_with_dependencies(self, package: str, present: Set[str]) -> dict[str, int]:
         """Return the installed bytes of a package and of each dependency that is not present.
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import shutil
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from pymw_worker import lacks
 
-from pymw.dispatching.repairs.reports import Lack
+from pymw.dispatching.repairs.reports import PLUG_IN, Lack
 from pymw.programs.own_modules import module_origin, named_modules
 from pymw.programs.own_modules.module_origin import Owner
 
@@ -53,15 +53,18 @@ class ThisComputer:
             self._expires = time.monotonic() + _FRESH_SECONDS
         return self._catalogue
 
-    def causes(self, reported: Sequence[Lack]) -> Causes:
-        """Return those of the reported things that exist here, in their order."""
+    def causes(self, reported: Sequence[Lack], present: Set[str]) -> Causes:
+        """Return those of the reported things that exist here, in their order, except `present` packages."""
         causes = Causes()
         modules = [lack.name for lack in reported if lack.kind == lacks.MODULE]
         for kind, name in reported:
             if kind == lacks.PROGRAM:
                 self._add_program(causes, name)
+            elif kind == PLUG_IN:
+                causes.packages += self.catalogue.with_plug_in(name, present)
             else:
                 self._add_module(causes, name, any(other.startswith(f"{name}.") for other in modules))
+        causes.packages = [name for name in causes.packages if name not in present]
         return Causes(*(list(dict.fromkeys(names)) for names in vars(causes).values()))
 
     def _add_module(self, causes: Causes, name: str, is_part_reported: bool) -> None:

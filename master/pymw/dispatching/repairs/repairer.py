@@ -113,7 +113,7 @@ class Repairer:
             if not reports.has_failed(end):
                 self._note_success(task, end, reported)
                 return False
-            causes = self._computer.causes(reported)
+            causes = self._computer.causes(reported, reports.packages_of(end))
         except Exception:  # the program's own finders may raise anything, and the task must still end
             log.debug("what a task has lacked cannot be looked up", exc_info=True)
             return False
@@ -132,9 +132,8 @@ class Repairer:
         if len(self._seen) > _MAX_SEEN or all((function, lack) in self._seen for lack in reported):
             return
         self._seen.update((function, lack) for lack in reported)
-        causes = self._computer.causes(reported)
-        present = {pin.partition("==")[0] for pin in end.facts.get("packages", "").split()}
-        packages = [name for name in causes.packages if name not in present]
+        causes = self._computer.causes(reported, reports.packages_of(end))
+        packages = causes.packages
         if task.options.runtime or task.options.environment is False:  # the user wants none
             packages = []
         if causes.modules or packages:

@@ -10,7 +10,10 @@ from pymw_worker import lacks
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
+PLUG_IN = "plug-in"  # a kind of Lack that the worker does not know
+
 _SEARCHED = 20_000  # characters at the end of each text
+_WORD = re.compile(r"\w+(?:[.-]\w+)*", re.ASCII)
 _IN_STDERR = re.compile(rf"^{re.escape(lacks.LINE)}(.*)", re.MULTILINE)
 # The worker cannot watch other programs, such as a shell or a second Python, and older workers watch nothing.
 _MESSAGES = (
@@ -21,7 +24,7 @@ _MESSAGES = (
 
 
 class Lack(NamedTuple):
-    """Something that a task has not found. `kind` is MODULE or PROGRAM of pymw_worker.lacks."""
+    """Something that a task has not found. `kind` is PLUG_IN, or one of pymw_worker.lacks."""
 
     kind: str
     name: str
@@ -31,14 +34,29 @@ def of(end: Ending) -> list[Lack]:
     """Return what an attempt has lacked, the latest first: that is the likeliest cause of a failure."""
     if not (end.stderr or lacks.FACT in end.facts or has_failed(end)):  # the quick way for most tasks
         return []
-    text = words_of(end)
+    text = _all_text(end)
     entries = [end.facts.get(lacks.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
-    return [Lack(*entry) for entry in reversed(lacks.parse(" ".join(entries)))]
+    noted = [Lack(*entry) for entry in reversed(lacks.parse(" ".join(entries)))]
+    return [*noted, *_possible_plug_ins(end)]
 
 
-def words_of(end: Ending) -> str:
+def _possible_plug_ins(end: Ending) -> list[Lack]:
+    """Return the words of an exception, as in `KeyError: 'gfm'`: a missing entry point fails no import."""
+    if not (has_failed(end) and packages_of(end)):
+        return []
+    last_line = end.traceback[-_SEARCHED:].rstrip().rpartition("\n")[2]
+    words = dict.fromkeys(_WORD.findall(f"{end.message[:_SEARCHED]} {last_line}"))
+    return [Lack(PLUG_IN, word) for word in list(words)[: lacks.MAX_ENTRIES]]
+
+
+def packages_of(end: Ending) -> set[str]:
+    """Return the names of the packages that an attempt had; none without layers, or without a log."""
+    return {pin.partition("==")[0] for pin in end.facts.get("packages", "").split()}
+
+
+def _all_text(end: Ending) -> str:
     """Return the end of all that an attempt has said about its failure."""
     return "\n".join(text[-_SEARCHED:] for text in (end.stderr, end.traceback, end.message))
 

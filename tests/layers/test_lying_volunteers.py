@@ -178,6 +178,32 @@ def test_waiting_jobs_are_replaced_before_they_fail_too(laptop, master, project,
     del values
 
 
+def test_a_job_from_before_a_run_s_restart_is_repaired_too(
+    laptop,
+    master,
+    project,  # noqa: F811
+    new_client,  # noqa: F811
+    tmp_path,
+):
+    quick, slow = new_client(), new_client()
+    options = {"environment": True, "max_error_results": 0, "run": tmp_path / "run"}
+    first = pymw.Master("boinc", project.folder, **options)
+    early = first.submit(abs, -1)
+    take(slow)
+    wait_for(early.running, SOON, "the start of the slow job", str)
+    first.submit(abs, -2)
+    take(quick)
+    complain(quick, ["public"])
+    take(quick)
+    first.detach()
+    complain(slow, ["public"])
+    with pymw.Master("boinc", project.folder, **options) as second:
+        future = second.submit(abs, -1)
+        wait_for(lambda: future.repairs or future.done(), SOON, "the end of the old job", str)
+        assert "pymw_layer_" in take(slow).text and not future.done()
+        second.cancel()
+
+
 def last_job(master) -> int:
     return master._interface._last_number
 

@@ -72,8 +72,14 @@ class Repairer:
         """Give tasks that are about to start the packages which their functions have lacked."""
         with self._lock:
             for task in tasks:
-                if self._may_add(task.options):
-                    task.options = self._additions_of(task).completed(task.options)
+                if not self._may_add(task.options):
+                    continue
+                additions = self._additions_of(task)
+                task.options = additions.completed(task.options)
+                # In a run, the job may be an earlier program's, from before the addition.
+                if additions.sizes and task.record is not None and task.record.handed:
+                    self._outdated.add(task)
+                else:
                     self._outdated.discard(task)
 
     def examined(self, ends: Iterable[Report]) -> Iterable[Report]:

@@ -17,7 +17,8 @@ from pymw.dispatching import file_hints
 from pymw.programs.named_files import parcels, strings
 from pymw.programs.named_files.search import Search, endings_among
 from pymw.tasks.options import Options
-from pymw_worker import moved_paths
+from pymw_worker import moved_paths, names
+from pymw_worker import parcels as worker_parcels
 
 pytestmark = pytest.mark.slow
 
@@ -181,6 +182,19 @@ def test_a_waiting_call_holds_no_large_contents_and_notices_a_change(monkeypatch
     Path("a.txt").write_bytes(b"x" * 100_000)
     with pytest.raises(pymw.ArgumentError, match=r"a\.txt.* has changed"):
         parcels.completed(call)
+
+
+def test_a_worker_syncs_a_file_before_it_gets_its_name(monkeypatch):
+    parcel = parcels.Parcel({"new.txt": Path("a.txt")}, None)
+    synced = []
+    monkeypatch.setenv(names.SLOT_VARIABLE, ".")
+    monkeypatch.setattr(
+        os, "fsync", lambda file: synced.append((os.fstat(file).st_size, Path("new.txt").exists()))
+    )
+    monkeypatch.setattr(worker_parcels, "_made", [])
+    worker_parcels.receive(parcel.key, worker_parcels.BYTES, parcel.data())
+    worker_parcels.put(parcel.key)
+    assert synced == [(5, False)] and Path("new.txt").read_text() == "a.txt"
 
 
 def test_absolute_paths_and_large_files_work_where_the_originals_are_gone(generic, monkeypatch):

@@ -9,6 +9,7 @@ The master sends this file with the function, as pymw_parcels.py, so that app ve
 import binascii
 import os
 import stat
+import sys
 
 from pymw_worker import container, errors, names, text
 
@@ -48,8 +49,7 @@ def put(keys):
             seconds, is_executable, name = entry.split(" ".encode("ascii"), 2)
             path = _made_room_for(folder, name)
             if not os.path.lexists(path):
-                _write(parcel, str(number), path, int(is_executable))
-                os.utime(path, (int(seconds), int(seconds)))
+                _write(parcel, str(number), path, int(is_executable), int(seconds))
             elif not _is_worker():  # there, it is from before the task's last checkpoint
                 continue
             _made.append((path, (parcel.members[str(number)].size, int(seconds))))
@@ -92,16 +92,20 @@ def _made_room_for(folder, name):
     return path
 
 
-def _write(parcel, member, path, is_executable):
+def _write(parcel, member, path, is_executable, seconds):
     """Write a file under a temporary name first: after a crash, a part of it must not pass for the whole."""
     temporary = os.path.join(os.path.dirname(path), ".pymw_part")
     stream = open(temporary, "wb")
     try:
         parcel.copy(member, stream.write)
+        if _is_worker() and sys.platform != "wasi":  # only a worker's folder is used again after a crash
+            stream.flush()
+            os.fsync(stream.fileno())
     finally:
         stream.close()
     if is_executable:
         os.chmod(temporary, os.stat(temporary).st_mode | stat.S_IXUSR)
+    os.utime(temporary, (seconds, seconds))
     os.rename(temporary, path)
 
 

@@ -16,6 +16,7 @@ import pytest
 from pymw.dispatching import file_hints
 from pymw.programs.named_files import parcels, strings
 from pymw.programs.named_files.search import Search, endings_among
+from pymw.programs.own_modules import named_modules
 from pymw.tasks.options import Options
 from pymw_worker import moved_paths, names
 from pymw_worker import parcels as worker_parcels
@@ -345,6 +346,13 @@ def test_moved_paths_come_back_as_the_program_s_in_any_value(folder):
         [Path("/laptop/study")],
         "/laptop/study/results/old.txt",
     )
+
+
+def test_a_module_is_found_among_any_number_of_other_names(folder, monkeypatch):
+    Path("late_models.py").write_text("RICKER = 7")
+    monkeypatch.syspath_prepend(folder)
+    others = [f"photo{number}.jpg" for number in range(2500)]
+    assert named_modules.find([*others, "late_models.RICKER"]) == {"late_models"}
 
 
 PROGRAM = """

@@ -19,7 +19,6 @@ from pymw.programs.own_modules.module_origin import Owner
 
 _SETTINGS = (".yaml", ".yml", ".json", ".toml", ".ini", ".cfg", ".conf", ".gin")
 _MAX_FILE = 1 << 20  # bytes; a larger file holds data
-_MAX_NAMES = 2000  # that are looked up in one call: a list of arguments may have a million words
 _LONGEST = 200  # characters of a name
 _IMPORTERS = ("import_module", "__import__", "run_module", "resolve_name", "locate")
 # "models", "models.Ricker", "models:Ricker", and the "models." of f"models.{name}"
@@ -42,8 +41,11 @@ def find(
     names = dict.fromkeys(text for text in strings if len(text) <= _LONGEST and pattern.fullmatch(text))
     for file in files:
         names.update(dict.fromkeys(_names_in(file)))
-    dotted = [name.rstrip(".").replace(":", ".") for name in list(names)[:_MAX_NAMES]]
-    return frozenset(filter(None, map(_module_of, dotted)))
+    dotted = {name.rstrip(".").replace(":", ".") for name in names}
+    tops = set(map(module_origin.top_of, dotted))
+    own_tops = {top for top in tops if module_origin.is_owned_by(top, Owner.USER)}
+    modules = (_module_of(name) for name in dotted if module_origin.top_of(name) in own_tops)
+    return frozenset(filter(None, modules))
 
 
 def in_namespace(package: str) -> list[str]:
@@ -69,8 +71,6 @@ def _names_in(file: Path) -> list[str]:
 
 def _module_of(name: str) -> str:
     """Return the user's module that has this name, or that defines its last parts; "" if there is none."""
-    if not module_origin.is_owned_by(module_origin.top_of(name), Owner.USER):
-        return ""
     module, spec = "", None
     for prefix in module_origin.prefixes(name):
         if (prefix_spec := module_origin.spec_of(prefix)) is None:

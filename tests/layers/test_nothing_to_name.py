@@ -174,7 +174,7 @@ def test_named_files_absolute_paths_and_the_home_folder(volunteer, study):
     assert photos == str([(["0.jpg"], 1_000_000, 2_000_000), (["1.jpg"], 1_000_001, 2_000_000)])
     assert mean == str((study / "ocean.nc", "warm", zlib.adler32(b"a")))
     assert with_model == ["5000000", "-5000000"]
-    assert "volunteers can read" in done.stderr
+    assert "  files: " in done.stderr and "ocean.nc" in done.stderr
     assert "only by its relative path: 'grid.nc'" in (regrid or done.stderr)  # a warning before Python 3.11
     assert "files=[True, '~/.cache/hub/model/']" in (without_model or done.stderr)
     # The volunteer has kept the flat field and the model, once each, and deletes photos with their jobs.

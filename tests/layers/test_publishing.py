@@ -45,13 +45,28 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
     public = publishing.filtered(code, Options(files=["inputs"]), WarnOnce())
     assert b"git.example" in public.data and b"PRIVATE" not in public.data
     assert "studylab/patients.csv (it is a table that the code does not name)" in caplog.text
-    publishing.announce(public, Plan(), WarnOnce())
+    publishing.Announcer().announce(public, Plan())
     assert capsys.readouterr().err.splitlines()[2:] == [
         "  data in their folders: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
-        "  files: inputs/ (1 file)",
+        "  files: inputs/ (1 file); 0 kB in all",
     ]
     named = publishing.filtered(code, Options(files=["studylab/patients.csv"]), WarnOnce())
     assert "modules/studylab/patients.csv" in container.read(named.data, bundle.KIND).members
+
+
+def test_files_are_announced_with_the_first_job_and_whenever_they_have_grown_tenfold(tmp_path, capsys):
+    photo = tmp_path / "photo"
+    photo.write_bytes(bytes(500_000))
+    announcer = publishing.Announcer()
+    announcer.add({"photos/0": photo})
+    announcer.announce(code_bundle.pickled(abs, files={"flat.tif": photo}), Plan())
+    for number in range(1, 50):
+        announcer.add({f"photos/{number}": photo})
+        announcer.announce_growth()
+    assert capsys.readouterr().err.splitlines()[1:] == [
+        "  files: flat.tif, photos/ (1 file); 1 MB in all",
+        "pymw: volunteers can now read these files: flat.tif, photos/ (20 files); 10 MB in all",
+    ]
 
 
 def test_a_listed_file_does_not_exempt_others_of_its_name(tmp_path, monkeypatch):

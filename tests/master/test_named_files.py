@@ -127,7 +127,7 @@ def test_an_ending_in_the_function_completes_the_arguments():
         ("a.txt", []),
         ("maps/my.ini", ["a.txt", "maps/dark frame.fits"]),
         ("maps/result.json", []),
-        ("pymw_files/result.yaml", []),
+        ("out/fit-1/result.yaml", []),
     ],
 )
 def test_a_file_brings_the_rest_of_its_format_and_what_its_settings_name(argument, others):
@@ -137,8 +137,8 @@ def test_a_file_brings_the_rest_of_its_format_and_what_its_settings_name(argumen
     for name in ["stands.shp", "stands.dbf", "stands.csv", "stands.py", "stands2.dbf", "dark frame.fits"]:
         Path("maps").mkdir(exist_ok=True)
         Path("maps", name).touch()
-    Path("pymw_files").mkdir()
-    for name in ("maps/my.ini", "maps/result.json", "pymw_files/result.yaml"):
+    Path("out/fit-1").mkdir(parents=True)
+    for name in ("maps/my.ini", "maps/result.json", "out/fit-1/result.yaml"):
         Path(name).write_text(settings, encoding="utf-16")
     assert [
         named.name for named in Search().of_call([argument], [], set()) if named.name != argument
@@ -161,6 +161,32 @@ def test_environments_projects_and_circles_of_links_stay_out_of_a_folder():
     Path("tables/again").symlink_to(".")
     (named,) = Search().of_function(["tables"])
     assert sorted(Search().files_of(named)) == ["tables/.env", "tables/x.csv", "tables/y.txt"]
+
+
+def test_a_link_out_of_the_folder_is_followed_only_where_a_path_spells_it_out(generic, folder, caplog):
+    shutil.copytree("results", "../scratch")
+    Path("data").symlink_to("../scratch")
+    Path("tables/far.csv").symlink_to("../../outside.txt")
+    Path("tables/near.csv").symlink_to("../a.txt")
+    task = function_of(LIST.format("len(('data', 'tables', 'tables/*.csv'))"))
+    inside = ["tables/near.csv", "tables/x.csv", "tables/y.txt"]
+    assert generic.submit(task, "data").result(60) == inside
+    assert f"link to {folder.parent / 'scratch'}" in caplog.text and "files=[True, 'data/']" in caplog.text
+    spelled = generic.submit(task, "data/", "tables/far.csv")
+    assert spelled.result(60) == ["data/old.txt", "tables/far.csv", *inside]
+    assert "data/old.txt" in generic.options(files=[True, "data/"]).submit(task).result(60)
+
+
+def test_the_output_of_a_task_sends_no_module(generic, folder, monkeypatch):
+    Path("private_model.py").write_text("KEY = 7")
+    monkeypatch.syspath_prepend(folder)
+    task = function_of("def task(path): exec('import ' + open(path).read()[10:-4])")
+    errors = []
+    for name in ("pymw_files/fit-1/out.yaml", "conf/own/model.yaml"):
+        Path(name).parent.mkdir(parents=True)
+        Path(name).write_text("_target_: private_model.KEY")
+        errors.append(type(generic.submit(task, name).exception(60)))
+    assert errors == [pymw.ModuleMissing, type(None)]
 
 
 @pytest.mark.parametrize("portable", [False, True])

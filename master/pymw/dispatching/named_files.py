@@ -1,4 +1,4 @@
-"""Gives each task with `files=True` the files that it names, and tells the user how much that makes public.
+"""Gives each task with `files=True` the files that it names.
 
 programs/named_files/ has the rules. The function's files go into the code bundle, and those of the call into
 parcels. Neither counts for the function's key in a run, only for the call's: so a run repeats only the calls
@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 import os
 import threading
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -18,13 +18,11 @@ from typing import Any
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_packager import private_files
-from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle
 from pymw_worker.errors import FormatError
 
 from pymw import terminal
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import ArgumentError, FunctionError
 from pymw.interfaces.base import Interface, Task
 from pymw.programs.bundles import data_files
@@ -37,9 +35,23 @@ from pymw.programs.named_files.parcels import Parcel
 from pymw.programs.named_files.search import NamedPath, Search, endings_among
 from pymw.programs.own_modules import named_modules
 from pymw.programs.user_function import UserFunction
+from pymw.tasks.file_names import last_link
+from pymw.tasks.options import Options
 
-_SHOWN = 5  # names in a line
-_GROWTH = 10  # the user is told again when this many times more is public
+
+@dataclass
+class _Files:
+    """The files that some paths name.
+
+    Attributes:
+        paths: By their names in the task.
+        astray: The names of those behind a link that is not followed.
+        settings: Those whose contents may name modules: all that no task has written.
+    """
+
+    paths: dict[str, Path] = field(default_factory=dict)
+    astray: set[str] = field(default_factory=set)
+    settings: set[str] = field(default_factory=set)
 
 
 @dataclass
@@ -95,7 +107,6 @@ class NamedFiles:
         self._interface = interface
         self._lock = threading.RLock()
         self._warnings = WarnOnce()
-        self._public = _Public()
         self._memory = parcels.Memory()
         self._functions: WeakKeyDictionary[UserFunction, _Function] = WeakKeyDictionary()
         self._parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # of unfinished calls, by key
@@ -109,15 +120,13 @@ class NamedFiles:
         return other
 
     def expect(self, iterables: Iterable[Any], written: Iterable[str]) -> None:
-        """Count the files in a map's lists, so that its first task can say how much all will publish."""
+        """Count the files in a map's lists, so that its first job can say how much all will publish."""
         if not self._interface.on_volunteers:
             return
         search = Search(written)
         lists = [iterable for iterable in iterables if isinstance(iterable, Sized)]
         for named in search.of_call(strings.in_values(lists), (), set()):
-            files = _files_of(search, [named])
-            with self._lock:
-                self._public.add(self._without_secrets(files))
+            self._interface.will_publish(self._to_send(_files_of(search, [named]), warns=False))
 
     def add_to(self, task: Task, args: tuple[Any, ...], kwargs: Mapping[str, Any], in_place: bool) -> bytes:
         """Give a new task its files; return their key, which is b"" for none. Raises FunctionError.
@@ -125,7 +134,7 @@ class NamedFiles:
         With `in_place`, the task runs in the program's folder, and only the key is needed.
         """
         code = task.bundle or task.work.pack(args, dict(kwargs))[0]
-        search = Search(task.options.outputs if task.options.in_place else ())
+        search = _search_for(task.options)
         plain = code.without_arguments or code
         arguments = [*args, *kwargs.values()]
         texts = set(strings.in_values(arguments))
@@ -144,8 +153,6 @@ class NamedFiles:
             if not in_place:
                 task.bundle = self._bundle(code, function, of_call)
                 self._add_parcels(task, [contents.parcel for contents in of_call if contents.parcel])
-            if self._interface.on_volunteers:
-                self._public.announce(task.work.name)
         return fingerprint.of_parts(keys) if keys else b""
 
     def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
@@ -153,8 +160,11 @@ class NamedFiles:
         search = Search()
         converted = []
         for argument in arguments:
-            files = _files_of(search, search.of_call([argument], (), set())) if type(argument) is str else {}
-            is_sent = files and len(self._without_secrets(files)) == len(files)
+            named = search.of_argument(argument) if type(argument) is str else None
+            files = _files_of(search, [named] if named else [])
+            is_sent = files.paths and self._to_send(files) == files.paths
+            if is_sent:
+                self._interface.will_publish(files.paths)
             converted.append(FileName(argument) if is_sent else argument)
         return converted
 
@@ -183,8 +193,8 @@ class NamedFiles:
         files = _files_of(search, search.of_function(function.strings))
         contents = self._contents(files, function.contents, only_key=True, is_sent=not in_place)
         if contents is not function.contents:
-            missing = {name: path for name, path in files.items() if name not in function.present}
-            function.files = self._without_secrets(missing, warns=False)
+            sent = self._to_send(files, warns=False)
+            function.files = {name: path for name, path in sent.items() if name not in function.present}
             if function.contents is None or contents.key != function.contents.key:
                 function.bundles = {}
             function.contents = contents
@@ -198,39 +208,52 @@ class NamedFiles:
         if of_map is not None and named in of_map:
             return of_map[named]
         files = _files_of(search, [named])
-        for name in [name for name in files if name in function.files or name in function.present]:
-            del files[name]
+        for name in [name for name in files.paths if name in function.files or name in function.present]:
+            del files.paths[name]
         contents = self._contents(files, None, only_key=in_place, is_sent=not in_place)
         if of_map is not None and named.is_folder:
             of_map[named] = contents
         return contents
 
-    def _contents(
-        self, files: dict[str, Path], last: _Contents | None, only_key: bool, is_sent: bool
-    ) -> _Contents:
+    def _contents(self, files: _Files, last: _Contents | None, only_key: bool, is_sent: bool) -> _Contents:
         """Return the present state of files. They are read only if `last` and recent states don't match."""
-        stamps = tuple(files), only_key, is_sent, data_files.stamps(files.values())
+        stamps = tuple(files.paths), files.astray, only_key, is_sent, data_files.stamps(files.paths.values())
         for earlier in (last, *self._recent):
             if earlier is not None and earlier.stamps == stamps:
                 return earlier
-        sent = self._without_secrets(files, warns=is_sent)
-        contents = _Contents(stamps, modules=named_modules.find((), sent.values()))
+        sent = self._to_send(files, warns=is_sent)
+        settings = [path for name, path in sent.items() if name in files.settings]
+        contents = _Contents(stamps, modules=named_modules.find((), settings))
         if is_sent:
             small, contents.large = parcels.by_size(sent)
-            self._public.add(sent)
+            self._interface.will_publish(sent)
             if small and not only_key:
                 parcel = Parcel(small, self._memory)
                 contents.parcel = self._parcels.setdefault(parcel.key, parcel)
-        # Secrets count: tasks in the program's folder read them.
-        contents.key = _key_of(files, contents.parcel.digests if contents.parcel else {})
+        # Files that are not sent count, too: tasks in the program's folder read them.
+        contents.key = _key_of(files.paths, contents.parcel.digests if contents.parcel else {})
         self._recent.append(contents)
         return contents
 
-    def _without_secrets(self, files: dict[str, Path], warns: bool = True) -> dict[str, Path]:
-        secrets = {name: private_files.SECRET for name, path in files.items() if _is_secret(name, path)}
-        if secrets and warns:
+    def _to_send(self, files: _Files, warns: bool = True) -> dict[str, Path]:
+        """Return the files except secrets and those that a link leads out to."""
+        inside = {name: path for name, path in files.paths.items() if name not in files.astray}
+        secrets = {name: private_files.SECRET for name, path in inside.items() if _is_secret(name, path)}
+        if warns and secrets:
             self._warnings.warn(private_files.warning(secrets))
-        return {name: path for name, path in files.items() if name not in secrets}
+        if warns and len(inside) < len(files.paths):
+            self._warn_of_link(files.paths[min(files.paths.keys() - inside.keys())])
+        return {name: path for name, path in inside.items() if name not in secrets}
+
+    def _warn_of_link(self, path: Path) -> None:
+        link = last_link(path, Path(path.anchor)) or path
+        shown = Path(os.path.relpath(link)).as_posix() + "/" * link.is_dir()
+        message = (
+            f"volunteers don't get {shown}, because it is a link to {link.resolve()}, outside of the "
+            f"program's folder. If they may read it, set files=[True, {shown!r}]"
+        )
+        # A folder of links would give a warning for each.
+        self._warnings.warn(terminal.visible(message), topic=link.parent)
 
     def _bundle(self, code: CodeBundle, function: _Function, of_call: list[_Contents]) -> CodeBundle:
         """Return the code bundle with the function's files, and with the call's large ones."""
@@ -257,42 +280,24 @@ class NamedFiles:
             task.call = mapped_data.pickled(parcels.completed(task.call).call, stored)
 
 
-class _Public:
-    """The files that volunteers can read."""
-
-    def __init__(self) -> None:
-        self._sizes: dict[str, int] = {}
-        self._total = 0
-        self._announced = 0
-
-    def add(self, files: Mapping[str, Path]) -> None:
-        for name, path in files.items():
-            if name not in self._sizes:
-                self._sizes[name] = parcels.size_of(path)
-                self._total += self._sizes[name]
-
-    def announce(self, function: str) -> None:
-        """Say how much it is: for the first task, and again whenever it has grown far beyond that."""
-        if self._total <= _GROWTH * self._announced:
-            return
-        self._announced = self._total
-        counts = Counter("".join(name.partition("/")[:2]) for name in self._sizes)
-        names = [f"{top} ({count:,})" if top.endswith("/") else top for top, count in sorted(counts.items())]
-        more = f" and {len(names) - _SHOWN:,} more" if len(names) > _SHOWN else ""
-        files = "1 file" if len(self._sizes) == 1 else f"{len(self._sizes):,} files"
-        PlainProgress().say(
-            f"pymw: files=True makes {files} with {size(self._total)} public for {function}: "
-            f"{terminal.visible(', '.join(names[:_SHOWN]))}{more}"
-        )
+def _search_for(options: Options) -> Search:
+    written = options.outputs if options.in_place else ()
+    return Search(written, listed=[path for _, path in options.listed_files])
 
 
-def _files_of(search: Search, named: Iterable[NamedPath]) -> dict[str, Path]:
-    files = {}
-    for each in named:
+def _files_of(search: Search, named_paths: Iterable[NamedPath]) -> _Files:
+    """Return the files of some paths. Raises ArgumentError."""
+    files = _Files()
+    allowed: set[str] = set()
+    for named in named_paths:
         try:
-            files.update(search.files_of(each))
+            paths = search.files_of(named)
         except OSError as error:
             raise ArgumentError(f"the folder {error.filename} cannot be read: {error.strerror}") from error
+        files.paths.update(paths)
+        allowed.update(paths.keys() - search.astray(named, paths))
+    files.astray = files.paths.keys() - allowed
+    files.settings = {name for name in allowed if not search.may_be_output(name)}
     return files
 
 

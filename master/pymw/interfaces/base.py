@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from pymw import results
@@ -191,6 +192,9 @@ class Interface(OriginalMethods, ABC):
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if a new task can never run, so that `submit` raises it."""
+
+    def will_publish(self, files: Mapping[str, Path]) -> None:
+        """Count files that tasks will get, by their names there, to tell the user what strangers can read."""
 
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         """Return the layers that a task gets; the first time, make them. Raises as Environments.plan."""

@@ -218,6 +218,9 @@ class BOINCInterface(Interface):
         if task.bundle is not None:
             self._jobs.environments.check(task.bundle, task.options)
 
+    def will_publish(self, files: Mapping[str, Path]) -> None:
+        self._jobs.announcer.add(files)
+
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         with self._making:
             return self._jobs.environments.plan(bundle, options)

@@ -199,6 +199,7 @@ class JobMaker:
         agreement: when their results agree, unless options set it.
         environments: the layers of its tasks.
         run_times: those of finished tasks.
+        announcer: tells the user what volunteers can read.
         key: signs the files; None if the project accepts unsigned ones.
     """
 
@@ -209,6 +210,7 @@ class JobMaker:
         self.demand = backend.demand()
         self.agreement: Agreement = agreements.BITWISE
         self.run_times = RunTimes()
+        self.announcer = publishing.Announcer()
         self.key = key
         self._backend = backend
         self._arguments = arguments
@@ -266,6 +268,7 @@ class JobMaker:
         plan = self.environments.plan(bundle, task.options)
         if (bundle.digest, plan.fact) not in self._staged:
             self._staged[bundle.digest, plan.fact] = self._stage(bundle, task.options, plan, batch_of(name))
+        self.announcer.announce_growth()
         packed, staged, data = self._staged[bundle.digest, plan.fact]
         line = (
             f"--python {plan.launchers_python(bundle.python)} --max-result {demand.max_nbytes} --task {name}"
@@ -350,7 +353,7 @@ class JobMaker:
     ) -> tuple[CodeBundle, str, tuple[str, ...]]:
         warnings = self.environments.warnings
         public = publishing.filtered(environments.completed(bundle, plan), options, warnings)
-        publishing.announce(public, plan, warnings)
+        self.announcer.announce(public, plan)
         self._stage_layers(plan, batch)
         packed = public.compressed()
         if packed.head_size > manifest.MAX_HEAD:

@@ -7,8 +7,11 @@ A task that imports `lab` gets its whole folder, except what pymw_packager.priva
 
 from __future__ import annotations
 
+import math
+import threading
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,10 +21,13 @@ from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle, container
 
+from pymw import terminal
+from pymw.boinc.protocol.waiting_reasons import size
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.options import Options
 
 _SHOWN = 6  # names in a line
+_GROWTH = 10  # the user is told again when the files have grown this many times
 
 
 def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBundle:
@@ -70,25 +76,88 @@ def _unused_tables(members: list[str], box: container.Container, code: CodeBundl
     return [member for member in tables if not private_files.is_named(_name_of(member), strings)]
 
 
-def announce(code: CodeBundle, plan: Plan, warnings: WarnOnce) -> None:
-    """List once what volunteers can read of a task, if that is more than its function and public packages."""
+class Announcer:
+    """Tells the user what volunteers can read of one program's tasks. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._announced_code: set[tuple[str, ...]] = {()}  # the lines about modules and packages
+        self._sizes: dict[str, int] = {}  # of all files, by their names in tasks
+        self._total = 0
+        self._announced_total = 0
+        self._announced_tops: set[str] = set()
+
+    def add(self, files: Mapping[str, Path]) -> None:
+        """Count files that tasks will get with their calls, given by their names there."""
+        for name, path in files.items():
+            with suppress(OSError):  # sending it reports that
+                self._count(name, path.stat().st_size)
+
+    def announce(self, code: CodeBundle, plan: Plan) -> None:
+        """List once what a bundle makes public, if that is more than its function and public packages."""
+        sizes = _sizes_of_files(code)
+        for name, nbytes in sizes.items():
+            self._count(name, nbytes)
+        lines = _lines_about_code(code, plan)
+        has_new_code = tuple(lines) not in self._announced_code
+        self._announced_code.add(tuple(lines))
+        if files := self._news_of_files(set(map(_top_of, sizes))):
+            lines.append(f"  files: {files}")
+        if files or has_new_code:
+            _say(f"pymw: volunteers can read {code.entry} with its variables and arguments, and also", *lines)
+
+    def announce_growth(self) -> None:
+        """Before a job is sent, list the files again if they have grown far beyond the last list."""
+        if files := self._news_of_files(set()):
+            _say(f"pymw: volunteers can now read these files: {files}")
+
+    def _count(self, name: str, nbytes: int) -> None:
+        with self._lock:
+            self._total += nbytes - self._sizes.get(name, 0)
+            self._sizes[name] = nbytes
+
+    def _news_of_files(self, tops: set[str]) -> str:
+        """Describe all files, if they have grown or if one of these names is new; otherwise return ""."""
+        with self._lock:
+            if self._total <= _GROWTH * self._announced_total and tops <= self._announced_tops:
+                return ""
+            self._announced_total = self._total
+            self._announced_tops |= tops
+            return f"{_shortened(list(_by_folder(self._sizes)))}; {_amount(self._total)} in all"
+
+
+def _sizes_of_files(code: CodeBundle) -> dict[str, int]:
+    members = container.read(code.data, bundle.KIND).members
+    sizes = {file.name: file.nbytes for file in code.large}
+    for name in _names_in(bundle.FILES, members):
+        if not name.startswith("__pycache__/"):  # PyMW's own
+            sizes[name] = members[bundle.FILES + name].size
+    return sizes
+
+
+def _lines_about_code(code: CodeBundle, plan: Plan) -> list[str]:
     members = container.read(code.data, bundle.KIND).members
     modules = [name for name in _names_in(bundle.MODULES, members) if not name.startswith("pymw_")]
-    files = [
-        name for name in _names_in(bundle.FILES, members) if not name.startswith("__pycache__/")
-    ]  # PyMW's own
-    files += [file.name for file in code.large]
     packages = sorted({name for each in plan.platforms.values() for name in each.private})
     kinds = {
-        "your modules": list(_by_folder(name for name in modules if _is_code(name))),
+        "your modules": list(_by_folder(filter(_is_code, modules))),
         "data in their folders": [name for name in sorted(modules) if not _is_code(name)],
-        "files": list(_by_folder(files)),
         "your projects and named packages": packages,
     }
-    lines = [f"  {kind}: {_shortened(names)}" for kind, names in kinds.items() if names]
-    if lines:
-        heading = f"pymw: volunteers can read {code.entry} with its variables and arguments, and also"
-        warnings.warn("\n".join([heading, *lines]), topic=tuple(lines), show=PlainProgress().say)
+    return [f"  {kind}: {_shortened(names)}" for kind, names in kinds.items() if names]
+
+
+def _say(*lines: str) -> None:
+    PlainProgress().say("\n".join(map(terminal.visible, lines)))
+
+
+def _amount(nbytes: int) -> str:
+    return size(nbytes) if nbytes >= 10**6 else f"{math.ceil(nbytes / 1000)} kB"
+
+
+def _top_of(name: str) -> str:
+    """Return the name of a top-level file, or that of its top-level folder with a slash."""
+    return "".join(name.partition("/")[:2])
 
 
 def _names_in(folder: str, members: Iterable[str]) -> list[str]:
@@ -101,11 +170,11 @@ def _is_code(name: str) -> bool:
 
 def _by_folder(names: Iterable[str]) -> Iterator[str]:
     """Yield each top-level file, and each top-level folder with its number of files."""
-    counts = Counter("".join(name.partition("/")[:2]) for name in names)
+    counts = Counter(map(_top_of, names))
     for top, count in sorted(counts.items()):
-        yield f"{top} ({count} {'file' if count == 1 else 'files'})" if top.endswith("/") else top
+        yield f"{top} ({count:,} {'file' if count == 1 else 'files'})" if top.endswith("/") else top
 
 
 def _shortened(names: list[str]) -> str:
     text = ", ".join(names[:_SHOWN])
-    return f"{text} and {len(names) - _SHOWN} more" if len(names) > _SHOWN else text
+    return f"{text} and {len(names) - _SHOWN:,} more" if len(names) > _SHOWN else text

@@ -8,6 +8,8 @@ class Noted(pymw.interfaces.GenericInterface):
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from pymw.interfaces.base import Interface, Listener, Task
@@ -53,6 +55,9 @@ class DerivedInterface(OriginalInterface):
     def read(self, data: bytes) -> Any:
         """Read like the interface itself: values may be untrusted."""
         return self.given.read(data)
+
+    def will_publish(self, files: Mapping[str, Path]) -> None:
+        self.given.will_publish(files)
 
     def progress(self, task: Task) -> float:
         fraction: float = self.given.progress(task)

@@ -6,6 +6,9 @@
     f"{name}.json", with_suffix(…)    for each string and whole number of the call, the file with this ending
 
 Only the function's strings count as patterns, beginnings and endings. companions.py adds to what they name.
+
+Links may lead out of the folder. With `data -> /scratch/study`, the string "data/a.csv" asks for that very
+file. A link that only a walk or a pattern finds leads to files that the user may not think of: see `astray`.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from __future__ import annotations
 import os
 import re
 import stat
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
@@ -21,12 +24,13 @@ from pymw_worker import outputs
 
 from pymw.programs.named_files import companions
 from pymw.programs.named_files.strings import looks_like_path
-from pymw.tasks.file_names import program_folders
+from pymw.tasks.file_names import last_link, program_folders
 
 _LONGEST = 1024  # characters of a path
 _FIELD = re.compile(r"\{[^{}]*\}|%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgi]")  # of str.format and %
 _BEGINNING = re.compile(r".*[^\W_].*[_-]|.+/[^/.]+")
 _ENDING = re.compile(r"(?:[_.-][\w.-]*)?\.[A-Za-z]\w{0,9}")
+_IN_FOLDER_OF_TASK = re.compile(r"/[^/]+-[1-9]\d*/")  # as in pymw_files/simulate-1/out.yaml
 # Tools keep these beside the program's data. They change often, and no task reads them.
 _NOT_DATA = frozenset([".DS_Store", ".git", ".ipynb_checkpoints", "__pycache__", "pymw_runs"])
 # Folders with one of these are an environment, a run, or a project with its keys.
@@ -34,19 +38,29 @@ _MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml"
 
 
 class NamedPath(NamedTuple):
-    """A file or folder of the program, with its name in the task's folder."""
+    """A file or folder of the program.
+
+    Attributes:
+        name: Its name in the task's folder.
+        path: Its path here.
+        is_folder: Whether it is a folder.
+        is_astray: Whether it is behind a link that leads out of the program's folder, and that no path of the
+            program spells out.
+    """
 
     name: str
     path: Path
     is_folder: bool
+    is_astray: bool = False
 
 
 class Search:
     """Looks for paths from the folder that is the current one when it is created."""
 
-    def __init__(self, written: Iterable[str] = ()) -> None:
-        """Take the patterns of the files that tasks write into the program's folder."""
+    def __init__(self, written: Iterable[str] = (), listed: Iterable[str] = ()) -> None:
+        """Take the patterns of the files that tasks write into the program's folder, and the listed paths."""
         self._folders = program_folders()
+        self._listed = list(listed)
         self._outputs = list(written)
         # If "results/" counted as input, a run would repeat every task because the last start has filled it.
         self._written = [
@@ -57,40 +71,30 @@ class Search:
         """Return what the strings of a function name."""
         named_paths: set[NamedPath] = set()
         for string in filter(_may_be_path, strings):
-            named_paths.update(
-                list(self._existing(string)) or [*self._exact(string), *self._matching(string)]
-            )
+            if named := self._existing(string):
+                named_paths.add(named)
+            else:
+                named_paths.update(self._with_stem(string), self._matching(string))
         return self._with_companions(named_paths, are_of_function=True)
 
     def of_call(self, strings: Iterable[str], numbers: Iterable[int], endings: set[str]) -> list[NamedPath]:
         """Return what the arguments of a call name, given the `endings_among` its function's strings."""
         whole = set(filter(_may_be_path, strings))
-        named_paths = {named for string in whole for named in self._exact(string)}
+        named_paths: set[NamedPath] = set()
+        for string in whole:
+            named = self._existing(string)
+            named_paths.update([named] if named else self._with_stem(string))
         if endings:
             stems = whole | {os.path.splitext(string)[0] for string in whole} | set(map(str, numbers))  # noqa: PTH122
             for completed in {stem + ending for stem in stems for ending in endings}:
-                named_paths.update(
-                    named for named in self._existing(completed) if not self._is_written(named.name)
-                )
+                named = self._existing(completed)
+                if named and not self._is_written(named.name):
+                    named_paths.add(named)
         return self._with_companions(named_paths, are_of_function=False)
 
-    def _with_companions(self, named_paths: set[NamedPath], are_of_function: bool) -> list[NamedPath]:
-        """Return these paths, and those that libraries read together with them."""
-        pending = [named for named in named_paths if not named.is_folder]
-        while pending:
-            named = pending.pop()
-            paths = [str(path) for path in companions.with_same_stem(named.path)]
-            # An argument may be an earlier task's output, and a volunteer must not choose what is sent.
-            may_be_output = not are_of_function and named.path.suffix.lower() == ".json"
-            if not may_be_output and not self._may_be_output(named.name):
-                words = list(filter(looks_like_path, companions.in_settings(named.path)))
-                paths += [*words, *(str(named.path.parent / word) for word in words)]
-            for path in filter(_may_be_path, paths):
-                for other in self._exact_files(path):
-                    if other not in named_paths and not self._may_be_output(other.name):
-                        named_paths.add(other)
-                        pending.append(other)
-        return sorted(named_paths)
+    def of_argument(self, string: str) -> NamedPath | None:
+        """Return what an argument of a command names, without companions."""
+        return self._existing(string) if _may_be_path(string) else None
 
     def files_of(self, named: NamedPath) -> dict[str, Path]:
         """Return a file, or the files in a folder, by their names in the task."""
@@ -102,35 +106,87 @@ class Search:
                 files[name] = path
         return files
 
-    def _exact(self, string: str) -> list[NamedPath]:
-        """Return what a path names, or else the files that have it as their stem."""
-        named_paths = list(self._existing(string))
-        if named_paths or "/" not in string.replace(os.sep, "/").strip(
-            "/"
-        ):  # a single word is too little evidence
-            return named_paths
-        paths = [path for folder in self._folders for path in self._with_stem(folder / string)]
-        return [named for path in paths for named in self._exact_files(str(path))]
+    def astray(self, named: NamedPath, files: Mapping[str, Path]) -> set[str]:
+        """Return the names of those `files_of` a path that must not be sent, as a link leads out to them."""
+        if named.is_astray:
+            return set(files)
+        if not named.is_folder:
+            return set()
+        return {name for name, path in files.items() if self._leads_out(path, spelled=named.path)}
 
-    def _with_stem(self, stem: Path) -> list[Path]:
-        is_inside = self._name_of(Path(os.path.normpath(stem)))
-        return companions.with_same_stem(stem) if is_inside and os.path.isdir(stem.parent) else []  # noqa: PTH112
+    def may_be_output(self, name: str) -> bool:
+        """Return whether a task may have written a file. Its contents must then not decide what is sent."""
+        return bool(_IN_FOLDER_OF_TASK.search(name) or outputs.chosen({name: None}, self._outputs, {}))
 
-    def _exact_files(self, string: str) -> list[NamedPath]:
-        return [named for named in self._existing(string) if not named.is_folder]
+    def _with_companions(self, named_paths: set[NamedPath], are_of_function: bool) -> list[NamedPath]:
+        """Return these paths, and the files that libraries read together with them."""
+        pending = list(named_paths)
+        while pending:
+            named = pending.pop()
+            if named.is_folder or named.is_astray:
+                continue
+            others = self._files_beside(named.path)
+            # Among arguments, JSON files are mostly data, which may name their sources.
+            if are_of_function or named.path.suffix.lower() != ".json":
+                others += self._files_in_settings(named)
+            new = {other for other in others if not self.may_be_output(other.name)} - named_paths
+            named_paths |= new
+            pending += new
+        return sorted(named_paths)
 
-    def _existing(self, string: str) -> Iterator[NamedPath]:
-        """Yield what a path names. It may be relative to the script, as in `HERE / "data"`."""
+    def _files_beside(self, path: Path) -> list[NamedPath]:
+        """Return the other files that have the stem of a file, or that have a path as their stem."""
+        others = [self._existing(str(other), path.parent) for other in companions.with_same_stem(path)]
+        return [other for other in others if other and not other.is_folder]
+
+    def _files_in_settings(self, settings: NamedPath) -> list[NamedPath]:
+        if self.may_be_output(settings.name):
+            return []
+        others = []
+        for word in filter(looks_like_path, companions.in_settings(settings.path)):
+            others += [self._existing(word), self._existing(str(settings.path.parent / word))]
+        return [other for other in others if other and not other.is_folder]
+
+    def _with_stem(self, string: str) -> list[NamedPath]:
+        """Return the files whose names are a path with some ending."""
+        if "/" not in string.replace(os.sep, "/").strip("/"):  # a single word is too little evidence
+            return []
+        files = []
         for folder in self._folders:
-            path = os.path.normpath(os.path.join(folder, string))  # noqa: PTH118  most strings name nothing
+            stem = Path(os.path.normpath(folder / string))
+            if os.path.isdir(stem.parent) and self._name_of(stem):  # noqa: PTH112  it may be any string
+                files += self._files_beside(stem)
+        return [named for named in files if not self._is_written(named.name)]
+
+    def _existing(self, string: str, spelled: Path | None = None) -> NamedPath | None:
+        """Return what a path names. It may be relative to the script, as in `HERE / "data"`.
+
+        Args:
+            string: The path.
+            spelled: The part of it that the program has written, if PyMW has found the rest.
+        """
+        for folder in self._folders:
+            joined = os.path.normpath(os.path.join(folder, string))  # noqa: PTH118  most strings name nothing
             try:
-                mode = os.stat(path).st_mode  # noqa: PTH116
+                mode = os.stat(joined).st_mode  # noqa: PTH116
             except (OSError, ValueError):
                 continue
-            name = self._name_of(Path(path))
-            if name and (stat.S_ISREG(mode) or stat.S_ISDIR(mode)):
-                yield NamedPath(name, Path(path), stat.S_ISDIR(mode))
-            return
+            path = Path(joined)
+            name = self._name_of(path)
+            if not name or not (stat.S_ISREG(mode) or stat.S_ISDIR(mode)):
+                return None
+            if spelled is None and not looks_like_path(string.replace(os.sep, "/")):
+                spelled = folder  # a word such as "data" may be the name of a link by chance
+            is_astray = spelled is not None and self._leads_out(path, spelled)
+            return NamedPath(name, path, stat.S_ISDIR(mode), is_astray)
+        return None
+
+    def _leads_out(self, path: Path, spelled: Path) -> bool:
+        """Return whether a link below the part of a path that the program spells out leads elsewhere."""
+        if last_link(path, spelled) is None:
+            return False
+        allowed = map(os.path.realpath, [spelled, *self._folders, *self._listed])
+        return not any(map(path.resolve().is_relative_to, allowed))
 
     def _name_of(self, path: Path) -> str | None:
         """Return the name in the task; None unless the path is below the program's folder."""
@@ -156,15 +212,15 @@ class Search:
                 paths = list(inside.glob(str(whole.relative_to(inside))))
             except (OSError, ValueError):  # such as a regular expression
                 continue
+            spelled = next(parent for parent in whole.parents if not re.search(r"[*?]", str(parent)))
             for path in paths:
-                yield from (named for named in self._existing(str(path)) if self._is_input(named))
+                named = self._existing(str(path), spelled)
+                if named and self._is_input(named):
+                    yield named
 
     def _is_input(self, named: NamedPath) -> bool:
         """Return whether a pattern means this match: as in a shell, it matches no hidden files."""
         return "/." not in f"/{named.name}" and not self._is_written(named.name)
-
-    def _may_be_output(self, name: str) -> bool:
-        return name.startswith("pymw_files/") or bool(outputs.chosen({name: None}, self._outputs, {}))
 
     def _is_written(self, name: str) -> bool:
         return bool(self._written and outputs.chosen({name: None}, self._written, {}))

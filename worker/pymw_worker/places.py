@@ -144,10 +144,10 @@ class Places(object):
 
     def _fill_home(self):
         """Put files into the task's home. They stay for all calls of a job: it is a temporary folder."""
-        made, self._made = self._made, []
+        to_remove, self._made = self._made, []
         for name, path in self._in_home:
             self._link(os.path.join(self._folder, name), os.path.join(self._home, path))
-        self._made = made
+        self._made = to_remove
         for variable, path in _IN_HOME.items():
             os.environ[variable] = os.path.join(os.environ["HOME"], *path.split("/"))
 
@@ -214,20 +214,31 @@ class Places(object):
             return given
         if not (path.startswith("../") or (self.is_worker and _is_absolute(path))):
             return given
+        return self._place_of_input(path) or self._place_of_output(path) or given
+
+    def _place_of_input(self, path):
+        """Return the place of a file or folder that was sent, or None."""
         root, rest = path, ""
         while root not in self._roots and "/" in root:
             root, last = root.rsplit("/", 1)
             rest = "/" + last + rest
-        if root in self._roots and (_is_absolute(path) or _current_folder() == self._folder):
-            place = os.path.normpath(os.path.join(self._folder, self._roots[root] + rest))
-            if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
-                return os.path.join(os.path.dirname(place), os.readlink(place))
-            if os.path.exists(place):
-                return place
+        if root not in self._roots:
+            return None
+        if not _is_absolute(path) and _current_folder() != self._folder:  # it means another file there
+            return None
+        place = os.path.normpath(os.path.join(self._folder, self._roots[root] + rest))
+        if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
+            return os.path.join(os.path.dirname(place), os.readlink(place))
+        if os.path.exists(place):
+            return place
+        return None
+
+    def _place_of_output(self, path):
+        """Return the place of one of the program's folders, or of a file that goes back there; or None."""
         name = self._below(path, self._homes)
         if name and (name in self._known or self._is_output(name)):
             return os.path.normpath(os.path.join(self._folder, name))
-        return given
+        return None
 
     def is_named_in(self, message):
         """Return whether a text has an absolute path in the program's folder, or of a file that was sent."""

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path, PurePath, PurePosixPath
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw_worker import outputs, text
 from pymw_worker.places import MISSED
@@ -43,6 +43,15 @@ _WRITES = re.compile(
 _MAX_NAMES = 20
 _MAX_IN_HOME = 3  # the last paths that a task has missed there; libraries try many that they don't need
 _NOTHING = Named()
+
+
+class _Failure(NamedTuple):
+    """What is known of a task that has lacked files; `explain` describes the fields."""
+
+    error: BaseException | None
+    trace: str
+    missed: list[str]
+    of_call: Named
 
 
 def take_missed(end: Ending) -> list[str]:
@@ -80,52 +89,72 @@ def explain(
     hint = ""
     # A name may be no path at all, and an exception's own methods may raise anything.
     with suppress(Exception, SystemExit):
-        missed, named = list(missed), _named_by(error)
-        writes = _WRITES.search(trace) and not any(name in missed and Path(name).is_file() for name in named)
-        written = [name for name in map(_writable, named) if name]
-        if not (writes and written):
-            paths = _wanted(error, named + _named_in(trace), missed, options, of_call)
-            hint = _for_inputs(paths, options, as_flags, of_call)
-        # A LoadError has no traceback, so a file that exists may be an old output, too.
-        if written and (type(error) is LoadError or (not hint and (writes or type(error) is CommandFailed))):
-            hint += "\n" if hint else "The task runs in another folder than the program. "
-            hint += f"If it writes there, set {outputs_line(written, options, as_flags)}"
+        hint = _hint(_Failure(error, trace, list(missed), of_call), options, as_flags)
         if hint and error is not None and sys.version_info >= (3, 11):
             BaseException.add_note(error, hint)
             return ""
     return hint
 
 
-def _wanted(
-    error: BaseException | None, in_error: list[str], missed: list[str], options: Options, of_call: Named
-) -> list[Path]:
+def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
+    """Return the hint for the files that a task has failed to read, or to write; "" if there are none."""
+    in_error = _named_by(failure.error)
+    written = list(filter(None, map(_writable, in_error)))
+    has_failed_to_read = any(name in failure.missed and Path(name).is_file() for name in in_error)
+    has_failed_to_write = bool(written and _WRITES.search(failure.trace) and not has_failed_to_read)
+    for_inputs = ""
+    if not has_failed_to_write:
+        paths = _wanted(failure, in_error, options)
+        for_inputs = _for_inputs(paths, options, as_flags, failure.of_call)
+    # A LoadError has no traceback, so a file that exists may be an old output, too.
+    is_undecided = type(failure.error) is LoadError or (
+        type(failure.error) is CommandFailed and not for_inputs
+    )
+    if not (has_failed_to_write or (written and is_undecided)):
+        return for_inputs
+    start = f"{for_inputs}\n" if for_inputs else "The task runs in another folder than the program. "
+    return f"{start}If it writes there, set {outputs_line(written, options, as_flags)}"
+
+
+def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Path]:
     """Return the program's paths that a task lacks, by the best evidence that there is."""
-    in_home = [name.removeprefix("~/") for name in missed if name.startswith("~/")]
-    names = in_error + [name for name in missed if not name.startswith("~/")]
+    outside_of_home = [name for name in failure.missed if not name.startswith("~/")]
+    names = in_error + _named_in(failure.trace) + outside_of_home
     paths = [path for name in names for path in _here(name)]
-    if error is None or paths:
+    if failure.error is None or paths:
         return paths
-    paths = [path for path in map(wanted_files.in_home, in_home) if path][:_MAX_IN_HOME]
-    if type(error) is FileNotFoundError and getattr(error, "filename", None):  # no other file is to blame
-        return paths
-    suspects = list(of_call.outside)
-    if not options.sends_named_files:
-        suspects = [*of_call.certain, *suspects]
+    in_home = [name.removeprefix("~/") for name in failure.missed if name.startswith("~/")]
+    paths = list(filter(None, map(wanted_files.in_home, in_home)))[:_MAX_IN_HOME]
+    return paths + _suspects(failure.error, failure.of_call, options)
+
+
+def _suspects(error: BaseException, of_call: Named, options: Options) -> list[Path]:
+    """Return the paths that the call itself names, for an exception that names no file."""
+    if type(error) is FileNotFoundError and getattr(error, "filename", None):
+        return []
+    suspects = [] if options.sends_named_files else list(of_call.certain)
+    suspects += of_call.outside
     if _NOT_FOUND.search(text.message_of(error)):  # as HDF5 says of a file that another one refers to
         suspects += wanted_files.mentioned_in(of_call.inside)
-    return paths + [path for suspect in suspects for path in _here(str(suspect))]
+    return [path for suspect in suspects for path in _here(str(suspect))]
 
 
 def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
     """Return the options that bring back these files, and those that other tasks will write."""
     patterns = list(options.outputs)
     for name in names:
-        folder, slash, _ = name.partition("/")
-        suffix = PurePosixPath(name).suffix
-        pattern = folder + slash if slash else f"*{suffix}" if suffix else re.sub(r"\d+", "*", name)
         if not outputs.chosen({name: None}, [each.rstrip("/") for each in patterns], {}):
-            patterns.append(pattern)
+            patterns.append(_pattern_for(name))
     return _line("outputs", patterns, as_flags) + (" --in-place" if as_flags else ", in_place=True")
+
+
+def _pattern_for(name: str) -> str:
+    """Return a pattern for an output file and for its like."""
+    if "/" in name:
+        return name.partition("/")[0] + "/"
+    if suffix := PurePosixPath(name).suffix:
+        return f"*{suffix}"
+    return re.sub(r"\d+", "*", name)
 
 
 def _line(option: str, values: list[Any], as_flags: bool) -> str:
@@ -223,8 +252,10 @@ def _for_compiled_code(paths: list[Path], options: Options) -> str:
         for name, listed in options.listed_files:
             if path.is_relative_to(Path(listed).resolve()):
                 names.append(PurePosixPath(name, *path.relative_to(Path(listed).resolve()).parts).as_posix())
-        if name := next(filter(None, names), None):
-            return f"The task has this file, but compiled code finds it only by its relative path: {name!r}"
+        if relative := next(filter(None, names), None):
+            return (
+                f"The task has this file, but compiled code finds it only by its relative path: {relative!r}"
+            )
     return ""
 
 

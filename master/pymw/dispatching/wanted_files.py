@@ -86,7 +86,7 @@ class NamedByTasks:
 def mentioned_in(paths: Iterable[Path]) -> list[Path]:
     """Return the existing files whose names are in these files, as an index has those of its parts."""
     files = [path for path in paths if path.is_file()]
-    mentioned = []
+    mentioned: list[Path] = []
     for file in files[:_MAX_SEARCHED_FILES]:
         with file.open("rb") as stream:
             names = _FILE_NAME.findall(stream.read(_SEARCHED_BYTES))

@@ -203,10 +203,7 @@ def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple
         for spelling in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
             roots[spelling.replace("\\", "/")] = name
     if options.sends_named_files:
-        for folder, name in program_folders().items():
-            roots[folder.as_posix()] = name
-            if folder in wanted.home.parents:
-                roots[Path(os.path.relpath(folder)).as_posix()] = name
+        roots.update(_roots_of_program(wanted.home))
     for pattern in wanted.patterns:  # the task may create these folders
         known_folders.update(_parents(pattern))
     if options.files or wanted.patterns:
@@ -214,6 +211,16 @@ def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple
     homes = [spelling.as_posix() for spelling in spellings(wanted.home)]
     modules = sorted(_libraries(code).intersection(_COMPILED)) if roots else []
     return _Layout(links, roots, homes, folders, sorted(known_folders), wanted.patterns, in_home, modules)
+
+
+def _roots_of_program(current: Path) -> dict[str, str]:
+    """Return the names of the program's folders in the task, by their absolute paths and those with `..`."""
+    roots = {}
+    for folder, name in program_folders().items():
+        roots[folder.as_posix()] = name
+        if folder in current.parents:
+            roots[Path(os.path.relpath(folder)).as_posix()] = name
+    return roots
 
 
 def _parents(path: str) -> list[str]:

@@ -60,7 +60,7 @@ class Search:
     def __init__(self, written: Iterable[str] = (), listed: Iterable[str] = ()) -> None:
         """Take the patterns of the files that tasks write into the program's folder, and the listed paths."""
         self._folders = program_folders()
-        self._listed = list(listed)
+        self._listed = list(map(Path, listed))
         self._outputs = list(written)
         # If "results/" counted as input, a run would repeat every task because the last start has filled it.
         self._written = [
@@ -185,8 +185,10 @@ class Search:
         """Return whether a link below the part of a path that the program spells out leads elsewhere."""
         if last_link(path, spelled) is None:
             return False
-        allowed = map(os.path.realpath, [spelled, *self._folders, *self._listed])
-        return not any(map(path.resolve().is_relative_to, allowed))
+        target = path.resolve()
+        return not any(
+            target.is_relative_to(each.resolve()) for each in (spelled, *self._folders, *self._listed)
+        )
 
     def _name_of(self, path: Path) -> str | None:
         """Return the name in the task; None unless the path is below the program's folder."""

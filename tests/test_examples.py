@@ -1,10 +1,13 @@
 """The examples run on every interface that is for them, and print what they should."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+from tests.bench.require import require
 
 pytestmark = pytest.mark.slow
 
@@ -30,6 +33,33 @@ def test_an_example_prints_its_result(name: str, interface: str) -> None:
     done = run(f"examples/{name}.py", "-i", interface, "-n", "2", *options)
     assert (done.returncode, done.stderr) == (0, "")
     assert words in done.stdout
+
+
+def run_with_plot(name: str, folder: Path, *options: str) -> str:
+    """Run an example on generic, where tasks have only the files that they are sent; return its output."""
+    libraries = ROOT / "build" / "libraries" / "locked"
+    require((libraries / ".pymw-stamp").exists(), "matplotlib and pillow (scripts/libraries locked)")
+    command = [libraries / "bin" / "python", ROOT / "examples" / f"{name}.py", "-i", "generic", "-n", "1"]
+    done = subprocess.run(
+        [*command, *options], cwd=folder, capture_output=True, encoding="utf-8", timeout=300, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    assert (folder / f"{name}.png").read_bytes().startswith(b"\x89PNG")
+    return done.stdout
+
+
+def test_the_nuclei_of_treated_cells_are_fewer_and_larger(tmp_path: Path) -> None:
+    control, treated = run_with_plot("count_nuclei", tmp_path, "--images", "2").splitlines()
+    (count, area), (treated_count, treated_area) = (
+        map(int, re.findall("[0-9]+", line)) for line in (control, treated)
+    )
+    assert 35 <= count <= 45 and 18 <= treated_count <= 25
+    assert 1.4 * area < treated_area < 2 * area
+
+
+def test_the_fits_find_the_doses_of_the_simulation(tmp_path: Path) -> None:
+    output = run_with_plot("dose_response", tmp_path, "--resamples", "5")
+    assert list(map(float, re.findall(r"IC50 (\S+)", output))) == pytest.approx([0.02, 0.2, 1, 5], rel=0.2)
 
 
 def test_the_simulation_compares_policies() -> None:

@@ -81,13 +81,13 @@ def take(volunteer):
     return replies[-1]
 
 
-def complain(volunteer, modules=(), programs=(), files=()):
+def complain(volunteer, modules=(), programs=(), files=(), tasks=()):
     """Fail the volunteer's tasks, and ask for these things in each way that the master knows."""
     entries = [f"module:{name}" for name in (*files, *modules)]
     entries += [f"program:{name}" for name in (*files, *programs)]
     lines = [f"{MISSED}{name}\nNo module named '{name}'\nsh: 1: {name}: not found" for name in files]
     stderr = "\n".join([*lines, lacks.LINE + " ".join(entries), "pymw unloadable: module"])
-    for name in list(volunteer.tasks):
+    for name in [task.name for task in tasks] or list(volunteer.tasks):
         volunteer.fail(name, 206, stderr)
     volunteer.ask(seconds=0)
 
@@ -185,23 +185,26 @@ def test_a_job_from_before_a_run_s_restart_is_repaired_too(
     new_client,  # noqa: F811
     tmp_path,
 ):
-    quick, slow = new_client(), new_client()
+    volunteer = new_client()
     options = {"environment": True, "max_error_results": 0, "run": tmp_path / "run"}
-    first = pymw.Master("boinc", project.folder, **options)
-    early = first.submit(abs, -1)
-    take(slow)
-    wait_for(early.running, SOON, "the start of the slow job", str)
-    first.submit(abs, -2)
-    take(quick)
-    complain(quick, ["public"])
-    take(quick)
-    first.detach()
-    complain(slow, ["public"])
+    with pymw.Master("boinc", project.folder, **options) as first:
+        try:
+            early = first.submit(abs, -1)
+            (early_job,) = take(volunteer).tasks()
+            wait_for(early.running, SOON, "the start of the early job", str)
+            first.submit(abs, -2)
+            complain(volunteer, ["public"], tasks=take(volunteer).tasks())
+            take(volunteer)
+        finally:
+            first.detach()
+    complain(volunteer, ["public"], tasks=[early_job])
     with pymw.Master("boinc", project.folder, **options) as second:
-        future = second.submit(abs, -1)
-        wait_for(lambda: future.repairs or future.done(), SOON, "the end of the old job", str)
-        assert "pymw_layer_" in take(slow).text and not future.done()
-        second.cancel()
+        try:
+            future = second.submit(abs, -1)
+            wait_for(lambda: future.repairs or future.done(), SOON, "the end of the early job", str)
+            assert not future.done() and "pymw_layer_" in take(volunteer).text
+        finally:
+            second.cancel()
 
 
 def last_job(master) -> int:

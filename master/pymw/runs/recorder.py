@@ -89,6 +89,8 @@ class Recorder:
 
     def note(self, handles: list[tuple[TaskRecord, str]]) -> None:
         """Write the interface's handles; wait until they are on the disk. Raises RunError."""
+        if not handles:  # an empty batch is never written, so the wait would have no end
+            return
         with self._lock:
             self._batch.rows[Change.HANDLE] += [(text, record.number) for record, text in handles]
             self._wait()

@@ -267,7 +267,7 @@ class Places(object):
             in_home = self._home and self._below(path, [_slashed(self._home)])
             if inside == ".":  # libraries list the task's folder by this path, because it is in sys.path
                 return
-            path = inside or (in_home and "~/" + in_home) or self._below(path, self._homes)
+            path = inside or (in_home and "~/" + in_home) or self._name_in_program(path)
         if not path or path.endswith((".py", ".pyc")):
             return
         if not is_listed:
@@ -275,6 +275,14 @@ class Places(object):
             del self._missed[:-_MAX_NOTED]
         elif len(self._listed) < _MAX_NOTED and not path.startswith("~/"):
             self._listed.add(path)
+
+    def _name_in_program(self, path):
+        """Return a path's name in the program's folder, or None. The worker's slot may be in there, too."""
+        if self.is_worker and self._below(
+            path, [_slashed(_joinable(os.environ.get(names.SLOT_VARIABLE, "\0")))]
+        ):
+            return None
+        return self._below(path, self._homes)
 
     def _report(self):
         """Tell the master what the task has looked for in vain; only the master knows what exists there."""

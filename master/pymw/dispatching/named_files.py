@@ -163,8 +163,6 @@ class NamedFiles:
             named = search.of_argument(argument) if type(argument) is str else None
             files = _files_of(search, [named] if named else [])
             is_sent = files.paths and self._to_send(files) == files.paths
-            if is_sent:
-                self._interface.will_publish(files.paths)
             converted.append(FileName(argument) if is_sent else argument)
         return converted
 
@@ -176,6 +174,7 @@ class NamedFiles:
             if missing := {name: path for name, path in files.items() if name not in present}:
                 # It keeps their contents: commands such as gzip change or remove their input.
                 own.append(Parcel(missing, None))
+                self._interface.will_publish(missing)
         with self._lock:
             self._add_parcels(task, [self._parcels.setdefault(each.key, each) for each in own])
 

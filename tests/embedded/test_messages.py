@@ -60,6 +60,7 @@ def test_a_report_is_read_as_the_client_meant_it() -> None:
         ("&#208;&#148;&#208;&#176;", "Да"),
         ("&#195; cut off", "\N{REPLACEMENT CHARACTER} cut off"),
         ("&#65; &lt; &amp;", "&#65; &lt; &amp;"),  # a client leaves ASCII as it is
+        ("on\r\nWindows\r\r\n10%\r20%", "on\nWindows\n10%\r20%"),
     ],
 )
 def test_stderr_reads_as_the_task_printed_it(sent: str, printed: str) -> None:

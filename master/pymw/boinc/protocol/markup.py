@@ -116,8 +116,12 @@ def raw_text(content: str, sections: list[str]) -> str:
 
 
 def as_printed(stderr: str) -> str:
-    """Return stderr as the task printed it. A client writes each byte beyond ASCII as `&#N;`."""
-    return _ESCAPED_BYTES.sub(_bytes_of, stderr)
+    """Return stderr as the task printed it.
+
+    A client writes each byte beyond ASCII as `&#N;`, and on Windows each line has gained a carriage return.
+    """
+    text = _ESCAPED_BYTES.sub(_bytes_of, stderr)
+    return "\n".join(line.rstrip("\r") for line in text.split("\n"))
 
 
 def _bytes_of(match: re.Match[str]) -> str:

@@ -54,3 +54,4 @@ def test_no_wheel_is_open_when_its_folder_goes(index, site, refused, tmp_path, s
 
     assert packages_for(made, WINDOWS) == {"fitter-1.0", "helper-1.0"}
     assert refused == []
+    assert [path for path in open_paths() if path.is_relative_to(tmp_path)] == [], "the cache is swept later"

@@ -59,7 +59,7 @@ def test_files_are_announced_with_the_first_job_and_whenever_they_have_grown_ten
     photo.write_bytes(bytes(500_000))
     announcer = publishing.Announcer()
     announcer.add({"photos/0": photo})
-    announcer.announce(code_bundle.pickled(abs, files={"flat.tif": photo}), Plan())
+    announcer.announce(code_bundle.pickled(abs, files={"970e971b/flat.tif": photo}), Plan())
     for number in range(1, 50):
         announcer.add({f"photos/{number}": photo})
         announcer.announce_growth()

@@ -8,6 +8,7 @@ A task that imports `lab` gets its whole folder, except what pymw_packager.priva
 from __future__ import annotations
 
 import math
+import re
 import threading
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
@@ -27,6 +28,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.options import Options
 
 _SHOWN = 6  # names in a line
+_HASH_OF_FOLDER = re.compile(r"^[0-9a-f]{8}/")  # of file_names.name_inside; it tells the user nothing
 _GROWTH = 10  # the user is told again when the files have grown this many times
 
 
@@ -157,7 +159,7 @@ def _amount(nbytes: int) -> str:
 
 def _top_of(name: str) -> str:
     """Return the name of a top-level file, or that of its top-level folder with a slash."""
-    return "".join(name.partition("/")[:2])
+    return "".join(_HASH_OF_FOLDER.sub("", name).partition("/")[:2])
 
 
 def _names_in(folder: str, members: Iterable[str]) -> list[str]:

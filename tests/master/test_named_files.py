@@ -309,6 +309,7 @@ def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic, 
         ("~/nltk_data", "files=['~/nltk_data/']"),
         ("~/hub/models--a/refs/main", "files=['~/.cache/hub/models--a/']"),
         ("~/.cache/hub/models--a/blobs/weights", "files=['~/.cache/hub/models--a/blobs/weights']"),
+        ("~/hub/version.txt ~/hub/models--a/refs/main", "files=['~/.cache/hub/models--a/']"),
         ("~/.ssh/id_rsa", ""),
         ("~/.ssh", ""),
         ("~/.cache", ""),
@@ -319,8 +320,8 @@ def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic, 
     ],
 )
 def test_a_miss_in_the_task_s_home_names_a_library_s_data_and_no_secret(missed, line, tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path / "me"))
-    models = ["models--a/refs/main", "models--a/blobs/weights", "models--b/weights", "token"]
+    monkeypatch.setenv("HOME", str(tmp_path / "program/../me"))
+    models = ["models--a/refs/main", "models--a/blobs/weights", "models--b/weights", "token", "version.txt"]
     for name in [
         "nltk_data/words",
         ".ssh/id_rsa",
@@ -330,7 +331,7 @@ def test_a_miss_in_the_task_s_home_names_a_library_s_data_and_no_secret(missed, 
         (tmp_path / "me" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "me" / name).write_bytes(bytes(1_000_000 if "weights" in name else 1))
     error = LookupError()
-    hint = file_hints.explain(error, "", Options(), [missed]) + "".join(getattr(error, "__notes__", ()))
+    hint = file_hints.explain(error, "", Options(), missed.split()) + "".join(getattr(error, "__notes__", ()))
     assert hint.rpartition(" ")[2] == line
 
 

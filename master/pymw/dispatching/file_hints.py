@@ -124,7 +124,8 @@ def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Pa
     if failure.error is None or paths:
         return paths
     in_home = [name.removeprefix("~/") for name in failure.missed if name.startswith("~/")]
-    paths = list(filter(None, map(wanted_files.in_home, in_home)))[:_MAX_IN_HOME]
+    listed = [Path(path) for _, path in options.listed_files]
+    paths = wanted_files.in_home(in_home, listed)[:_MAX_IN_HOME]
     return paths + _suspects(failure.error, failure.of_call, options)
 
 

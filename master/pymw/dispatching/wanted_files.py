@@ -95,8 +95,15 @@ def mentioned_in(paths: Iterable[Path]) -> list[Path]:
     return [path for path in mentioned if path.absolute() not in files]
 
 
-def in_home(name: str) -> Path | None:
-    """Return what to send for a path that a task has missed in its home, such as a model; or None."""
+def in_home(names: Iterable[str], listed: list[Path]) -> list[Path]:
+    """Return what to send for the paths that a task has missed in its home, such as a model."""
+    paths = list(dict.fromkeys(filter(None, map(_to_send_for, names))))
+    # A library that looks for one model also misses its own small files beside all of them.
+    wider = {parent for path in (*paths, *listed) for parent in path.parents}
+    return [path for path in paths if path not in wider]
+
+
+def _to_send_for(name: str) -> Path | None:
     parts = PurePosixPath(name).parts
     if ".." in parts or "\\" in name or PurePosixPath(name).is_absolute():
         return None

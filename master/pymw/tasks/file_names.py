@@ -59,7 +59,8 @@ def relative_name(path: str) -> str | None:
 
 def name_in_home(path: str | Path) -> str | None:
     """Return the path from the user's home folder to a file below it, with slashes; None for other files."""
-    home = Path(os.path.expanduser("~"))  # noqa: PTH111  Path.home raises an error for a user without one
+    # Path.home raises an error for a user without one.
+    home = Path(os.path.normpath(os.path.expanduser("~")))  # noqa: PTH111
     absolute = Path(os.path.abspath(path))  # noqa: PTH100  a link keeps its own place
     return absolute.relative_to(home).as_posix() if home in absolute.parents else None
 

@@ -17,9 +17,12 @@ from pymw.boinc.remote import contents
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.contents import Content
 from pymw.boinc.remote.http import HttpClient, Reply
+from pymw.boinc.remote.limits import LimitExceeded
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import Submission
 from pymw.interfaces.preparation import Preparation, Uploads
+
+from tests.remote.web_server import web_server
 
 
 class Php:
@@ -100,3 +103,31 @@ def test_an_upload_that_waits_for_the_server_says_so(monkeypatch: pytest.MonkeyP
         Submission(php, executor, threading.Event()).upload({"layer": bytes(10**6)}, Uploads(preparation))
     assert shown == [None, "the server cannot be reached", "uploading: packages and files, 0.0 of 1.0 MB"]
     assert list(php.files) == ["layer"]
+
+
+@pytest.mark.parametrize(
+    ("status", "reason", "setting"),
+    [
+        (413, "", "client_max_body_size"),
+        (413, "can't parse request message: ", "client_max_body_size"),  # Apache lets PHP run all the same
+        (200, "can't parse request message: ", "post_max_size"),
+        (200, "a upload failed because: The uploaded file exceeds upload_max_filesize", "upload_max"),
+        (200, "# of uploaded files (1) doesn't agree with request (2)", "max_file_uploads"),
+    ],
+)
+def test_a_refused_upload_names_its_limit_and_is_not_repeated(
+    status: int, reason: str, setting: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    uploads = []
+
+    def answer(path: str, _body: bytes) -> tuple[int, dict[str, str], bytes]:
+        uploads.append(path)
+        error = f"<error><error_num>-1</error_num><error_msg>{reason}</error_msg></error>"
+        return status, {}, error.encode() if reason else b"<h1>413 Request Entity Too Large</h1>"
+
+    with web_server(answer) as url, HttpClient(url) as http, ThreadPoolExecutor(1) as executor:
+        rpc = Rpc(http, AccountKey("0" * 32), threading.Event(), 60.0)
+        monkeypatch.setattr(rpc, "absent_files", lambda names, _: names)
+        with pytest.raises(LimitExceeded, match=f"raise {setting}.*; the upload has 2 MB$"):
+            Submission(rpc, executor, threading.Event()).upload({"layer": bytes(2_000_000)})
+    assert len(uploads) == 1

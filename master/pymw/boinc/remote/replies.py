@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.markup import Fields, elements
+from pymw.boinc.remote import limits
 from pymw.boinc.remote.http import Reply
 from pymw.errors import ProjectError
 
@@ -44,13 +45,16 @@ class ResultPage:
 def reply_content(reply: Reply, command: str, url: str) -> str:
     """Return the content of the reply to a command; if the reply is incomplete, its beginning.
 
-    Raises Rejected, Unreachable, ProjectError.
+    Raises Rejected, Unreachable, LimitExceeded, ProjectError.
     """
     text = reply.body.decode("utf-8", "replace")
     _, start_tag, content = text.partition(f"<{command}>")
-    error = Fields(first_element(content if start_tag else text, "error"))
+    answer = content if start_tag else text
+    reason = error_reason(answer)
+    if setting := limits.exceeded_setting(reply.status, reason):
+        raise limits.LimitExceeded(f"the request {command} is too large for {url}: raise {setting}")
+    error = Fields(first_element(answer, "error"))
     if "error_num" in error:
-        reason = html.unescape(error.text("error_msg", 300))
         message = f"{url} rejects {command}: {reason}"
         if error.integer("error_num", low=-10_000) in _PASSING:
             raise Unreachable(message)
@@ -63,6 +67,12 @@ def reply_content(reply: Reply, command: str, url: str) -> str:
         f"{url} does not answer {command} like a BOINC project that accepts jobs by URL (status "
         f"{reply.status}): is that the project's master URL?"
     )
+
+
+def error_reason(text: str) -> str:
+    """Return the message of the first error in a reply; "" if there is none."""
+    error = Fields(first_element(text, "error"))
+    return html.unescape(error.text("error_msg", 300))
 
 
 def first_element(text: str, tag: str) -> str:

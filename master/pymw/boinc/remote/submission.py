@@ -15,9 +15,11 @@ from pymw_packager.progress import Progress
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import UPLOAD_TITLE, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.waiting_reasons import size
 from pymw.boinc.remote import contents
 from pymw.boinc.remote.contents import Content, Piece
 from pymw.boinc.remote.http import Advance
+from pymw.boinc.remote.limits import LARGEST_PIECE, LARGEST_UPLOAD, MOST_FILES, LimitExceeded
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError
@@ -28,12 +30,8 @@ _STEP = 30 * 86_400.0  # the time until then grows in these steps, so that it ra
 # A request whose reply was lost may still be running; sending it again meanwhile fails.
 _PAUSE = 2.0  # seconds before asking the project how much of it was done
 _BUSY = 30.0  # seconds for which rejections may have this reason
-# PHP's default limits are 20 files in a request, 8 MB in total, and 2 MB for one file.
-_FILES, _NBYTES = 20, 7_000_000
-_PIECE = 2_000_000
 _NAMES = 1000  # names of files in a request
 _SILENT = Progress()
-_LIMITS = ("upload_max_filesize", "can't parse request message", "doesn't agree with request")
 
 
 class Submission:
@@ -70,9 +68,10 @@ class Submission:
         Raises ProjectError.
         """
         paths = {name: data for name, data in files.items() if isinstance(data, Path)}
-        large = {name: path for name, path in paths.items() if contents.size(path) > _PIECE}
+        large = {name: path for name, path in paths.items() if contents.size(path) > LARGEST_PIECE}
         for name in large.keys() - self._pieces.keys():
-            self._pieces[name] = [(_name_of(piece), piece) for piece in contents.cut(large[name], _PIECE)]
+            pieces = contents.cut(large[name], LARGEST_PIECE)
+            self._pieces[name] = [(_name_of(piece), piece) for piece in pieces]
         parts: dict[str, Content] = {name: data for name, data in files.items() if name not in large}
         for name in self._absent(list(large)):
             parts.update(self._pieces[name])
@@ -130,14 +129,12 @@ class Submission:
         try:
             with _taken_back_on_error(advance) as count:
                 self._rpc.upload_files(files, _keep_until(), count)
-        except Rejected as error:
-            if not any(limit in error.reason for limit in _LIMITS):
-                raise
-            largest = max(map(contents.size, files.values()))
-            raise ProjectError(
-                f"{error}; the largest file has {largest} bytes: the project's "
-                "php.ini sets upload_max_filesize, post_max_size and max_file_uploads"
-            ) from error
+        except LimitExceeded as error:
+            sizes = [contents.size(content) for content in files.values()]
+            message = f"{error}; the upload has {size(sum(sizes))}"
+            if max(sizes) > LARGEST_PIECE:  # PHP's default would stop it next
+                message += f", and upload_max_filesize must allow a file of {size(max(sizes))}"
+            raise LimitExceeded(message) from error
 
 
 @contextmanager
@@ -168,12 +165,12 @@ def _keep_until() -> float:
 def _groups(files: Mapping[str, Content]) -> Iterator[dict[str, Content]]:
     """Divide files into groups that fit into a request. A larger file forms a separate group."""
     group: dict[str, Content] = {}
-    size = 0
+    nbytes = 0
     for name, data in files.items():
-        if group and (len(group) == _FILES or size + contents.size(data) > _NBYTES):
+        if group and (len(group) == MOST_FILES or nbytes + contents.size(data) > LARGEST_UPLOAD):
             yield group
-            group, size = {}, 0
+            group, nbytes = {}, 0
         group[name] = data
-        size += contents.size(data)
+        nbytes += contents.size(data)
     if group:
         yield group

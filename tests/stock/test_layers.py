@@ -359,6 +359,15 @@ def test_plan_classes_that_other_applications_have_lost_are_noticed(project: Sto
     assert not feeder.lost_classes(project.home, project.database)
 
 
+def test_programs_learn_of_every_lost_plan_class(project: StockProject, backend: ServerBackend) -> None:
+    theirs = project.insert("app", name="theirs")
+    project.insert_all("app_version", [{"appid": theirs, "plan_class": name} for name in ("sse3", "vbox64")])
+    plan_classes.add(project.home.folder, {})
+    look_after(project)
+    reason = backend._explained({"pymw_a_0": Reason("queue", "")})["pymw_a_0"]
+    assert "lacks the plan classes sse3, vbox64, so those versions of theirs are never sent" in reason.text
+
+
 def add_variants(project: StockProject) -> Path:
     """Write what PyMW 1.1.0 has written for a job with a layer for Linux."""
     info, reference = documents.describe(project.home, stage(project, b"layer"), LINUX)

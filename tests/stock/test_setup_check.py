@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
+from pymw.boinc.stock.setup import uploads
 from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
 
@@ -29,6 +30,8 @@ PHP_ERROR = (
     "<br />\n<b>Fatal error</b>:  Uncaught Error: Call to undefined function error_page() in "
     "/srv/html/inc/boinc_db.inc:126\nStack trace:\n"
 )
+PHP_NOTE = "<b>Deprecated</b>:  trim(): Passing null to parameter #1 ($string) is deprecated<br />\n"
+RPC_ERROR = "<error>\n<error_num>-1</error_num>\n<error_msg>{}</error_msg>\n</error>"
 
 
 class Web:
@@ -38,6 +41,7 @@ class Web:
         web = self
         self.folder = Path()
         self.pages: dict[str, str] = {}
+        self.upload_answer = 200, "no such action"
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
@@ -49,6 +53,13 @@ class Web:
                 self.send_response(200 if content else 404)
                 self.end_headers()
                 self.wfile.write(content)
+
+            def do_POST(self) -> None:
+                self.rfile.read(int(self.headers["Content-Length"]))
+                status, reason = web.upload_answer
+                self.send_response(status)
+                self.end_headers()
+                self.wfile.write(RPC_ERROR.format(reason).encode())
 
             def log_message(self, *_arguments: object) -> None:
                 pass
@@ -89,7 +100,10 @@ def project(
     project.close()
 
 
-def test_a_project_that_is_set_up_and_runs_has_no_faults(project: FreshProject, tmp_path: Path) -> None:
+def test_a_project_that_is_set_up_and_runs_has_no_faults(
+    project: FreshProject, web: Web, tmp_path: Path
+) -> None:
+    web.pages[""] += PHP_NOTE  # as from BOINC 1.2.1 under PHP 8
     before = project.fingerprint()
     output = project.setup("--check", "-p", tmp_path / "tasks")
     assert project.fingerprint() == before
@@ -100,10 +114,18 @@ def test_a_project_that_is_set_up_and_runs_has_no_faults(project: FreshProject, 
         "version 1.00 for windows_intelx86; tasks signed with ",
         "/sandbox/ and its scheduler answer",
         "/sandbox/download gives volunteers the application",
+        "/sandbox/job_file.php accepts uploads of 7 MB",
         "/sandbox/pymw.json tells programs on other computers about the project",
     ):
         assert words in output
     assert "  ok     pymw_assimilator runs" in output and "FAULT" not in output
+
+
+@pytest.mark.parametrize(("status", "setting"), [(200, "post_max_size"), (413, "client_max_body_size")])
+def test_the_setting_that_stops_uploads_is_named(web: Web, status: int, setting: str) -> None:
+    web.upload_answer = status, "can't parse request message: "
+    (finding,) = uploads.check(f"http://127.0.0.1:{web.port}/sandbox/")
+    assert not finding.good and finding.remedy.startswith(f"raise {setting}")
 
 
 def test_a_fresh_project_has_all_faults(fresh_project: FreshProject) -> None:

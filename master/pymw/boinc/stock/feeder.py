@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -63,12 +64,6 @@ class LostClass(NamedTuple):
     app: str
     plan_class: str
 
-    def __str__(self) -> str:
-        return (
-            f"{plan_classes.NAME} lacks the plan class {self.plan_class}, so those versions of "
-            f"{self.app} are never sent"
-        )
-
 
 @dataclass(frozen=True)
 class Jam:
@@ -91,6 +86,19 @@ def lost_classes(home: ServerHome, database: Database) -> list[LostClass]:
             return []
         known = {"", *_NAME.findall(_COMMENT.sub("", path.read_text("latin-1")))}
     return [LostClass(app, name) for app, name in database.rows(_VERSIONS) if name not in known]
+
+
+def describe(lost: Sequence[LostClass]) -> str:
+    """Return a sentence that names all these plan classes and their applications; "" if there are none."""
+    if not lost:
+        return ""
+    classes = sorted({each.plan_class for each in lost})
+    apps = sorted({each.app for each in lost})
+    noun = "class" if len(classes) == 1 else "classes"
+    return (
+        f"{plan_classes.NAME} lacks the plan {noun} {', '.join(classes)}, so those versions of "
+        f"{', '.join(apps)} are never sent"
+    )
 
 
 def slots_of_one_app(home: ServerHome, database: Database) -> int:
@@ -131,14 +139,14 @@ class _Causes:
         ((self._memory, self._disk),) = database.rows(_LARGEST)
         ((self._last_idle_request,),) = database.rows(_LAST_IDLE_REQUEST)
         self._busy_apps = {name for (name,) in database.rows(_BUSY_APPS)}
-        lost = lost_classes(home, database)
-        self._lost = {each.app: each for each in lost}
-        self._sendable = {app for app, name in database.rows(_VERSIONS) if (app, name) not in lost}
+        self._lost = lost_classes(home, database)
+        self._sendable = {app for app, name in database.rows(_VERSIONS) if (app, name) not in self._lost}
 
     def of(self, result: _Unsent) -> str:
         """Return why no computer gets a result; "" if one may."""
         if result.app not in self._sendable:
-            return str(self._lost.get(result.app, f"the application {result.app} has no version"))
+            lost = [each for each in self._lost if each.app == result.app]
+            return describe(lost) or f"the application {result.app} has no version"
         if self._memory and result.memory > self._memory:
             return f"it needs {size(result.memory)} of memory, and no computer has over {size(self._memory)}"
         if self._disk and result.disk > self._disk:

@@ -143,7 +143,7 @@ class Upkeep:
             platforms=self._binding.platforms,
             problem=self._health.error or jam.problem,
             stuck=jam.stuck | self._binding.stuck,
-            note=str(lost[0]) if lost else "",
+            note=feeder.describe(lost),
         )
         path = self._home.facts.with_name(project_status.FILE)
         with files.error_context(path, "written"):

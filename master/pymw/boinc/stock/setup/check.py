@@ -25,7 +25,7 @@ from pymw.boinc.stock import daemons, feeder, plan_classes, scheduler, variants
 from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
-from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling
+from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling, uploads
 from pymw.boinc.stock.setup.findings import Finding, fault, ok, repairable
 from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
 from pymw.boinc.stock.setup.steps import check_assimilator, read_xml
@@ -212,10 +212,9 @@ def _variants(home: ServerHome) -> Iterator[Finding]:
 
 
 def _feeder(home: ServerHome, database: Database) -> Iterator[Finding]:
-    for lost in feeder.lost_classes(home, database):
-        yield fault(
-            str(lost), f"add it to {plan_classes.NAME}, as BOINC's sched/{plan_classes.NAME}.sample shows"
-        )
+    if lost := feeder.lost_classes(home, database):
+        sample = f"BOINC's sched/{plan_classes.NAME}.sample"
+        yield fault(feeder.describe(lost), f"add each to {plan_classes.NAME}, as {sample} shows")
     jam = feeder.jam(home, database)
     remedy = "cancel them, or attach a computer that fits; with <debug_send/>, scheduler.log has its reasons"
     if jam.problem:
@@ -302,6 +301,7 @@ def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
         yield fault("config.xml has no <master_url>", "write the URL of html/user into it")
         return
     checks = [_page(home), _configuration(urljoin(base, "get_project_config.php")), _download(home, state)]
+    checks.append(uploads.check(base))
     if state.facts:
         checks.append(_served_facts(urljoin(base, home.facts.name), state.facts))
     if folder_name(BROWSER, WASI) in state.current():
@@ -317,8 +317,10 @@ def _page(home: ServerHome) -> Iterator[Finding]:
     """Check the page at the master URL, and the scheduler that it names."""
     url = home.master_url
     text = _get(url)
-    if php_error := _PHP_ERROR.search(text):
-        yield fault(f"{url} shows an error of PHP: {php_error[0].strip()}", _LOOK)
+    # Older releases of BOINC use what newer ones of PHP deprecate. Clients skip such notes in this page.
+    php_errors = [line for line in _PHP_ERROR.findall(text) if not line.startswith("Deprecated")]
+    if php_errors:
+        yield fault(f"{url} shows an error of PHP: {php_errors[0].strip()}", _LOOK)
     address = _SCHEDULER.search(text)
     if not address:
         yield fault(f"{url} names no scheduler, so that no client can attach", "see html/user/index.php")

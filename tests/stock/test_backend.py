@@ -175,14 +175,14 @@ def test_an_agreement_that_the_project_does_not_offer_is_refused_at_once(
 ) -> None:
     with pymw.Master(BOINCInterface(project.home.folder)) as master:
         future = master.options(agreement=agreement).submit(math.sqrt, 4)
-        with pytest.raises(pymw.InterfaceError, match=f"run pymw_setup --upgrade --{option} --restart"):
+        with pytest.raises(pymw.InterfaceError, match=f"--upgrade --unsigned --{option} --restart"):
             future.result(20)
 
 
 @pytest.mark.parametrize(
     ("offered", "runtime", "words"),
     [
-        ("", "wasi", "run pymw_setup --upgrade --runtime wasi on its server"),
+        ("", "wasi", "run pymw_setup --upgrade --unsigned --runtime wasi --restart on its server"),
         ("wasi", "", 'all tasks of this project run in PyMW\'s own Python: set runtime="wasi"'),
     ],
 )

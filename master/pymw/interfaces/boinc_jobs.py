@@ -41,6 +41,7 @@ _LAST = 20  # tasks that dominate the mean
 
 log = logging.getLogger("pymw")
 _OVERHEAD = 1 << 20  # bytes of a result file besides its value
+_OR_EMBEDDED = "or serve an embedded project with a newer PyMW"
 
 
 class Refusals:
@@ -82,10 +83,8 @@ class Refusals:
         """Return why a task cannot use this many cores; None if it can."""
         if self._backend.offers_cores(cores):
             return None
-        return InterfaceError(
-            f"the project does not offer cores={cores}: run pymw_setup --upgrade --cores {cores} "
-            "--restart on its server, or serve an embedded project with a newer PyMW"
-        )
+        remedy = self._upgrade(f"--cores {cores}")
+        return InterfaceError(f"the project does not offer cores={cores}: {remedy}, {_OR_EMBEDDED}")
 
     def of_card(self, options: Options) -> InterfaceError | None:
         """Return why a task cannot have its graphics card; None if it can."""
@@ -100,10 +99,13 @@ class Refusals:
                 "newer PyMW, and build new versions with pymw-package"
             )
         least = f" --gpu-memory {options.gpu_memory}" if options.gpu_memory else ""
-        return InterfaceError(
-            f"the project does not offer such a graphics card: run pymw_setup --upgrade --gpu {options.gpu}"
-            f"{least} --restart on its server"
-        )
+        remedy = self._upgrade(f"--gpu {options.gpu}{least}")
+        return InterfaceError(f"the project does not offer such a graphics card: {remedy}")
+
+    def _upgrade(self, options: str) -> str:
+        """Return the advice to upgrade a stock project with these options, which keeps whom it trusts."""
+        command = "pymw_setup --upgrade" if self._backend.learns else self._backend.packaging_command()
+        return f"run {command} {options} --restart on its server"
 
     def _of_runtime(self, runtime: str) -> PyMWError | None:
         if self._backend.offers_runtime(runtime):
@@ -112,10 +114,8 @@ class Refusals:
             return InterfaceError(
                 'all tasks of this project run in PyMW\'s own Python: set runtime="wasi" (docs/wasi.md)'
             )
-        return InterfaceError(
-            f"the project does not offer runtime={runtime!r}: run pymw_setup --upgrade --runtime {runtime} "
-            "on its server, or serve an embedded project with a newer PyMW"
-        )
+        remedy = self._upgrade(f"--runtime {runtime}")
+        return InterfaceError(f"the project does not offer runtime={runtime!r}: {remedy}, {_OR_EMBEDDED}")
 
     def _of_agreement(self, agreement: Agreement, min_quorum: int) -> InterfaceError | None:
         if min_quorum == 1 or self._backend.can_agree(agreement):
@@ -125,11 +125,8 @@ class Refusals:
                 "this project cannot ask a function whether results agree: use pymw.Close(), or an embedded "
                 "project"
             )
-        option = "alike" if agreement == agreements.ALIKE else "agreement"
-        return InterfaceError(
-            f"the project does not offer agreement={agreement!r}: run pymw_setup --upgrade --{option} "
-            "--restart on its server, or serve an embedded project with a newer PyMW"
-        )
+        remedy = self._upgrade("--alike" if agreement == agreements.ALIKE else "--agreement")
+        return InterfaceError(f"the project does not offer agreement={agreement!r}: {remedy}, {_OR_EMBEDDED}")
 
     def _of_python(self, bundle: CodeBundle) -> VersionMismatch | None:
         if bundle.digest in self._accepted:

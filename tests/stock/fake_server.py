@@ -5,8 +5,10 @@ computers run the jobs that are sent to them. They read these from the database 
 a client takes it from the scheduler's reply.
 
 As on a real server, the feeder keeps copies of 100 jobs, each until a computer fits it or the file reread_db
-appears, and refills its slots from the rest of its last query, however old; a computer fits by its memory
-and the platforms of the job's application; cancelling frees no slot; and variants crash it all.
+appears, and refills its slots from the rest of its last query, however old; it reads app versions only
+at its start and after reread_db, and exits if there are more than ten applications; a computer fits by its
+memory, its disk and the platforms of the job's application; a version is not sent if plan_class_spec.xml
+lacks its plan class; cancelling frees no slot; and variants crash it all.
 """
 
 from __future__ import annotations
@@ -31,7 +33,8 @@ from tests.stock.stock_project import FILE_INFO
 
 _TURN = 0.05  # seconds
 _SLOTS, _QUERY_SIZE = 100, 200
-MEMORY = 64e9  # of each computer
+_MOST_APPS = 10
+MEMORY, DISK = 64e9, 500e9  # of each computer
 UNSENT, IN_PROGRESS, OVER = 2, 4, 5
 SUCCESS, CLIENT_ERROR, DIDNT_NEED = 1, 3, 5
 CANCELLED, TOO_MANY_ERRORS = 16, 2
@@ -59,6 +62,7 @@ class Slotted(NamedTuple):
     xml_doc: bytes
     app: int
     memory: float
+    disk: float
 
 
 class Computer(Slot):
@@ -102,6 +106,7 @@ class FakeServer:
         self._numbers = itertools.count(1)
         self._computers = [Computer(number, folder, home) for number in range(1, computers + 1)]
         self._database = Database(home.database)
+        self._versions = self._read_versions()
         self.active = computers  # of them take part
         self.paused = False
         self.error: BaseException | None = None
@@ -191,10 +196,25 @@ class FakeServer:
         if trigger.exists():
             trigger.unlink()
             self._feeder.clear()
+            self._versions = self._read_versions()
         self._fill_slots()
         if len(self._feeder) < _SLOTS:
             self._queried.extend(self._query_unsent())
             self._fill_slots()
+
+    def _read_versions(self) -> list[tuple[Any, ...]]:
+        """Return the application and the plan class of each app version for these computers."""
+        apps = self._database.rows("SELECT id FROM app WHERE deprecated = 0")
+        assert len(apps) <= _MOST_APPS, "the feeder exits: too many applications"
+        return self._database.rows(
+            "SELECT v.appid, v.plan_class FROM app_version v JOIN platform p ON p.id = v.platformid"
+            " JOIN app a ON a.id = v.appid WHERE v.deprecated = 0 AND a.deprecated = 0 AND p.name LIKE %s",
+            (self._platform,),
+        )
+
+    def _knows(self, plan_class: str) -> bool:
+        spec = self.home.folder / "plan_class_spec.xml"
+        return not plan_class or not spec.exists() or f"<name>{plan_class}</name>" in spec.read_text()
 
     def _fill_slots(self) -> None:
         while self._queried and len(self._feeder) < _SLOTS:
@@ -203,7 +223,8 @@ class FakeServer:
 
     def _query_unsent(self) -> list[Slotted]:
         rows = self._database.rows(
-            "SELECT r.id, r.workunitid, r.name, r.xml_doc_in, w.xml_doc, w.appid, w.rsc_memory_bound"
+            "SELECT r.id, r.workunitid, r.name, r.xml_doc_in, w.xml_doc, w.appid, w.rsc_memory_bound,"
+            " w.rsc_disk_bound"
             " FROM result r JOIN workunit w ON w.id = r.workunitid JOIN app a ON a.id = w.appid"
             " WHERE r.server_state = %s AND a.deprecated = 0 ORDER BY r.id LIMIT %s",
             (UNSENT, _QUERY_SIZE),
@@ -228,13 +249,9 @@ class FakeServer:
             self._send(computer)
 
     def _send(self, computer: Computer) -> None:
-        apps = self._database.rows(
-            "SELECT v.appid FROM app_version v JOIN platform p ON p.id = v.platformid"
-            " WHERE v.deprecated = 0 AND p.name LIKE %s",
-            (self._platform,),
-        )
+        apps = {app for app, plan_class in self._versions if self._knows(plan_class)}
         for result, slotted in list(self._feeder.items()):
-            if (slotted.app,) in apps and slotted.memory <= MEMORY:
+            if slotted.app in apps and slotted.memory <= MEMORY and slotted.disk <= DISK:
                 del self._feeder[result]
                 if self._database.change(
                     "UPDATE result SET server_state = %s, hostid = %s WHERE id = %s AND server_state = %s",

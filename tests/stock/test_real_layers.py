@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -46,6 +48,23 @@ def server(tmp_path_factory: pytest.TempPathFactory, chroot: Chroot) -> Iterator
             yield made
 
 
+def test_each_platform_gets_its_own_layers(server: RealServer, fitter: list[str]) -> None:
+    """Both clients ask all the time, and the 32-bit one looks like a 64-bit one until it has had a job.
+
+    The 64-bit client can also run the 32-bit application, and may take all jobs of a round.
+    """
+    sizes = defaultdict[str | None, set[tuple[int, int]]](set)  # by computer
+    end = time.monotonic() + LONG
+    with pymw.Master("boinc", project=server.home.folder, packages=fitter) as master:
+        while len(sizes) < 2:
+            assert time.monotonic() < end, f"only one computer gets jobs: {sizes}"
+            for future in [master.submit(word_sizes) for _ in range(16)]:
+                value = future.result(LONG)
+                sizes[future.worker].add(value)
+    assert {(32, 32)} in sizes.values()
+    assert set().union(*sizes.values()) == {(64, 64), (32, 32)}
+
+
 def test_monte_pi_runs_and_the_check_finds_nothing(server: RealServer) -> None:
     example = ROOT / "examples" / "monte_pi.py"
     with started(example, "-i", "boinc", "-p", server.home.folder, "--num_tests", 400_000) as program:
@@ -74,19 +93,6 @@ def test_two_programs_have_different_versions_of_numpy_at_once(server: RealServe
         started(path, server.home.master_url, "2.2.6") as other,
     ):
         assert (output_of(one), output_of(other)) == ("1.26.4", "2.2.6")
-
-
-def test_each_platform_gets_its_own_layers(server: RealServer, fitter: list[str]) -> None:
-    """The 32-bit computer looks like a 64-bit one until it has had a job."""
-    wide, narrow = server.clients
-    with pymw.Master("boinc", project=server.home.master_url, packages=fitter) as master:
-        with server.only_for(narrow):
-            assert master.submit(word_sizes).result(LONG) == (32, 32)
-        with server.only_for(wide):
-            # It can also run the 32-bit application.
-            futures = [master.submit(word_sizes) for _ in range(4)]
-            sizes = {future.result(LONG) for future in futures}
-    assert (64, 64) in sizes and sizes <= {(64, 64), (32, 32)}
 
 
 def test_tasks_with_layers_that_fit_no_computer_delay_no_others(

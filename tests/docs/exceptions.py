@@ -61,7 +61,7 @@ NOT_RUN = [
         for library in ("distributed", "dask_jobqueue", "parsl", "executorlib")
     ),
     ("docs/writing-interfaces.md", "from tests.master", "an example for an interface that the reader writes"),
-    ("docs/remote.md", "pymw account add", "asks for the key of an account elsewhere; tests/remote has one"),
+    ("docs/remote.md", "", "needs an account at a project elsewhere; tests/remote has one"),
     ("docs/testing.md", "@pytest.mark.fault", "shows how a test is marked"),
 ]
 

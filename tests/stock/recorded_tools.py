@@ -31,8 +31,8 @@ fi
 digest=$(sha256sum "$1" | cut -c 1-64)
 printf '%s\\n' "$digest" "$digest" "$digest" "$digest" .
 """
-# What a daemon is here: it waits in its folder until it is told to end, for a minute at most.
-_DAEMON = "import signal, time; signal.signal(signal.SIGHUP, lambda *_: exit()); time.sleep(60)"
+# What a daemon is here: it waits in its folder until it is told to end, at most as long as a test may take.
+_DAEMON = "import signal, time; signal.signal(signal.SIGHUP, lambda *_: exit()); time.sleep(600)"
 
 
 def _die(words: str) -> NoReturn:

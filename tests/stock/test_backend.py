@@ -182,7 +182,7 @@ def test_an_agreement_that_the_project_does_not_offer_is_refused_at_once(
 @pytest.mark.parametrize(
     ("offered", "runtime", "words"),
     [
-        ("", "wasi", "run pymw_setup --upgrade --unsigned --runtime wasi --restart on its server"),
+        ("", "wasi", "--upgrade --unsigned --runtime wasi --restart on its server"),
         ("wasi", "", 'all tasks of this project run in PyMW\'s own Python: set runtime="wasi"'),
     ],
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import logging
 import time
 from collections.abc import Iterable, Iterator
@@ -46,6 +47,7 @@ class Collection:
         self._jobs = jobs
         self._folder = folder
         self._executor = executor
+        self._downloads = itertools.count(1)
         self._unwritable_since: float | None = None
         self._next_try = 0.0
         self._stated_since: dict[int, float] = {}  # by result
@@ -71,7 +73,7 @@ class Collection:
     def comparisons(self, batch: str) -> Iterator[Comparison]:
         """Fetch the results that the program must compare. Each one's files exist until the next one."""
         for job, result, earlier in self._rpc.comparisons(batch):
-            files = {name: self._output(job, name, 0, name) for name in (result, *earlier)}
+            files = {name: self._output(job, name, 0) for name in (result, *earlier)}
             yield Comparison(job, result, files[result], {name: files[name] for name in earlier})
             for path in files.values():
                 path.unlink(missing_ok=True)
@@ -132,8 +134,10 @@ class Collection:
                 return FinishedJob(job, outputs[0], outputs[1], by=_by(fields), files=outputs[2])
         return FinishedJob(job, reason=f"the job {job} has ended, and the project has removed its output")
 
-    def _output(self, job: str, result: str, number: int, name: str = "") -> Path:
-        path = self._folder / (name or f"{job}.{number}")
+    def _output(self, job: str, result: str, number: int) -> Path:
+        # Two threads may fetch the same job, as when a run continues. Neither may empty or remove a file
+        # that the other is reading.
+        path = self._folder / f"{job}.{number}.{next(self._downloads)}"
         max_nbytes = self._jobs.max_nbytes(job, number) or _MAX_NBYTES[number]
         try:
             with files.error_context(path, "written", Unwritable), path.open("w+b") as file:
@@ -168,7 +172,7 @@ class Collection:
             if result.outputs:
                 host = result.host or self._rpc.result_page(result.id).host
                 with contextlib.suppress(Rejected, ReplyTooLarge):  # it may have been removed already
-                    yield Replica(str(host or "?"), self._output(job, result.name, 0, result.name))
+                    yield Replica(str(host or "?"), self._output(job, result.name, 0))
 
     def _attempts(self, job: str) -> tuple[int | None, str]:
         """Return the last exit status other than 0, and a description of all attempts."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import random
 import subprocess
 import sys
 import threading
@@ -149,7 +150,8 @@ class RealServer:
 
     def _ask(self) -> None:
         while not self._closing.wait(_ASK):
-            for client in self.clients:
+            # The first to ask takes all waiting jobs, so a fixed order would starve the others.
+            for client in random.sample(self.clients, len(self.clients)):
                 client.update()
 
 

@@ -25,7 +25,7 @@ from pymw.boinc.stock import daemons, feeder, plan_classes, scheduler, variants
 from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
-from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling, uploads
+from pymw.boinc.stock.setup import batch_table, platform_apps, project_files, publishing, scheduling, uploads
 from pymw.boinc.stock.setup.findings import Finding, fault, ok, repairable
 from pymw.boinc.stock.setup.installation import Installation, InstalledVersion, read_installation
 from pymw.boinc.stock.setup.steps import check_assimilator, read_xml
@@ -80,11 +80,14 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
             kinds = scheduling.read_kinds(config, database)
             facts = state.facts or project_facts.Facts(APP, (), 1)
             of_layers = list(platform_apps.check(database, config, facts.layer_apps, bool(facts.targets)))
+            lacks_defaults = bool(batch_table.missing_defaults(home, database))
             of_feeder = list(_errors_as_faults(_feeder(home, database)))
     except ProjectError as error:
         yield fault(str(error), "start it, and see db_host, db_user and db_passwd in config.xml")
         return
     yield ok(f"the database {home.database.name} answers")
+    if lacks_defaults:
+        yield repairable("programs cannot submit by URL: the table batch lacks defaults that BOINC expects")
     quorum = state.facts.min_quorum if state.facts else 1
     for findings in (
         _application(state),

@@ -34,7 +34,7 @@ from pymw.boinc.protocol.project_facts import Facts, Pythons
 from pymw.boinc.stock import applications, backups, daemons, plan_classes, tools, variants
 from pymw.boinc.stock.database import Database
 from pymw.boinc.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw.boinc.stock.setup import platform_apps, project_files, publishing, scheduling
+from pymw.boinc.stock.setup import batch_table, platform_apps, project_files, publishing, scheduling
 from pymw.boinc.stock.setup.installation import Installation, read_installation
 from pymw.boinc.stock.setup.plan import Plan
 from pymw.boinc.stock.setup.preflight import MODULE, check_waiting_programs
@@ -114,6 +114,8 @@ class Setup:
         if plan.agreement:
             yield Step(f"bin/{AGREE}, which compares results", self._put_agree)
         yield Step(_description("config.xml", self._config_changes), self._write_config)
+        if batch_table.missing_defaults(self._home, self._database):
+            yield Step("the table batch, for programs that submit by URL", self._add_defaults)
         if plan.mode != "folder":
             yield from self._application_steps()
         if self._state.deprecated:
@@ -164,6 +166,14 @@ class Setup:
     def _put_agree(self) -> str:
         is_new = project_files.put_program(self._home.folder / "bin" / AGREE, _AGREE)
         return f"{'written' if is_new else 'exists'}; it runs {sys.executable}"
+
+    def _add_defaults(self) -> str:
+        defaults = batch_table.missing_defaults(self._home, self._database)
+        try:
+            batch_table.add_defaults(self._database, defaults)
+        except ProjectError as error:  # the project's database user may lack the right to alter tables
+            return f"unchanged, so only programs on this computer can submit: {error}"
+        return f"{len(defaults)} columns have defaults now, as this release of BOINC expects"
 
     def _bring_back(self) -> str:
         self._database.change(_BRING_BACK, (APP,))

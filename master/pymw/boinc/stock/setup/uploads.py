@@ -14,6 +14,7 @@ from pymw.boinc.remote.rpc import JOB_FILE
 from pymw.boinc.stock.setup.findings import Finding, fault, ok
 
 _TIMEOUT = 15  # seconds without progress
+_REQUEST = "<pymw_check><nothing/></pymw_check>"  # PHP takes an empty element for a failure to parse
 _NO_ACTION = "no such action"  # BOINC's answer if the whole request has arrived
 
 
@@ -23,7 +24,7 @@ def check(master_url: str) -> Iterator[Finding]:
     try:
         response = httpx.post(
             url,
-            data={"request": "<pymw_check/>"},
+            data={"request": _REQUEST},
             files={"file_0": ("padding", bytes(limits.LARGEST_UPLOAD))},
             timeout=_TIMEOUT,
             verify=ssl.create_default_context(),

@@ -100,7 +100,7 @@ class Refusals:
             )
         least = f" --gpu-memory {options.gpu_memory}" if options.gpu_memory else ""
         remedy = self._upgrade(f"--gpu {options.gpu}{least}")
-        return InterfaceError(f"the project does not offer such a graphics card: {remedy}")
+        return InterfaceError(f"the project does not offer such a GPU: {remedy}")
 
     def _upgrade(self, options: str) -> str:
         """Return the advice to upgrade a stock project with these options, which keeps whom it trusts."""

@@ -282,7 +282,7 @@ def _cards(home: ServerHome, state: Installation) -> Iterator[Finding]:
     ):
         yield repairable(f"config.xml lacks a validator or an assimilator of {app}", "--restart")
     else:
-        yield ok(f"the application {app} gives tasks with gpu= a card for {state.gpu}")
+        yield ok(f"the application {app} gives tasks with gpu= a GPU for {state.gpu}")
 
 
 def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:

@@ -23,7 +23,7 @@ def run(
 
     Args:
         command: the program and its arguments.
-        failure: raised if it fails.
+        failure: raised if it fails. After an exit status, its cause has all of the command's stderr.
         problem: the beginning of the message, before the reason that the command prints.
         remedy: the end of the message: what to do.
         environment: its environment variables; None: ours.
@@ -53,7 +53,8 @@ def run(
         raise failure(f"{problem}: {command[0]} did not finish within {seconds:g} s{remedy}.") from error
     if process.returncode:
         reason = _reason(process.stderr) or f"exit status {process.returncode}"
-        raise failure(f"{problem}: {reason}{remedy}.")
+        cause = subprocess.CalledProcessError(process.returncode, command[0], stderr=process.stderr)
+        raise failure(f"{problem}: {reason}{remedy}.") from cause
     return process.stdout
 
 

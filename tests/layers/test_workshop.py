@@ -1,17 +1,22 @@
 """Making layers leaves nothing open or behind, and is not done twice."""
 
+import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import psutil
 import pymw_platforms
+import pytest
+from pymw_packager.errors import PostponedError
 from pymw_packager.interpreters import requirements
 from pymw_packager.layers import archives, store, workshop
 from pymw_packager.progress import Progress
 
 from tests.embedded.server import wait_for
+from tests.layers.planning import LINUX, packages_for, plan
 
 KILLED = """
 import os, pathlib, sys
@@ -29,6 +34,19 @@ def test_no_wheel_stays_open_since_windows_could_not_remove_its_folder(index, qu
     wheels = requirements.fetch(pymw_platforms.load("windows_x86_64"), "3.11.9", ["fitter"], tmp_path, print)
     assert len(wheels) == 2
     assert [file.path for file in psutil.Process().open_files() if file.path.endswith(".whl")] == []
+
+
+@pytest.mark.slow
+def test_a_full_temporary_folder_postpones_what_pip_must_fetch(index, site, small_disk, monkeypatch):
+    index.add("fitter")
+    monkeypatch.setenv("TMPDIR", str(small_disk))
+    monkeypatch.setattr(tempfile, "tempdir", str(small_disk))
+    filler = small_disk / "filler"
+    filler.write_bytes(bytes(shutil.disk_usage(small_disk).free - 4096))  # pip can still begin its log
+    with pytest.raises(PostponedError, match="No space left"):
+        plan(LINUX, imports=[], packages=["fitter"])
+    filler.unlink()
+    assert packages_for(plan(LINUX, imports=[], packages=["fitter"]), LINUX) == {"fitter-1.0"}
 
 
 def test_a_killed_program_leaves_nothing_behind(tmp_path):

@@ -137,9 +137,11 @@ def _explained(error: FetchError, text: str) -> FetchError:
     Raises:
         StorageError: the disk is full.
     """
-    if f"[Errno {errno.ENOSPC}]" in text:
-        with error_context(Path(tempfile.gettempdir()), "written"):
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+    stderr = getattr(error.__cause__, "stderr", None) or ""  # on a full disk, the log is cut off too
+    for shortage in (errno.ENOSPC, errno.EDQUOT):
+        if f"[Errno {shortage}]" in f"{text}{stderr}":
+            with error_context(Path(tempfile.gettempdir()), "written"):
+                raise OSError(shortage, os.strerror(shortage))
     reason = str(error)
     if unanswered := UNANSWERED.search(text):
         return downloads.failed(unanswered["address"], unanswered["reason"], downloads.FOR_PIP)

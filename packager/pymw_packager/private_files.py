@@ -27,13 +27,14 @@ _SECRET_NAME = re.compile(
     | id_(rsa|dsa|ecdsa|ed25519)(_sk)? | .*\.(p12|pfx|jks|keystore|kdbx|ppk)
     | (.*[._-])?
       (credentials?|secrets?|passwords?|api[_-]?keys?|service[_-]account|(access|api|auth)[_-]token)
-      ([._-].*)? \.(json|ya?ml|toml|ini|cfg|conf|txt|csv|xml)
+      ([._-].*)? \.(json|ya?ml|toml|ini|cfg|conf|txt|csv|xml|key)
     | (.*[._-])? credentials | token(\.(json|txt|pickle))?
     """,
     re.IGNORECASE | re.VERBOSE,
 )
 _SECRET_FOLDERS = frozenset([".git", ".hg", ".svn", ".ssh", ".aws", ".gnupg"])
 _PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----\s*(\\n)?[\w+/]")
+_PUBLIC_PEM = re.compile(rb"-----BEGIN [A-Z0-9 ]*(CERTIFICATE|PUBLIC KEY|PARAMETERS|CRL)")
 _CODE = (".py", ".pyi", ".pyc", ".so", ".pyd", ".dll", ".dylib")
 # The formats in which records about people are kept.
 _TABLES = frozenset(
@@ -51,6 +52,8 @@ def is_secret(name: str, head: bytes) -> bool:
         return True
     if path.suffix in _CODE:  # the task cannot run without it
         return False
+    if path.suffix.lower() == ".pem" and head and not _PUBLIC_PEM.search(head):  # a key in any other form
+        return True
     return bool(_SECRET_NAME.fullmatch(path.name) or _PRIVATE_KEY.search(head[:HEAD]))
 
 

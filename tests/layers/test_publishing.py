@@ -91,3 +91,8 @@ def test_a_listed_file_does_not_exempt_others_of_its_name(tmp_path, monkeypatch)
 )
 def test_secrets_are_known_by_their_names(name, is_secret):
     assert private_files.is_secret(name, b"") == is_secret
+
+
+def test_a_pem_file_is_a_secret_unless_it_has_certificates():
+    assert private_files.is_secret("lab/deploy.pem", b"MIIEvQIBADANBg")
+    assert not private_files.is_secret("lab/cacert.pem", b"# Issuer\n-----BEGIN CERTIFICATE-----\nMII")

@@ -82,6 +82,13 @@ def test_of_two_distributions_with_one_module_tasks_get_the_files_that_the_progr
     assert files_for(made, LINUX)["lib/cv/core.so"] == files_for(made, WINDOWS)["lib/cv/core.so"] == b"vision"
 
 
+def test_the_modules_that_an_overwritten_distribution_still_has_travel_too(index, site):
+    install(site, index.add("imaging", files={"imaging/extra.py": "kept"}))
+    install(site, index.add("faster", files={"imaging/__init__.py": "faster"}))
+    files = files_for(plan(LINUX, imports=["imaging"]), LINUX)
+    assert (files["lib/imaging/__init__.py"], files["lib/imaging/extra.py"]) == (b"faster", b"kept")
+
+
 def test_scripts_and_data_of_an_installed_package_travel(own, site, tmp_path):
     entry = {"fitter-1.0.dist-info/entry_points.txt": "[console_scripts]\nfit = fitter:main\n"}
     install(site, own.add("fitter", files=entry))

@@ -365,6 +365,24 @@ def test_a_run_warns_if_it_continues_with_other_files_of_a_package(
         assert caplog.text.count("using results from other files of fitter 1.0") == warnings
 
 
+def token_of_fitter():
+    import fitter
+
+    path = Path(fitter.__file__).with_name("token.txt")
+    return path.exists() and path.read_text()
+
+
+def test_a_package_s_file_that_is_kept_back_travels_if_it_is_named_in_files(
+    index: Index, site: Path, installed_in_site: None, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    install(site, Index(tmp_path / "own").add("fitter", files={"fitter/token.txt": "<unk>"}))
+    with pymw.Master("generic", packages="fitter") as master:
+        assert master.submit(token_of_fitter).result(SOON) is False
+        assert "name it in files=" in caplog.text
+        named = master.options(files=[site / "fitter/token.txt"])
+        assert named.submit(token_of_fitter).result(SOON) == "<unk>"
+
+
 def fails_if_told(fails):
     import fitter
 

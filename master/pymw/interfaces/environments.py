@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -169,8 +169,15 @@ class Environments:
         named = [name for name in options.packages if not isinstance(name, Reported)]
         reported = tuple(str(name) for name in options.packages if isinstance(name, Reported))
         packages = (*named, *_for_gpu(code, options))
+        package_files = frozenset(filter(None, (_in_package(path) for _, path in options.listed_files)))
         return Request(
-            code.python, imports.certain, imports.optional, packages, options.environment, reported
+            code.python,
+            imports.certain,
+            imports.optional,
+            packages,
+            options.environment,
+            reported,
+            package_files,
         )
 
     def _current(self, request: Request) -> _Plans:
@@ -234,6 +241,13 @@ class Environments:
 
 def _has_provisional(plans: _Plans | None) -> bool:
     return plans is not None and any(plan.is_provisional for plan in plans.finished.values())
+
+
+@lru_cache(maxsize=4096)
+def _in_package(path: str) -> str:
+    """Return the real path of a file in a package's folder; "" for others, so that tasks share a request."""
+    file = Path(path).resolve()
+    return str(file) if any((folder / "__init__.py").is_file() for folder in file.parents) else ""
 
 
 def _for_gpu(code: CodeBundle, options: Options) -> list[str]:

@@ -23,6 +23,7 @@ _MOST_GUESSED = 10_000_000
 # Extras for a package's developers: that pytest is loaded does not make it a plug-in of scipy.
 _FOR_DEVELOPERS = re.compile(r"test|dev|doc|lint|typ|build|bench|example|check|cover|all|complete|full")
 _EXTRA = re.compile(r"""extra\s*==\s*["']([^"']+)""")
+_MODULE = re.compile(r"\.(py|pyd|(abi3|cpython-[\w-]+)\.so)$")
 _FILE_SUFFIXES = (".txt", ".in", ".toml", ".lock", ".yml", ".yaml")
 
 
@@ -32,15 +33,16 @@ def find(request: Request) -> Wanted:
     named = {name_of(requirement): requirement for requirement in map(_parsed, request.packages)}
     imported = providers(installed, request.modules)
     optional = providers(installed, request.optional_modules) - imported
+    wanted = Wanted(installed, named, _sorted(imported), package_files=request.package_files)
     if isinstance(request.environment, str):
         from pymw_packager.layers import stated  # noqa: PLC0415  slow to import
 
         statement = stated.read(Path(request.environment))
         conda = statement.conda and records.with_installed_versions(statement.conda, installed)
-        return Wanted(installed, named, _sorted(imported), statement=statement, conda=conda)
+        return replace(wanted, statement=statement, conda=conda)
     roots = [*named.values(), *map(Requirement, imported | optional)]
     plug_ins, guessed = _loaded_by_libraries(installed, roots)
-    wanted = Wanted(installed, named, _sorted(imported), _sorted(optional | plug_ins), _sorted(guessed))
+    wanted = replace(wanted, optional=_sorted(optional | plug_ins), guessed=_sorted(guessed))
     return _with_reported(wanted, request.reported, closure(installed, roots))
 
 
@@ -114,18 +116,25 @@ def providers(installed: dict[str, Distribution], modules: Collection[str]) -> s
     for module in sorted(modules):
         owners = [package for package in candidates if package.name != PYMW and package.provides(module)]
         if len(owners) > 1:
-            owners = _installed_last(owners)
+            owners = _not_replaced(owners, module)
         if not owners and (copied := distributions.without_metadata(module)):
             owners = [installed.setdefault(copied.name, copied)]
         names.update(owner.name for owner in owners)
     return names
 
 
-def _installed_last(owners: list[Distribution]) -> list[Distribution]:
-    """Return those whose files the others have not replaced, as opencv-python-headless does with opencv's."""
+def _not_replaced(owners: list[Distribution], module: str) -> list[Distribution]:
+    """Leave out the owners of a package whose submodules others have replaced, as OpenCV's variants do."""
     names = {owner.name for owner in owners}
     intact = [owner for owner in owners if names.isdisjoint(owner.overwritten_by)]
-    return intact or owners
+    covered = {name for owner in intact for name in owner.files}
+    needed = [owner for owner in owners if owner in intact or _submodules(owner, module) - covered]
+    return needed or owners
+
+
+def _submodules(distribution: Distribution, module: str) -> set[str]:
+    folder = f"{module.replace('.', '/')}/"
+    return {name for name in distribution.files if name.startswith(folder) and _MODULE.search(name)}
 
 
 def closure(installed: Installed, requirements: Iterable[Requirement]) -> set[str]:

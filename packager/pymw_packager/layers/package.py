@@ -36,12 +36,14 @@ class Package:
         source: the installed distribution, or a wheel in the cache.
         is_public: whether it is proved that anyone can download the same files. Others are filtered.
         is_overwritten: whether another package replaces some of its files, and so must be installed later.
+        listed: the names of its files that the user has named in `files=`. They are not filtered.
     """
 
     name: str
     source: Distribution | Path
     is_public: bool
     is_overwritten: bool = False
+    listed: tuple[str, ...] = ()
 
     @cached_property
     def metadata(self) -> wheel_files.Metadata:
@@ -66,7 +68,7 @@ class Package:
     def digest(self) -> str:
         """A hash of all that decides its files in a layer."""
         content = self.source.parent.name if isinstance(self.source, Path) else self.source.digest
-        return f"{self.name} {content} {self.is_public}"
+        return " ".join([self.name, content, str(self.is_public), *self.listed])
 
     @cached_property
     def sizes(self) -> Mapping[str, int]:
@@ -91,7 +93,7 @@ class Package:
             for name in filter(private_files.is_table, files):
                 if not private_files.is_named(name, strings):
                     reasons.setdefault(name, private_files.UNUSED_TABLE)
-        return reasons
+        return {name: reason for name, reason in reasons.items() if name not in self.listed}
 
     def _heads(self) -> Iterator[tuple[str, bytes]]:
         if isinstance(self.source, Distribution):

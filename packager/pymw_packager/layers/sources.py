@@ -7,6 +7,7 @@ compiled, otherwise                the wheel of the same release; or as installe
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -193,7 +194,12 @@ class Sources:
         )
 
     def _package(self, distribution: Distribution, source: Distribution | Path, is_public: bool) -> Package:
-        return Package(distribution.name, source, is_public, bool(distribution.overwritten_by))
+        listed: list[str] = []
+        if self._wanted.package_files and not is_public:
+            for name, file in sorted(distribution.files.items()):
+                if os.path.realpath(file.path) in self._wanted.package_files:
+                    listed.append(name)
+        return Package(distribution.name, source, is_public, bool(distribution.overwritten_by), tuple(listed))
 
     def _require_python(self, distribution: Distribution) -> None:
         supported = distribution.metadata.requires_python

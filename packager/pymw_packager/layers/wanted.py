@@ -33,6 +33,7 @@ class Request:
         optional_modules: those in imports that may never run.
         packages, environment: its options.
         reported: the packages that PyMW has added to these.
+        package_files: the real paths of those files in its option `files` that are inside a package.
     """
 
     pythons: str
@@ -41,6 +42,7 @@ class Request:
     packages: tuple[str, ...] = ()
     environment: str | bool | None = None
     reported: tuple[str, ...] = ()
+    package_files: frozenset[str] = frozenset()
 
     @property
     def has_packages(self) -> bool:
@@ -68,6 +70,7 @@ class Wanted:
         conda: the conda environment that is the task's Python.
         of_conda: the installed distributions that this environment has.
         programs: the reported packages that only conda knows. pip is never asked for them.
+        package_files: as in the request. The filter does not keep them back.
     """
 
     installed: Mapping[str, Distribution] = field(default_factory=dict)
@@ -79,6 +82,7 @@ class Wanted:
     conda: CondaRequest | None = None
     of_conda: frozenset[str] = frozenset()
     programs: tuple[str, ...] = ()
+    package_files: frozenset[str] = frozenset()
 
     @property
     def is_empty(self) -> bool:

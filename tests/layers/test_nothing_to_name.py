@@ -114,11 +114,12 @@ def regrid():
     return open_dataset(GRID)
 
 def embed():
-    '''Stands for Hugging Face.'''
+    '''Stands for Hugging Face, and for nltk, which accepts only files that are really in its folder.'''
     cache = os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache"))
     path = os.path.join(cache, "hub", "model", "snapshot", "weights")
     if not os.path.exists(path):
         raise LookupError("check your internet connection")
+    assert os.stat(path).st_nlink == 1 and os.path.realpath(path).startswith(os.path.realpath(cache))
     return os.path.getsize(path)
 
 def show(future):

@@ -21,6 +21,7 @@ VERSION = 2  # a worker that has another one uses the file that comes with the f
 MISSED = "pymw: not in the task's folder: "  # begins a line of stderr, which the master takes out
 _MAX_MISSED = 20
 _MAX_NOTED = 1000
+_MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
 
 _NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
 _LISTING = ("listdir", "scandir")
@@ -144,10 +145,9 @@ class Places(object):
 
     def _fill_home(self):
         """Put files into the task's home. They stay for all calls of a job: it is a temporary folder."""
-        to_remove, self._made = self._made, []
+        home = _Home()
         for name, path in self._in_home:
-            self._link(os.path.join(self._folder, name), os.path.join(self._home, path))
-        self._made = to_remove
+            home.add(os.path.join(self._folder, name), os.path.join(self._home, path))
         for variable, path in _IN_HOME.items():
             os.environ[variable] = os.path.join(os.environ["HOME"], *path.split("/"))
 
@@ -297,6 +297,43 @@ class Places(object):
             if "\n" not in path and (self.is_worker or os.path.exists(os.path.join(self._homes[0], path))):
                 line = MISSED + path + "\n"
                 sys.stderr.write(text.PYTHON_3 and line or text.to_bytes(line))
+
+
+class _Home(object):
+    """Fills the task's home with copies as far as it can: nltk refuses links that lead out of its folder."""
+
+    def __init__(self):
+        self._room = _MAX_COPIED
+        self._copies = {}  # their paths, by the identity of the original
+
+    def add(self, source, target):
+        """Give a file, or those of a folder, their place in the home."""
+        if os.path.isdir(source):
+            for name in sorted(os.listdir(source)):
+                self.add(os.path.join(source, name), os.path.join(target, name))
+        elif os.path.exists(source):
+            _quietly(os.makedirs, os.path.dirname(target))
+            _quietly(self._add_file, source, target)
+
+    def _add_file(self, source, target):
+        import shutil
+
+        status = os.stat(source)
+        identity = status.st_ino or source  # Python 2 has no such numbers on Windows
+        if _quietly(os.path.getsize, target) == status.st_size:  # from an earlier process of this task
+            return
+        _quietly(os.remove, target)  # a crash may have left a part of it
+        if identity in self._copies:  # the user's home has a link here
+            try:
+                os.symlink(self._copies[identity], target)
+            except (EnvironmentError, AttributeError):
+                _second_name(self._copies[identity], target)
+        elif status.st_size <= self._room:
+            shutil.copy2(source, target)
+            self._room -= status.st_size
+            self._copies[identity] = target
+        else:
+            _second_name(source, target)
 
 
 class _Standing(object):

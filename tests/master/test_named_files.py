@@ -14,6 +14,7 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw.dispatching import file_hints
+from pymw.dispatching.wanted_files import Named
 from pymw.programs.named_files import parcels, strings
 from pymw.programs.named_files.search import Search, endings_among
 from pymw.programs.own_modules import named_modules
@@ -310,6 +311,12 @@ def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic, 
         ("~/hub/models--a/refs/main", "files=['~/.cache/hub/models--a/']"),
         ("~/.cache/hub/models--a/blobs/weights", "files=['~/.cache/hub/models--a/blobs/weights']"),
         ("~/hub/version.txt ~/hub/models--a/refs/main", "files=['~/.cache/hub/models--a/']"),
+        ("~/Documents/study/a.csv", "files=['~/Documents/study/']"),
+        ("~/Documents/b.csv", "files=['~/Documents/b.csv']"),
+        ("~/.numpy/table", "files=['~/.numpy/']"),
+        ("~/.lab/table", "files=['~/.lab/']"),
+        ("~/.other/table", ""),
+        ("~/.config/other/table", ""),
         ("~/.ssh/id_rsa", ""),
         ("~/.ssh", ""),
         ("~/.cache", ""),
@@ -326,12 +333,17 @@ def test_a_miss_in_the_task_s_home_names_a_library_s_data_and_no_secret(missed, 
         "nltk_data/words",
         ".ssh/id_rsa",
         ".bash_history",
+        *("Documents/study/a.csv", "Documents/b.csv"),
+        *(f"{folder}/table" for folder in (".numpy", ".lab", ".other", ".config/other")),
         *(f".cache/hub/{each}" for each in models),
     ]:
         (tmp_path / "me" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "me" / name).write_bytes(bytes(1_000_000 if "weights" in name else 1))
     error = LookupError()
-    hint = file_hints.explain(error, "", Options(), missed.split()) + "".join(getattr(error, "__notes__", ()))
+    of_call = Named(words=frozenset([".lab", ".ssh"]))
+    hint = file_hints.explain(error, "", Options(), missed.split(), of_call=of_call) + "".join(
+        getattr(error, "__notes__", ())
+    )
     assert hint.rpartition(" ")[2] == line
 
 

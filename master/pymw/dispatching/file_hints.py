@@ -42,6 +42,7 @@ _WRITES = re.compile(
 )
 _MAX_NAMES = 20
 _MAX_IN_HOME = 3  # the last paths that a task has missed there; libraries try many that they don't need
+_PERSONAL_FOLDERS = ("Desktop", "Documents", "Downloads", "Pictures")
 _NOTHING = Named()
 
 
@@ -125,7 +126,7 @@ def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Pa
         return paths
     in_home = [name.removeprefix("~/") for name in failure.missed if name.startswith("~/")]
     listed = [Path(path) for _, path in options.listed_files]
-    paths = wanted_files.in_home(in_home, listed)[:_MAX_IN_HOME]
+    paths = wanted_files.in_home(in_home, listed, failure.of_call.words)[:_MAX_IN_HOME]
     return paths + _suspects(failure.error, failure.of_call, options)
 
 
@@ -284,10 +285,12 @@ def _to_send(path: Path) -> str:
         # The links in a listed folder are not followed out of it.
         link = last_link(Path(relative).absolute().parent, Path.cwd())
         path = link.relative_to(Path.cwd()) if link else Path(relative.partition("/")[0])
-    elif not is_in_cache and path.is_file():
-        folder = path.parent.resolve()
-        if len(folder.parts) > 2 and not any(
-            each.is_relative_to(folder) for each in (Path.cwd(), Path.home())
-        ):
-            path = path.parent
+    elif not is_in_cache and path.is_file() and not _holds_much_else(path.parent.resolve()):
+        path = path.parent
     return path.as_posix() + "/" * path.is_dir()
+
+
+def _holds_much_else(folder: Path) -> bool:
+    if len(folder.parts) <= 2 or name_in_home(folder) in _PERSONAL_FOLDERS:
+        return True
+    return Path.cwd().is_relative_to(folder) or Path.home().is_relative_to(folder)

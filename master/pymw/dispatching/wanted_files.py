@@ -25,6 +25,7 @@ from pymw.interfaces.base import Task
 from pymw.programs.command import Command
 from pymw.programs.named_files import parcels, strings
 from pymw.programs.named_files.search import Search, endings_among
+from pymw.programs.own_modules.module_origin import Owner, is_owned_by
 from pymw.programs.user_function import UserFunction
 
 # A volunteer's worker makes the task's home stand for all of these.
@@ -46,11 +47,13 @@ class Named(NamedTuple):
         inside: Those that `files=True` sends.
         certain: Those of them that are plainly paths, unlike a word such as "data".
         outside: The files that are not in the program's folder.
+        words: The parts of all its strings, between slashes.
     """
 
     inside: tuple[Path, ...] = ()
     certain: tuple[Path, ...] = ()
     outside: tuple[Path, ...] = ()
+    words: frozenset[str] = frozenset()
 
 
 class NamedByTasks:
@@ -80,7 +83,8 @@ class NamedByTasks:
             path = Path(string).expanduser()
             if path not in inside_paths and _is_users_file(path):
                 outside.append(path)
-        return Named(inside_paths, tuple(named.path for named in certain), tuple(outside))
+        words = frozenset("/".join(of_call | of_function).split("/"))
+        return Named(inside_paths, tuple(named.path for named in certain), tuple(outside), words)
 
 
 def mentioned_in(paths: Iterable[Path]) -> list[Path]:
@@ -95,21 +99,27 @@ def mentioned_in(paths: Iterable[Path]) -> list[Path]:
     return [path for path in mentioned if path.absolute() not in files]
 
 
-def in_home(names: Iterable[str], listed: list[Path]) -> list[Path]:
-    """Return what to send for the paths that a task has missed in its home, such as a model."""
-    paths = list(dict.fromkeys(filter(None, map(_to_send_for, names))))
+def in_home(names: Iterable[str], listed: list[Path], words: frozenset[str]) -> list[Path]:
+    """Return what to send for the paths that a task has missed in its home, such as a model.
+
+    Args:
+        names: Those paths, without "~/".
+        listed: The paths that the task gets already.
+        words: Named.words.
+    """
+    paths = list(dict.fromkeys(filter(None, (_to_send_for(name, words) for name in names))))
     # A library that looks for one model also misses its own small files beside all of them.
     wider = {parent for path in (*paths, *listed) for parent in path.parents}
     return [path for path in paths if path not in wider]
 
 
-def _to_send_for(name: str) -> Path | None:
+def _to_send_for(name: str, words: frozenset[str]) -> Path | None:
     parts = PurePosixPath(name).parts
     if ".." in parts or "\\" in name or PurePosixPath(name).is_absolute():
         return None
     for base in _BASES:
         path = Path.home().joinpath(base, *parts)
-        depth = _depth_of_library_folder(path.relative_to(Path.home()).parts)
+        depth = _depth_of_folder(path.relative_to(Path.home()).parts, words)
         if depth and path.exists() and not _may_be_secret(path):
             return _part_to_send(path, depth)
     return None
@@ -120,14 +130,17 @@ def _may_be_secret(path: Path) -> bool:
     return private_files.is_secret(file.as_posix(), b"")
 
 
-def _depth_of_library_folder(parts: tuple[str, ...]) -> int:
-    """Return how many parts of a path in the home name a library's folder; 0 if that may be private."""
+def _depth_of_folder(parts: tuple[str, ...], words: frozenset[str]) -> int:
+    """Return how many parts of a path in the home name the widest folder to suggest; 0 for none."""
     for cache in _CACHES:
         if parts[: len(cache)] == cache:
             return len(cache) + 1 if len(parts) > len(cache) else 0
-    if not parts or (parts[0].startswith(".") and parts[0][1:] not in sys.modules):  # unlike .astropy
-        return 0
-    return 1
+    if not parts or not parts[0].startswith("."):  # the user's own folders may hold anything else
+        return len(parts)
+    if parts[0] == ".config":  # other programs keep their passwords there
+        return 2 if words.intersection(parts[1:2]) else 0
+    is_of_library = parts[0][1:].isidentifier() and is_owned_by(parts[0][1:], Owner.INSTALLED)  # as .astropy
+    return 1 if is_of_library or parts[0] in words else 0
 
 
 def _part_to_send(path: Path, depth: int) -> Path:

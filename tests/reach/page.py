@@ -25,10 +25,10 @@ CLIENTS = """\
 Each of these BOINC clients is Debian's unmodified package, and ran on the release of Debian that it comes
 from. It attached to a `pymw project` and ran a task. *Found* means that the task ran in the system's own
 Python, and *embedded* that it ran in the Python that `pymw-package` puts into an app version. In the last
-row, all x86_64 clients ran the same task, and their results had to agree.
+row, the clients of all x86_64 systems ran the same task, and their results had to be equal.
 """
 REAL = """\
-No package index has BOINC's client for Windows or Python 2.5.6, so both were compiled from their sources,
+Neither Python 2.5.6 nor BOINC's Windows client is in a package index. Both were compiled from their sources,
 with mingw-w64 for Windows. [testing.md](testing.md#real-parts) explains how to run these tests. All tasks
 were signed, and the client's data directory was named `BOINC größe`. On Windows, the only installed Python
 was `C:\\Python25`.

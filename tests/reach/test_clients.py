@@ -58,7 +58,7 @@ def test_old_and_new_clients_and_pythons_agree(packages: Packages, tmp_path: Pat
     suites = (
         [suite for suite, platform in SYSTEMS if platform == "x86_64-pc-linux-gnu"] if SOAKING else ["trixie"]
     )
-    reached(table="clients", system="all on x86_64 together, one result", client="all", python="all, found")
+    reached(table="clients", system="all x86_64 systems, with one task", client="all", python="all, found")
     with ExitStack() as systems, opened(tmp_path, packages) as lab, lab.explaining():
         numbers = [0.1, 1e300, -0.0, 7, 2**70]
         everybody = {"target_nresults": len(suites) + 1, "min_quorum": len(suites) + 1}

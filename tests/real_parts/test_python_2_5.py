@@ -164,7 +164,7 @@ def test_a_task_continues_from_its_checkpoint(computer: Computer, reached: Reach
 
 @pytest.mark.parametrize("in_memory", [True, False], ids=["in memory", "out of memory"])
 def test_suspension_and_abort(computer: Computer, reached: Reached, in_memory: bool) -> None:
-    note(reached, computer, f"suspension {'in' if in_memory else 'out of'} memory, and abort")
+    note(reached, computer, f"suspended and {'left in' if in_memory else 'removed from'} memory; aborted")
     computer.leave_tasks_in_memory(in_memory)
     state = "SUSPENDED" if in_memory else "UNINITIALIZED"
     future = computer.master.submit(old_tasks.litter, ODD_NAMES, 3000)

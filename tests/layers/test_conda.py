@@ -215,6 +215,14 @@ def test_a_mirror_with_its_own_certificate_and_a_login_in_condarc(channel, tmp_p
     assert "secret" not in f"{refusal.value} {made.fact} {files_for(made, MAC)}"
 
 
+def test_a_mirror_that_is_away_is_asked_once_and_cached_platforms_still_get_tasks(channel, tmp_path, server):
+    file = stated(tmp_path, "dependencies: [dock]")
+    plan(LINUX, imports=[], file=file)
+    server.drops = 100
+    made = plan(WINDOWS, MAC, LINUX, imports=[], file=file)
+    assert (list(made.platforms), made.is_provisional, server.drops) == ([LINUX.platform], True, 99)
+
+
 def test_a_silent_mirror_postpones(channel, tmp_path, monkeypatch):
     monkeypatch.setattr(downloader, "SILENCE", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as silent:

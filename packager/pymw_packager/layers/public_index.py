@@ -26,9 +26,10 @@ from packaging.version import InvalidVersion, Version
 
 from pymw_packager import downloads
 from pymw_packager.downloader import Downloader, NotOfferedError, on_disk
-from pymw_packager.errors import FetchError, NetworkError
+from pymw_packager.errors import FetchError
 from pymw_packager.interpreters import pip, wheel_files
 from pymw_packager.layers import workshop
+from pymw_packager.layers.outage import Outage
 
 _ACCEPT = {"Accept": "application/vnd.pypi.simple.v1+json, text/html;q=0.1"}
 _LINK = re.compile(r"""<a\s[^>]*?href\s*=\s*["']?([^"'\s>]+)""", re.IGNORECASE)
@@ -54,7 +55,7 @@ class PublicIndex:
         self._address = ""
         self._downloader: Downloader | None = None
         self._releases: dict[tuple[str, str], list[IndexFile]] = {}
-        self._outage: NetworkError | None = None
+        self._outage = Outage()
 
     def close(self) -> None:
         """Close the connections."""
@@ -63,14 +64,9 @@ class PublicIndex:
 
     def release(self, name: str, version: str) -> list[IndexFile]:
         """Return the files of a release; none if the index lacks it, or wants a login."""
-        if self._outage is not None:  # don't wait for a silent server once for each package
-            raise self._outage
         if (name, version) not in self._releases:
-            try:
+            with self._outage.watching():
                 self._releases[name, version] = list(_of_version(self._links(name), version))
-            except NetworkError as error:
-                self._outage = error
-                raise
         return self._releases[name, version]
 
     def versions_with_wheel(self, name: str, accepted: Collection[Tag]) -> set[Version]:

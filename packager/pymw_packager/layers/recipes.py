@@ -22,6 +22,7 @@ from pymw_packager.files import error_context
 from pymw_packager.layers import archives, needs, pythons, store
 from pymw_packager.layers.choosing import Choice, Chooser
 from pymw_packager.layers.links import Links
+from pymw_packager.layers.outage import Outage
 from pymw_packager.layers.plan import Environment
 from pymw_packager.layers.releases import Releases
 from pymw_packager.layers.sources import Destination
@@ -123,6 +124,7 @@ class RecipeWriter:
         self._releases = releases
         self._progress = progress
         self._is_rehearsal = is_rehearsal
+        self._conda_outage = Outage()
 
     def recipe(self, target: Target, minor: str) -> Recipe:
         """Return the complete recipe for an app version and a version of Python."""
@@ -171,7 +173,7 @@ class RecipeWriter:
 
         assert wanted.conda is not None
         platform = pymw_platforms.load(target.platform)
-        conda = layer.make(wanted.conda, platform, minor, self._progress)
+        conda = layer.make(wanted.conda, platform, minor, self._conda_outage, self._progress)
         destination = Destination(
             TaskPython(platform, conda.versions["python"]), conda.for_pip, self._is_rehearsal
         )

@@ -28,6 +28,7 @@ from pymw_packager.layers import archives, workshop
 from pymw_packager.layers.archives import Link, Members
 from pymw_packager.layers.conda import solving
 from pymw_packager.layers.conda.request import CondaRequest
+from pymw_packager.layers.outage import Outage
 from pymw_packager.layers.store import Layer
 from pymw_packager.progress import Progress
 
@@ -53,13 +54,17 @@ class CondaLayer(NamedTuple):
     libraries: Sequence[str]
 
 
-def make(request: CondaRequest, platform: Platform, minor: str, progress: Progress) -> CondaLayer:
+def make(
+    request: CondaRequest, platform: Platform, minor: str, outage: Outage, progress: Progress
+) -> CondaLayer:
     """Return the layer of an environment, from the cache or made now. Raises as `solving.archives`."""
-    pins = solving.archives(request, platform, minor, progress.say)
+    pins = solving.archives(request, platform, minor, outage, progress.say)
 
     def pack(work: Path) -> tuple[Layer, dict[str, object]]:
         environment = _Environment(platform, minor, work)
-        for pin, file in zip(pins, channel.fetch(pins, progress.say), strict=True):
+        with outage.watching():
+            files = channel.fetch(pins, progress.say)
+        for pin, file in zip(pins, files, strict=True):
             progress.say(f"unpacking {pin.package} for {platform.name}")
             environment.add(file)
         title = f"packing {len(pins)} packages of conda-forge for {platform.name}"

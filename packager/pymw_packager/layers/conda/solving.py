@@ -20,6 +20,7 @@ from pymw_packager.interpreters.conda import channel, update
 from pymw_packager.interpreters.conda.channel import Pin
 from pymw_packager.layers import store, workshop
 from pymw_packager.layers.conda.request import CondaRequest
+from pymw_packager.layers.outage import Outage
 
 # These programs use the volunteer's C library: as old a one as wheels may ask for.
 _GLIBC = "2.28"
@@ -29,7 +30,7 @@ _LONGEST_REASON = 400  # characters
 Say = Callable[[str], None]
 
 
-def archives(request: CondaRequest, platform: Platform, minor: str, say: Say) -> list[Pin]:
+def archives(request: CondaRequest, platform: Platform, minor: str, outage: Outage, say: Say) -> list[Pin]:
     """Return the archives of an environment with its Python.
 
     Raises:
@@ -48,16 +49,18 @@ def archives(request: CondaRequest, platform: Platform, minor: str, say: Say) ->
     specs = [f"python {minor}.*", *request.specs, *request.specs_by_subdir.get(subdir, ())]
     problem = f"conda-forge has no solution for Python {minor} on {platform.name}"
     try:
-        return _solved(specs, [*request.pins, *request.preferred], platform, say)
+        return _solved(specs, [*request.pins, *request.preferred], platform, outage, say)
     except NoWheelError as error:
         failure = error
     if request.preferred:  # the planner warns of each version that differs
         with suppress(NoWheelError):
-            return _solved(specs, request.pins, platform, say)
+            return _solved(specs, request.pins, platform, outage, say)
     raise NoWheelError(f"{problem}: {failure}{request.remedy}.")
 
 
-def _solved(specs: Sequence[str], constraints: Sequence[str], platform: Platform, say: Say) -> list[Pin]:
+def _solved(
+    specs: Sequence[str], constraints: Sequence[str], platform: Platform, outage: Outage, say: Say
+) -> list[Pin]:
     """Return the solver's choice, which is remembered. Raises NoWheelError with only the solver's words."""
     key = cache.digest(["conda", platform.name, *specs, "constraints", *constraints])
     if remembered := store.recall(key):
@@ -68,7 +71,7 @@ def _solved(specs: Sequence[str], constraints: Sequence[str], platform: Platform
     if "__glibc" in system:
         system = {**system, "__glibc": _GLIBC}
     say(f"choosing conda's packages for {platform.name}")
-    with workshop.folder() as work, channel.Mirror(say) as mirror:
+    with outage.watching(), workshop.folder() as work, channel.Mirror(say) as mirror:
         lists = {name: _package_list(mirror, name, work) for name in (subdir, "noarch")}
         try:
             with ThreadPoolExecutor(1) as thread:  # a notebook's own event loop is running in this one

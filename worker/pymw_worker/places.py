@@ -277,10 +277,9 @@ class Places(object):
             self._listed.add(path)
 
     def _name_in_program(self, path):
-        """Return a path's name in the program's folder, or None. The worker's slot may be in there, too."""
-        if self.is_worker and self._below(
-            path, [_slashed(_joinable(os.environ.get(names.SLOT_VARIABLE, "\0")))]
-        ):
+        """Return a path's name in the program's folder, or None. A client's folder may be in there, too."""
+        slot = _slashed(_joinable(os.environ.get(names.SLOT_VARIABLE, "")))
+        if slot and self._below(path, [slot.rsplit("/slots/", 1)[0]]):
             return None
         return self._below(path, self._homes)
 

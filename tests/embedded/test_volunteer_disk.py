@@ -80,6 +80,24 @@ def submit_with(project: Project, name: str, content: bytes, disk: int = TASK) -
     return file
 
 
+@pytest.mark.parametrize(("nbytes", "at_once"), [(10, 6), (250, 4), (2000, 2)])
+def test_a_computer_gets_few_tasks_with_large_input_in_advance(
+    project: Project, new_client: NewClient, monkeypatch: pytest.MonkeyPatch, nbytes: int, at_once: int
+) -> None:
+    monkeypatch.setattr(work_choice, "_MAX_INPUT", 1000)
+    shared = Input(project.stage(bytes(5000), "bundle"), "pymw_bundle", sticky=True)
+    for number in range(6):
+        own = Input(project.stage(bytes([number]) * nbytes, "arguments"), "pymw_arguments")
+        project.submit([Workunit(name=f"photo{number}", inputs=(shared, own), rsc_fpops_est=1e10)])
+    client = new_client()
+    for _ in range(2):
+        client.ask()
+    assert len(client.tasks) == at_once
+    for name in list(client.tasks):
+        client.finish(name)
+    assert len(client.ask().tasks()) == min(at_once, 6 - at_once)
+
+
 def test_a_layer_that_a_computer_has_is_not_counted_twice(project: Project, new_client: NewClient) -> None:
     computer = Computer(new_client(), TASK + LAYER)
     for name in ("first", "second"):

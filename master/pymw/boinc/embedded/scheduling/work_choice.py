@@ -37,6 +37,7 @@ _FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most reque
 _MAX_EXAMINED = 2000  # results in one request
 # Tasks of unknown run time for each processor: a client never learns the run time afterwards.
 _UNKNOWN = 4
+_MAX_INPUT = 50e6  # bytes of the tasks' own input files that a computer gets in advance, for each processor
 # Results that a computer may skip because it is too busy, before the search ends.
 _MAX_POSTPONED = 64
 # After this time a computer looks at the whole queue again: it may have more memory now.
@@ -54,6 +55,7 @@ _HAD_BY_HOST = (
 _HAD_BY_ACCOUNT = f"""
 SELECT 1 FROM result WHERE workunit = :workunit AND (host = :host OR account = :account) AND {deadlines.BARS}
 LIMIT 1"""
+_INPUT_BYTES = "SELECT total(nbytes) FROM input_file WHERE name = ?"
 _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
     deadline = ?, card = ? WHERE id = ?"""
@@ -235,6 +237,8 @@ class ResultQueue:
             return _Choice.LATER
         if _lacks(wanted, workunit):
             return _Choice.UNSUITABLE
+        if _has_enough_input(db, workload, workunit):
+            return _Choice.LATER
         is_unknown = learning.is_unknown(workunit)
         if is_unknown and workload.unknown >= _UNKNOWN * workload.processors:
             return _Choice.LATER
@@ -299,6 +303,18 @@ def _waits_for_disk(wanted: WorkRequest, workunit: Workunit) -> bool:
     """Return whether a computer can run a workunit once it has deleted some of the project's files."""
     lacks_more = lacking(wanted.request.computer, workunit, wanted.cards, present=workunit.disk_bound)
     return not lacks_more and wanted.disk.must_wait(workunit)
+
+
+def _has_enough_input(db: sqlite3.Connection, workload: Workload, workunit: Workunit) -> bool:
+    """Return whether a computer would hold too many input files, if its tasks are like this workunit.
+
+    Clients ask for hours of work, which in a map over photos would be gigabytes.
+    """
+    if workload.cores < 2 * workload.processors:  # one task to run, and one to follow it
+        return False
+    own_files = [file.file for file in workunit.inputs if not file.sticky]
+    nbytes: float = sum(db.execute(_INPUT_BYTES, (name,)).fetchone()[0] for name in own_files)
+    return nbytes * (workload.cores + 1) > _MAX_INPUT * workload.processors
 
 
 def _lacks(wanted: WorkRequest, workunit: Workunit) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import random
 import tracemalloc
 import zlib
 from collections.abc import Callable
@@ -126,3 +127,9 @@ def test_compressed_containers_hold_the_same() -> None:
     smaller = container.compressed(packed, "log")
     assert len(smaller) < len(packed) / 10
     assert read_all(smaller) == read_all(packed)
+
+
+def test_a_header_does_not_make_photos_worth_compressing() -> None:
+    photos = random.Random(1).randbytes(2_000_000)
+    assert len(container.pack("arguments", {}, {"a": bytes(1500) + photos}, compress=True)) > 2_001_500
+    assert len(container.pack("arguments", {}, {"a": bytes(500_000) + photos}, compress=True)) < 2_100_000

@@ -208,7 +208,8 @@ def _compressed(data):
     if len(data) > _LARGE_SAMPLED:  # compressing photos and archives takes long, and saves nothing
         starts = range(0, len(data), len(data) // _SAMPLES)
         sample = data[:0].join([data[start : start + _SAMPLE] for start in starts])
-        if len(zlib.compress(sample, 1)) >= len(sample):
+        # The first piece has the header, which shrinks whatever follows it.
+        if len(zlib.compress(sample, 1)) >= len(sample) - _SAMPLE // 2:
             return None
     return zlib.compress(data, 6)  # level 9 takes 12 times as long for numbers, and saves a thousandth
 

@@ -45,7 +45,7 @@ class Web:
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
-                name = self.path.removeprefix("/sandbox/")
+                name = self.path.removeprefix("/sandbox/").partition("?")[0]
                 file = web.folder / ("download" if name.startswith("download/") else "html/user")
                 file /= name.removeprefix("download/") or "index.php"
                 faults = web.pages.get(name, "")
@@ -69,6 +69,7 @@ class Web:
         self.pages[""] = PAGE.format(port=self.port)
         self.pages["/sandbox_cgi/cgi"] = "<scheduler_reply></scheduler_reply>"
         self.pages["get_project_config.php"] = "<project_config></project_config>"
+        self.pages["get_output.php"] = "ERROR: no job instance pymw_check"
         self._thread = threading.Thread(target=self._server.serve_forever)
         self._thread.start()
 
@@ -212,7 +213,7 @@ def test_damage_after_the_setup_is_found(project: FreshProject, web: Web, tmp_pa
     project.home.facts.write_text(facts.replace('"min_quorum": 1', '"min_quorum": 2'), encoding="ascii")
     web.pages["pymw.json"] = facts
     web.pages["/sandbox_cgi/cgi"] = DOWN
-    web.pages["get_project_config.php"] = PHP_ERROR
+    web.pages["get_project_config.php"] = web.pages["get_output.php"] = PHP_ERROR
     launcher = "pymw_1.00_windows_intelx86.exe"
     web.pages[""] += PHP_ERROR
     program = project.folder / "apps/pymw/1.00/i686-pc-linux-gnu/pymw_1.00_i686-pc-linux-gnu"
@@ -236,6 +237,7 @@ def test_damage_after_the_setup_is_found(project: FreshProject, web: Web, tmp_pa
         "shows an error of PHP: Fatal error</b>:  Uncaught Error: Call to undefined function error_page()",
         "the scheduler gives no tasks: Server error: feeder not running",
         "get_project_config.php says 'Fatal error</b>:  Uncaught Error",
+        "programs cannot fetch results by URL",
         "pymw.json is not the file that pymw_setup has written",
         "download/" + launcher + " answers 404",
     ):

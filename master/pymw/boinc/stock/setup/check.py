@@ -21,6 +21,7 @@ from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, version_te
 from pymw_platforms import BROWSER
 
 from pymw.boinc.protocol import job_names, project_facts
+from pymw.boinc.remote.rpc import OUTPUT
 from pymw.boinc.stock import daemons, feeder, plan_classes, scheduler, variants
 from pymw.boinc.stock.daemons import DaemonProcess, short_host
 from pymw.boinc.stock.database import Database
@@ -304,7 +305,7 @@ def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
         yield fault("config.xml has no <master_url>", "write the URL of html/user into it")
         return
     checks = [_page(home), _configuration(urljoin(base, "get_project_config.php")), _download(home, state)]
-    checks.append(uploads.check(base))
+    checks += [uploads.check(base), _outputs(urljoin(base, OUTPUT))]
     if state.facts:
         checks.append(_served_facts(urljoin(base, home.facts.name), state.facts))
     if folder_name(BROWSER, WASI) in state.current():
@@ -347,6 +348,22 @@ def _configuration(url: str) -> Iterator[Finding]:
         php_error = _PHP_ERROR.search(text)
         answer = php_error[0].strip() if php_error else text.strip()[:100] or "nothing"
         yield fault(f"{url} says {answer!r} where clients expect the project's configuration", _LOOK)
+
+
+def _outputs(url: str) -> Iterator[Finding]:
+    """Ask for a result that does not exist. The page of BOINC's release 1.2 crashes under PHP 8."""
+    query = "cmd=result_file&result_name=pymw_check&file_num=0&auth_str=0"
+    try:
+        php_error = _PHP_ERROR.search(_get(f"{url}?{query}"))
+    except ProjectError as error:
+        cause = str(error).replace(f"?{query}", "")
+    else:
+        cause = f"{url} shows an error of PHP: {php_error[0].strip()}" if php_error else ""
+    if cause:
+        yield fault(
+            f"programs cannot fetch results by URL: {cause}",
+            "see the web server's error log; BOINC's release 1.2 needs PHP 7",
+        )
 
 
 def _served_facts(url: str, expected: project_facts.Facts) -> Iterator[Finding]:

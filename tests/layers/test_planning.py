@@ -143,7 +143,7 @@ def test_a_stranger_s_package_is_neither_sent_nor_built(index, own, site, tmp_pa
     index.add("fitter", tag=FOR_WINDOWS, files={"fitter/model.py": "theirs"})
     small_wheels.make_sdist(index.folder / "fitter", "fitter")
     index.list("fitter")
-    with pytest.raises(IncompleteError, match="main index does not give") as refusal:
+    with pytest.raises(IncompleteError, match="not publicly available") as refusal:
         plan(LINUX, WINDOWS)
     made = plan(LINUX, WINDOWS, packages=suggested(refusal.value))
     assert list(made.platforms) == [LINUX.platform]
@@ -157,6 +157,16 @@ def test_sources_that_only_another_platform_needs_are_not_built(index, site, cap
     index.list("tint")
     assert list(plan(LINUX, WINDOWS).platforms) == [LINUX.platform]
     assert "tint" in caplog.text
+
+
+def test_named_sources_are_built_for_another_platform_unless_the_release_is_known_to_be_compiled(index):
+    index.add("fitter", "2.0", tag=FOR_LINUX)
+    small_wheels.make_sdist(index.folder / "fitter", "fitter")  # 1.0, and pure, so that a build would succeed
+    index.list("fitter")
+    assert packages_for(plan(WINDOWS, imports=[], packages=["fitter==1.0"]), WINDOWS) == {"fitter-1.0"}
+    index.add("fitter", "1.0", tag=FOR_LINUX)
+    with pytest.raises(IncompleteError, match="pip has no fitter"):
+        plan(WINDOWS, imports=[], packages=["fitter==1.0"])
 
 
 def test_a_private_package_s_dependency_is_not_taken_from_the_public_index(index, own, site, caplog):

@@ -71,13 +71,21 @@ class PublicIndex:
 
     def versions_with_wheel(self, name: str, accepted: Collection[Tag]) -> set[Version]:
         """Return the final releases of a project that have a wheel with one of these tags."""
-        versions = set()
+        return {
+            version
+            for version, tags in self._wheels(name)
+            if not version.is_prerelease and any(tag in accepted for tag in tags)
+        }
+
+    def compiled_versions(self, name: str) -> set[Version]:
+        """Return the releases of a project that have a wheel for a certain platform."""
+        return {version for version, tags in self._wheels(name) if any(tag.platform != "any" for tag in tags)}
+
+    def _wheels(self, name: str) -> Iterator[tuple[Version, frozenset[Tag]]]:
         for link in self._links(name):
             with suppress(ValueError):  # an archive of sources
                 _, version, _, tags = parse_wheel_filename(_file_name(link))
-                if not version.is_prerelease and any(tag in accepted for tag in tags):
-                    versions.add(version)
-        return versions
+                yield version, tags
 
     def hashes(self, file: IndexFile) -> dict[str, str]:
         """Return the SHA-256 of each member of a file, by name; none if it is damaged, or needs a login."""

@@ -6,12 +6,13 @@ fetches nor replaces it.
 """
 
 import zipfile
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
 from packaging.version import InvalidVersion, Version
 
@@ -32,12 +33,12 @@ class Order:
     Attributes:
         arguments: pip's.
         meaning: what they say, including the files that they name; None if it may change unnoticed.
-        may_build: the names of the packages whose sources may be built, because the user has named them.
+        named: the allowed versions of the packages that the user has named. Only their sources may be built.
     """
 
     arguments: Sequence[str]
     meaning: Sequence[str] | None
-    may_build: Collection[str]
+    named: Mapping[str, SpecifierSet]
 
 
 class Resolution(NamedTuple):
@@ -45,6 +46,29 @@ class Resolution(NamedTuple):
 
     wheels: dict[str, Path]
     present: list[str]
+
+
+@dataclass(frozen=True)
+class _WorthBuilding:
+    """The packages whose sources may give a wheel for a platform. It is asked only if pip has found none.
+
+    Compiling numpy takes minutes, and its result would not run on another platform.
+    """
+
+    order: Order
+    python: TaskPython
+    releases: Releases
+
+    def __contains__(self, name: object) -> bool:
+        if not isinstance(name, str) or name not in self.order.named:
+            return False
+        if self.python.platform.is_this_host():
+            return True
+        try:
+            compiled = self.releases.index.compiled_versions(name)
+        except FetchError:  # the sources may be in a folder
+            return True
+        return not any(version in self.order.named[name] for version in compiled)
 
 
 def resolve(
@@ -67,7 +91,7 @@ def resolve(
     key = cache.digest(["resolution", ascii(causes)])
     if order.meaning is not None and (remembered := _recalled(key)):
         return remembered
-    resolution = _fetch(order, present, python, progress)
+    resolution = _fetch(order, present, python, releases, progress)
     with suppress(FetchError):  # the wheels are from a folder, and the index is out of reach
         if order.meaning is not None and all(map(releases.is_public_wheel, resolution.wheels.values())):
             notes = {name: workshop.note_of(wheel) for name, wheel in resolution.wheels.items()}
@@ -88,7 +112,9 @@ def _recalled(key: str) -> Resolution | None:
     return Resolution(wheels, remembered["present"])
 
 
-def _fetch(order: Order, present: Mapping[str, str], python: TaskPython, progress: Progress) -> Resolution:
+def _fetch(
+    order: Order, present: Mapping[str, str], python: TaskPython, releases: Releases, progress: Progress
+) -> Resolution:
     from pymw_packager.interpreters import requirements  # noqa: PLC0415  slow to import
 
     with workshop.folder() as work:
@@ -101,7 +127,7 @@ def _fetch(order: Order, present: Mapping[str, str], python: TaskPython, progres
             work,
             progress.say,
             glibc=python.glibc,
-            may_build=order.may_build,
+            may_build=_WorthBuilding(order, python, releases),
         )
         by_name = {str(canonicalize_name(wheel.name.partition("-")[0])): wheel for wheel in wheels}
         kept = {name: workshop.keep_wheel(wheel) for name, wheel in by_name.items() if name not in given}

@@ -28,7 +28,7 @@ from pymw_packager.layers.task_python import TaskPython
 from pymw_packager.layers.wanted import Wanted
 
 MARKED = "it is marked as private or proprietary"
-NOT_PUBLIC = "pip's main index does not give the same release to anyone"
+NOT_PUBLIC = "the installed release is not publicly available from pip's main index"
 
 _USUAL_GLIBC = "2.28"
 

@@ -129,8 +129,8 @@ class Asked:
         # What is at an address may change, but a hash may not.
         has_addresses = len(self._fixed) > sum("--hash" in line for line in lines)
         meaning = None if self.needs_pip or has_addresses else lines
-        names = {canonicalize_name(requirement.name) for requirement in self.requirements}
-        return Order([*self._arguments, *more], meaning, names)
+        named = {str(canonicalize_name(each.name)): each.specifier for each in self.requirements}
+        return Order([*self._arguments, *more], meaning, named)
 
     def _is_stated_wheel(self, text: str) -> bool:
         requirement = Requirement(text)

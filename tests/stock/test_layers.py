@@ -191,6 +191,19 @@ def test_a_job_whose_other_computers_lack_its_layers_needs_other_computers(
     assert not reason_by_url().needs_other_computers
 
 
+def test_jobs_that_are_held_back_tell_why_those_before_them_are_stuck(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    attach(project, LINUX)
+    submit(backend, "pymw_huge", [LINUX], 10, memory=10**12)
+    submit(backend, "pymw_small", [LINUX], 10)
+    look_after(project)
+    queued = Reason("queue", "")
+    reasons = backend._explained({"pymw_huge_9": queued, "pymw_small_9": queued})
+    assert "an earlier task of this program: it needs 1 TB of memory" in reasons["pymw_huge_9"].text
+    assert reasons["pymw_small_9"] == queued
+
+
 def test_layers_that_would_overflow_the_scheduler_are_refused(backend: ServerBackend) -> None:
     with pytest.raises(ProjectError, match="150 layers, too many"):
         submit(backend, "pymw_a", [LINUX] * 150)

@@ -64,7 +64,19 @@ class Status:
             return Reason("stopped", _NO_DAEMON, True) if is_expected else reason
         if self.problem:
             return Reason("scheduler", self.problem, True)
-        return replace(reason, text=f"{reason.text}; besides, {self.note}") if self.note else reason
+        notes = [note for note in (self._note_on_program(job), self.note) if note]
+        return replace(reason, text="; besides, ".join([reason.text, *notes]))
+
+    def _note_on_program(self, job: str) -> str:
+        """Return why no computer gets other jobs of a job's program; "" if none is stuck.
+
+        Only the few jobs in the feeder have a cause, and `why()` looks at a sample that may miss them all.
+        """
+        batch_prefix = job.rpartition("_")[0] + "_"
+        for name, cause in self.stuck.items():
+            if name.startswith(batch_prefix):
+                return f"no computer gets an earlier task of this program: {cause}"
+        return ""
 
 
 def parse(data: bytes) -> Status:

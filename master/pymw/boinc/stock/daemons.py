@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shlex
 import socket
@@ -267,6 +268,7 @@ def _process(home: ServerHome, daemon: DaemonEntry) -> DaemonProcess:
 def restart(home: ServerHome) -> str:
     """Stop all daemons, start them, and report how many are running. Raises ProjectError."""
     pids = [process.pid for process in local_daemons(home) if process.pid]
+    _remove_stale_pid_files(home)
     tools.run(home.folder, "stop")
     # Under Python 3, bin/stop does not wait for them, and bin/start skips those that are still running.
     slow = _wait_for_end(pids, STOP_SECONDS)
@@ -288,6 +290,20 @@ def restart(home: ServerHome) -> str:
             "bin/start when it has ended"
         )
     return f"{len(local_daemons(home))} daemons run"
+
+
+def _remove_stale_pid_files(home: ServerHome) -> None:
+    """Keep bin/stop from ending an unrelated process, such as a daemon of another project.
+
+    It signals the number in every pid file, and under Python 3 it leaves these files behind.
+    """
+    project = home.folder.resolve()
+    for file in (home.folder / f"pid_{short_host()}").glob("*.pid"):
+        # If the process cannot be read, it has ended or is another user's, and no signal reaches it.
+        with contextlib.suppress(OSError, ValueError):
+            pid = int(file.read_text(encoding="ascii"))
+            if not Path(f"/proc/{pid}/cwd").readlink().is_relative_to(project):
+                file.unlink()
 
 
 def _wait_for_end(pids: list[int], seconds: float) -> list[int]:

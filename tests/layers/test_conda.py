@@ -215,6 +215,16 @@ def test_a_mirror_with_its_own_certificate_and_a_login_in_condarc(channel, tmp_p
     assert "secret" not in f"{refusal.value} {made.fact} {files_for(made, MAC)}"
 
 
+def test_one_warning_names_all_versions_that_depend_on_the_platform(channel, tmp_path, caplog):
+    channel.add("win-64", "dock", "1.1", {"etc/dock": ""})
+    channel.add("win-64", "python", f"{HERE}.2", {"python.exe": ""})
+    plan(LINUX, WINDOWS, imports=[], file=stated(tmp_path, "dependencies: [dock]"))
+    (warning,) = caplog.messages
+    assert warning.startswith(
+        f"dock is 1.0 or 1.1; python is {HERE}.1 or {HERE}.2, depending on the platform"
+    )
+
+
 def test_a_mirror_that_is_away_is_asked_once_and_cached_platforms_still_get_tasks(channel, tmp_path, server):
     file = stated(tmp_path, "dependencies: [dock]")
     plan(LINUX, imports=[], file=file)

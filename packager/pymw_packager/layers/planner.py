@@ -215,10 +215,13 @@ class Planner:
     def _compare_platforms(self, platforms: dict[str, Environment]) -> None:
         """Warn of packages whose version depends on the platform, as it may if nothing has fixed it."""
         by_platform = [each.versions for each in platforms.values() if each.is_made]
+        differences = []
         for name in sorted({name for versions in by_platform for name in versions}):
             distinct = sorted({versions[name] for versions in by_platform if name in versions})
             if len(distinct) > 1:
-                self._warn(f"{name} is {' or '.join(distinct)}, depending on the platform: name one version")
+                differences.append(f"{name} is {' or '.join(distinct)}")
+        if differences:  # in one message: a dozen of conda's libraries may differ
+            self._warn(f"{'; '.join(differences)}, depending on the platform: name one version")
 
     def _minor(self, request: Request, wanted: Wanted) -> str:
         """Return the version of Python to send: the program's, or else the oldest that fits."""

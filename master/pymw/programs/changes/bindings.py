@@ -14,8 +14,8 @@ from __future__ import annotations
 import functools
 import gc
 import sys
-from collections.abc import Callable, Iterable, Mapping
-from itertools import starmap
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from itertools import chain, starmap
 from operator import attrgetter, is_
 from types import FunctionType, MappingProxyType
 from typing import Any
@@ -24,6 +24,7 @@ from pymw.programs.changes import definition_fields, immutable
 
 _UNDEFINED = object()
 _fields_of_class = attrgetter(*definition_fields.OF_CLASSES)
+_BATCH = 400  # functions or collections that are read at once. Longer lists would each need fresh memory.
 _MANY = 1000  # objects, from which on it pays to compare their addresses as one block of memory
 
 
@@ -32,13 +33,16 @@ class Bindings:
 
     def __init__(self) -> None:
         self._names: list[tuple[dict[str, Any], str, object]] = []  # the arguments of dict.get
-        self._namespaces: list[Mapping[Any, Any]] = []
-        self._holders: list[Any] = []
+        self._collections: list[Collection[Any]] = []  # lists, sets, and the keys or values of dictionaries
+        self._empty_collections: list[Collection[Any]] = []  # such as the attributes of most functions
+        self._functions_and_cells: list[Any] = []
         self._composites: list[tuple[Callable[[Any], Iterable[Any] | None], Any]] = []
-        self._objects_at_start: tuple[Any, ...] = ()  # keeping them ensures that no others get their ids
+        self._sizes_at_start: list[int] = []  # or else an object could move to the next collection unnoticed
+        self._objects_at_start: list[_Objects] = []
 
     def __bool__(self) -> bool:
-        return bool(self._names or self._namespaces or self._holders or self._composites)
+        has_collections = bool(self._collections or self._empty_collections)
+        return has_collections or bool(self._names or self._functions_and_cells or self._composites)
 
     def add_name(self, namespace: dict[str, Any], name: str) -> None:
         """Add one name, which may be undefined so far."""
@@ -46,12 +50,22 @@ class Bindings:
 
     def add_namespace(self, namespace: Mapping[Any, Any]) -> None:
         """Add all keys and values of a dictionary, also those that it gets later."""
-        self._namespaces.append(namespace)
+        self._add_collection(namespace)
+        if namespace:
+            self._add_collection(namespace.values())  # this view follows the dictionary
+
+    def _add_collection(self, collection: Collection[Any]) -> None:
+        if collection:
+            self._collections.append(collection)
+        else:
+            self._empty_collections.append(collection)
 
     def add_function(self, function: FunctionType) -> None:
         """Add all fields of a function, such as its code and name, and its attributes and closure."""
-        self._holders.append(function)
-        self._holders += function.__closure__ or ()
+        self._functions_and_cells.append(function)
+        for cell in function.__closure__ or ():
+            # The tuple marks the end of the cell, or else an object could move to an empty one unnoticed.
+            self._functions_and_cells += cell, (cell,)
         self.add_namespace(vars(function))
         if function.__kwdefaults__ is not None:
             self.add_namespace(function.__kwdefaults__)
@@ -82,7 +96,7 @@ class Bindings:
             self.add_namespace(obj)
             return list(obj.values())
         if kind is list or kind is set:
-            self.add_parts(obj, list)
+            self._add_collection(obj)
             return list(obj)
         if kind is tuple:
             return obj  # type: ignore[no-any-return]
@@ -96,38 +110,61 @@ class Bindings:
 
     def start(self) -> None:
         """Note which objects the places have now."""
-        self._objects_at_start = self._objects()
+        self._sizes_at_start = list(map(len, self._collections))
+        self._objects_at_start = list(map(_Objects, self._objects()))
 
     def are_unchanged(self) -> bool:
         """Return whether all places still have the same objects."""
+        if any(self._empty_collections) or list(map(len, self._collections)) != self._sizes_at_start:
+            return False
         try:
-            return _are_identical(self._objects(), self._objects_at_start)
+            return all(map(_Objects.are_identical_to, self._objects_at_start, self._objects()))
         except RuntimeError:  # another thread is adding a name
             return False
 
-    def _objects(self) -> tuple[Any, ...]:
-        # The garbage collector knows every field of a function or cell, in every version of Python.
-        objects = gc.get_referents(*self._holders)
-        objects += starmap(dict.get, self._names)
-        for namespace in filter(None, self._namespaces):
-            objects += namespace
-            objects += namespace.values()
-            objects.append(namespace)  # so that an entry cannot move to the next one unnoticed
+    def _objects(self) -> Iterator[list[Any]]:
+        """Yield the objects in all places, always in the same number of lists."""
+        for functions_and_cells in _batches(self._functions_and_cells):
+            # The garbage collector knows every field of a function or cell, in every version of Python.
+            yield gc.get_referents(*functions_and_cells)
+        for collections in _batches(self._collections):
+            yield list(chain.from_iterable(collections))
+        objects = list(starmap(dict.get, self._names))
         for parts_of, obj in self._composites:
             objects += parts_of(obj) or ()
-            objects.append(obj)  # so that an object cannot move to the next list unnoticed
-        return tuple(objects)
+            objects.append(obj)  # it marks the end of its parts
+        yield objects
 
 
-def _are_identical(first: tuple[Any, ...], second: tuple[Any, ...]) -> bool:
-    """Return whether two tuples have the same objects. `==` would accept equal ones, and run their code."""
-    if len(first) != len(second):
-        return False
-    if len(first) >= _MANY and (ctypes := _ctypes()):
-        # In CPython an id is an address, and a tuple's header is followed by the addresses of its elements.
-        header, size = tuple.__basicsize__, tuple.__itemsize__ * len(first)
-        return bool(ctypes.string_at(id(first) + header, size) == ctypes.string_at(id(second) + header, size))
-    return all(map(is_, first, second))
+def _batches(places: list[Any]) -> Iterator[list[Any]]:
+    for start in range(0, len(places), _BATCH):
+        yield places[start : start + _BATCH]
+
+
+class _Objects:
+    """A list of objects to compare by identity. `==` would accept equal ones, and run their code."""
+
+    def __init__(self, objects: list[Any]) -> None:
+        self._objects = objects  # keeping them ensures that no others get their ids
+        self._addresses: bytes | None = None
+        if len(objects) >= _MANY and _ctypes():
+            self._addresses = bytes(_addresses_of(objects))
+
+    def are_identical_to(self, others: list[Any]) -> bool:
+        if len(others) != len(self._objects):
+            return False
+        if self._addresses is None:
+            return all(map(is_, self._objects, others))
+        return self._addresses.startswith(_addresses_of(others))  # unlike `==`, this needs no copy
+
+
+def _addresses_of(objects: list[Any]) -> Any:
+    """Return the memory in which a list has the addresses of its elements. The list must outlive it."""
+    ctypes = _ctypes()
+    pointer_size = ctypes.sizeof(ctypes.c_void_p)
+    # In CPython an id is an address. A list has the header of all objects, its length, and then this pointer.
+    start = ctypes.c_void_p.from_address(id(objects) + object.__basicsize__ + pointer_size).value
+    return (ctypes.c_char * (pointer_size * len(objects))).from_address(start)
 
 
 @functools.cache

@@ -387,8 +387,8 @@ class Master(concurrent.futures.Executor):
         `shares_jobs`, several may go into one volunteer's job.
         """
         other = self.options()
-        other._functions = UserFunctions(once=True, shares_jobs=shares_jobs, workers=self._functions.workers)
         other._named_files = self._named_files.for_many_calls()
+        other._functions = self._functions.for_many_calls(shares_jobs)
         return other
 
     def keep(self, name: str, text: str) -> None:

@@ -11,6 +11,7 @@ make that hold. Each has its folder, whose `__init__.py` shows a program that ne
 
 Start reading at user_function.py, which `submit` calls. It asks bundle_cache.py for the function's *code
 bundle*, the file that workers get (code_bundle.py). The cache builds one from a snapshot of the program
-(graph/), and uses it again for as long as nothing in the snapshot has changed (changes/). command.py makes
-the bundles of external programs. pickles/, large_data/ and bundles/ have the parts that all of these use.
+(graph/), and uses it again for as long as nothing in the snapshot has changed (changes/). map_bundles.py does
+that for `map`, and command.py makes the bundles of external programs. pickles/, large_data/ and bundles/ have
+the parts that all of these use.
 """

@@ -5,13 +5,15 @@
             master.submit(grow, x)
 
 These 2,000 tasks need two bundles. Each `submit` checks whether the last one still matches the program.
-A `map` checks nothing: all its calls get the program as it was at the first.
+A `map` checks only once (map_bundles.py).
 """
 
 from __future__ import annotations
 
 import inspect
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
@@ -21,9 +23,10 @@ from pymw.errors import FunctionError
 from pymw.programs import code_bundle
 from pymw.programs.bundles import data_files, several_calls
 from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.changes.check_cost import CheckCost
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file
-from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
+from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies, union
 from pymw.programs.graph.program import PickleCache, name_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
@@ -32,7 +35,9 @@ from pymw.programs.settings import values as setting_values
 from pymw.programs.settings.values import Settings
 from pymw.tasks.options import HERE, Options
 
-_MAX_VARIANTS = 16  # bundles that are kept for arguments whose classes the function itself does not reach
+MAX_VARIANTS = 16  # bundles that are kept for arguments whose classes the function itself does not reach
+_MAX_COMBINED = 100  # classes and functions in a variant that grows: each step builds all of them again
+_SMALL = 1 << 19  # bytes of a bundle
 # The modules of locks, queues and the like. A program that submits one of their methods wants to share them.
 _SHARED_BY_THREADS = {"_contextvars", "_queue", "_thread", "queue", "threading"}
 
@@ -64,6 +69,22 @@ class CachedBundle:
     size: int
     with_more_modules: dict[frozenset[str], CodeBundle] = field(default_factory=dict)
 
+    @property
+    def is_small(self) -> bool:
+        """Whether it takes little memory, and little time to check."""
+        return self.size <= _SMALL and not self.bundle.stored
+
+    def matches_program(self, files_now: _Files) -> bool:
+        """Return whether it is certain that nothing has changed since it was built."""
+        if self.files != files_now:
+            return False
+        if self.snapshot is not None and not self.snapshot.watch.is_unchanged():
+            return False
+        program = self.bundle.program
+        if program is None:  # source is sent without variables and settings
+            return True
+        return program.versions.are_latest() and setting_values.current() is self.settings
+
     def covers(self, dependencies: Dependencies) -> bool:
         """Return whether the bundle has all the functions and classes that some arguments need."""
         return self.snapshot is None or self.snapshot.covers(dependencies)
@@ -85,15 +106,17 @@ class BundleCache:
         is_source: Whether the bundles have the function's source instead of a pickle.
     """
 
-    def __init__(self, function: Callable[..., Any], options: Options, workers: Workers, once: bool) -> None:
-        """With `once`, all bundles have the program's state at the time of the first."""
+    def __init__(
+        self, function: Callable[..., Any], options: Options, workers: Workers, cost: CheckCost | None = None
+    ) -> None:
+        """`cost` is told how long it takes to read the program, for each check and each new bundle."""
         self.python = WASI_PYTHON if options.runtime else HERE
         self.is_source = options.portable or isinstance(function, Command)
         self._function = function
         self._options = options
         self._workers = workers
-        self._once = once
-        self._first_pickles = PickleCache() if once else None  # later variants get the variables from here
+        self._cost = cost
+        self._first_pickles: PickleCache | None = None  # see MapBundles
         # Several threads may submit, so this is never changed in place.
         self._bundles: dict[Dependencies, CachedBundle] = {}
 
@@ -109,21 +132,51 @@ class BundleCache:
     def current(self, dependencies: Dependencies) -> CachedBundle:
         """Return a bundle that matches the program, for arguments with these needs. Raises FunctionError."""
         previous = self._bundles.get(dependencies)
-        if previous is not None and (self._once or self._is_current(previous)):
+        if previous is not None and self._may_use(previous):
             return previous
+        started = time.thread_time()
         cached = self._rebuild(dependencies, previous)
         self._keep(dependencies, cached)
+        self._count_time(cached, started)
         return cached
 
-    def _is_current(self, cached: CachedBundle) -> bool:
-        if cached.files != self._files_now():
+    def covering(self, needed: Dependencies) -> tuple[CachedBundle, Dependencies]:
+        """Return a current bundle for arguments with these needs, and the needs that it was built for.
+
+        Calls with all pairs out of 30 classes would need 900 variants. So the newest one grows instead, for
+        as long as the program does not change.
+        """
+        built_for, newest = next(reversed(self._bundles.items()), (NO_DEPENDENCIES, None))
+        if newest and newest.is_small and self._may_combine(built_for, needed) and self._may_use(newest):
+            if newest.covers(needed):
+                return newest, built_for
+            grown = union([built_for, needed])
+            with suppress(FunctionError):  # the cause may be a class that this call does not need
+                return self.current(grown), grown
+        return self.current(needed), needed
+
+    def _may_combine(self, first: Dependencies, second: Dependencies) -> bool:
+        """Return whether one variant may serve two kinds of arguments."""
+        if self._workers.is_stored:  # a task's key covers its bundle, and must not depend on earlier tasks
             return False
-        if cached.snapshot is not None and not cached.snapshot.watch.is_unchanged():
+        if NO_DEPENDENCIES in (first, second):
             return False
-        program = cached.bundle.program
-        if program is None:  # source is sent without variables and settings
-            return True
-        return program.versions.are_latest() and setting_values.current() is cached.settings
+        if len(first.definitions) + len(first.codes) > _MAX_COMBINED:
+            return False
+        # With a module as an argument, all its globals may be read, and so cause warnings.
+        return not (first.module_objects or second.module_objects)
+
+    def _may_use(self, cached: CachedBundle) -> bool:
+        """Return whether a bundle that was built earlier is right for the next call."""
+        started = time.thread_time()
+        if not cached.matches_program(self._files_now()):
+            return False
+        self._count_time(cached, started)
+        return True
+
+    def _count_time(self, cached: CachedBundle, started: float) -> None:
+        if self._cost is not None and cached.snapshot is not None:
+            self._cost.add(cached.bundle.entry, time.thread_time() - started, cached.snapshot)
 
     def _rebuild(self, dependencies: Dependencies, previous: CachedBundle | None) -> CachedBundle:
         # These are read first: if another thread changes them meanwhile, the next check notices it.
@@ -144,22 +197,18 @@ class BundleCache:
         bundles.pop(dependencies, None)
         bundles[dependencies] = cached
         variants = [key for key in bundles if key != NO_DEPENDENCIES]
-        for key in variants[:-_MAX_VARIANTS]:
+        for key in variants[:-MAX_VARIANTS]:
             del bundles[key]
         self._bundles = bundles
 
     def _settings_now(self) -> Settings:
-        own = self._bundles.get(NO_DEPENDENCIES)
-        if own is not None and self._once:
-            return own.settings
         return () if self.is_source else setting_values.current()
 
     def _files_now(self) -> _Files:
         paths = [path for _, path in self._options.listed_files]
         if isinstance(self._function, Command) and (paths or not self._workers.is_local):
             paths += filter(is_file, self._function.named())
-        needs_stamps = bool(paths) and not self._once
-        return _Files(self._workers.folder(), data_files.stamps(paths) if needs_stamps else None)
+        return _Files(self._workers.folder(), data_files.stamps(paths) if paths else None)
 
     def _build(self, dependencies: Dependencies, settings: Settings) -> tuple[CodeBundle, Snapshot | None]:
         function = self._function

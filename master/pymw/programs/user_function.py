@@ -13,6 +13,7 @@ from weakref import WeakValueDictionary
 
 from pymw.programs.bundle_cache import BundleCache, CachedBundle
 from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.changes.check_cost import CheckCost
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph import call_arguments, dependencies
@@ -21,6 +22,7 @@ from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.pickler import GraphPickler
 from pymw.programs.graph.program import name_of
 from pymw.programs.large_data import mapped_data
+from pymw.programs.map_bundles import MapBundles, RecentMaps
 from pymw.programs.notices import Workers
 from pymw.programs.pickles.qualified_names import is_found_as
 from pymw.tasks.options import HERE, Options
@@ -64,15 +66,15 @@ class UserFunction:
         self,
         function: Callable[..., Any],
         options: Options,
-        once: bool = False,
         shares_jobs: bool = False,
         workers: Workers | None = None,
+        bundles: BundleCache | None = None,
     ) -> None:
-        """With `once`, as in a `map`, all tasks get the program as it is at the first one."""
+        """Without `bundles`, it has a new cache for these `workers`."""
         self.function = function
         self.name = _shown_name(function)
         self.shares_jobs = shares_jobs
-        self._bundles = BundleCache(function, options, workers or Workers(), once)
+        self._bundles = bundles or BundleCache(function, options, workers or Workers())
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
 
     @property
@@ -143,7 +145,7 @@ class UserFunction:
             cached = self._bundles.current(NO_DEPENDENCIES)
             if cached is last_built or cached.covers(needed):  # a changed program may reach less
                 return cached, NO_DEPENDENCIES
-        return self._bundles.current(needed), needed
+        return self._bundles.covering(needed)
 
     def _pack_several(
         self, stops: bool, calls: list[tuple[Any, ...] | PackedCall]
@@ -158,18 +160,17 @@ class UserFunction:
             modules |= call.modules
         args = items, None, stops  # of the function that several_calls.making_calls adds
         data = mapped_data.pickled(pickle.dumps((args, {}), pickle.HIGHEST_PROTOCOL), stored)
-        cached = self._bundles.current(dependencies.union(call.dependencies for call in packed_calls))
+        cached, _ = self._bundles.covering(dependencies.union(call.dependencies for call in packed_calls))
         return cached.with_modules(frozenset(modules)), data
 
 
 class UserFunctions:
     """The functions of one master, so that each is bundled only once for all tasks that call it."""
 
-    def __init__(self, once: bool = False, shares_jobs: bool = False, workers: Workers | None = None) -> None:
-        """The arguments are those of UserFunction."""
+    def __init__(self, workers: Workers | None = None) -> None:
         self.workers = workers or Workers()
-        self._once = once
-        self._shares_jobs = shares_jobs
+        self._check_cost = CheckCost()
+        self._recent_maps = RecentMaps()
         self._kept: OrderedDict[tuple[Any, ...], UserFunction] = OrderedDict()
         # A callable without a name in its module, such as a bound method or a partial, may hold much data. It
         # is known only for as long as a task has it.
@@ -178,28 +179,36 @@ class UserFunctions:
 
     def get(self, function: Callable[..., Any], options: Options) -> UserFunction:
         """Return the UserFunction of a function with these options."""
-        # A UserFunction keeps its function alive, so no other one has the same id.
-        if type(function) is MethodType:  # Python creates a new one on each access
-            key = (id(function.__func__), id(function.__self__), options.code)
-        else:
-            key = (id(function), 0, options.code)
+        key = _identity(function), options.code
         known = self._kept.get(key) or self._in_use.get(key)
         if known is not None:
             return known
         with self._lock:
-            new = UserFunction(function, options, self._once, self._shares_jobs, self.workers)
-            module_name = getattr(function, "__module__", None) or "builtins"
-            if self._once or is_found_as(module_name, new.name, function):
+            new = self._create(function, options)
+            if self._is_worth_keeping(new):
                 self._kept[key] = new
                 self._drop_oldest()
             else:
                 self._in_use[key] = new
         return new
 
+    def for_many_calls(self, shares_jobs: bool) -> UserFunctions:
+        """Return the functions of one `map`. See UserFunction for `shares_jobs`."""
+        return _FunctionsOfMap(self.workers, self._recent_maps, shares_jobs)
+
+    def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
+        bundles = BundleCache(function, options, self.workers, self._check_cost)
+        return UserFunction(function, options, bundles=bundles)
+
+    def _is_worth_keeping(self, new: UserFunction) -> bool:
+        module_name = getattr(new.function, "__module__", None) or "builtins"
+        return is_found_as(module_name, new.name, new.function)
+
     def clear(self) -> None:
         """Forget all functions. Unfinished tasks keep what they need."""
         with self._lock:
             self._kept.clear()
+            self._recent_maps.clear()
 
     def _drop_oldest(self) -> None:
         size = sum(function.size for function in self._kept.values())
@@ -215,3 +224,29 @@ def _shown_name(function: Callable[..., Any]) -> str:
     if isinstance(function, partial) and not hasattr(function, "__name__"):
         return _shown_name(function.func)
     return name_of(function)
+
+
+class _FunctionsOfMap(UserFunctions):
+    """Functions whose tasks all get the program as it is at the first one, even if it changes."""
+
+    def __init__(self, workers: Workers, recent_maps: RecentMaps, shares_jobs: bool) -> None:
+        super().__init__(workers)
+        self._recent_maps = recent_maps
+        self._shares_jobs = shares_jobs
+
+    def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
+        key = _identity(function), options.code
+        if isinstance(function, SeveralCalls):  # each map wraps its function anew
+            key = (id(SeveralCalls), *_identity(function.function)), options.code
+        bundles = MapBundles(function, options, self.workers, self._recent_maps, key)
+        return UserFunction(function, options, self._shares_jobs, bundles=bundles)
+
+    def _is_worth_keeping(self, new: UserFunction) -> bool:
+        return True
+
+
+def _identity(function: Callable[..., Any]) -> tuple[int, ...]:
+    """Return what tells a callable from others, for as long as a BundleCache keeps it alive."""
+    if type(function) is MethodType:  # Python creates a new one on each access
+        return id(function.__func__), id(function.__self__)
+    return (id(function),)

@@ -16,6 +16,7 @@ pickle: large_data/stored_data.py then compares it with the stored copy, and the
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from types import FunctionType
@@ -26,6 +27,7 @@ from pymw.programs.changes.bindings import Bindings
 from pymw.programs.graph.definitions import is_pickled_by_name, module_of_globals
 from pymw.programs.graph.names import names_of
 from pymw.programs.graph.pickler import GraphPickler, Replacement
+from pymw.programs.graph.variables import Variable
 from pymw.programs.pickles import own_annotations
 from pymw.programs.pickles.cells import cell_contents
 
@@ -35,7 +37,7 @@ class Watch:
 
     def __init__(self) -> None:
         self._bindings = Bindings()
-        self._mutable_values: list[Any] = []
+        self._mutable_values: dict[Variable, Any] = {}
         self._stand_ins: dict[int, Replacement] = {}
         self._digest_at_start: bytes | None = None
         self._results: list[tuple[Callable[[], Any], Any]] = []
@@ -68,12 +70,12 @@ class Watch:
         """Watch that a function keeps returning what it returns now."""
         self._results.append((function, function()))
 
-    def contents(self, value: Any, stand_ins: dict[int, Replacement]) -> bool:
+    def contents(self, variable: Variable, value: Any, stand_ins: dict[int, Replacement]) -> bool:
         """Watch a variable's value, except the parts with stand-ins. Return whether calls can change it."""
         self._stand_ins |= stand_ins
         if all(is_immutable for _, is_immutable in immutable.walk(value, self._parts_of)):
             return False
-        self._mutable_values.append(value)
+        self._mutable_values[variable] = value
         return True
 
     def start(self) -> None:
@@ -85,6 +87,15 @@ class Watch:
     def is_unchanged(self) -> bool:
         """Return whether it is certain that nothing has changed since `start`."""
         return self._bindings.are_unchanged() and self._has_same_results() and self._has_same_contents()
+
+    def seconds_by_variable(self) -> dict[Variable, float]:
+        """Return the processor time that it takes to check each mutable value once."""
+        seconds = {}
+        for variable, value in self._mutable_values.items():
+            started = time.thread_time()
+            _digest_of([value], self._stand_ins)
+            seconds[variable] = time.thread_time() - started
+        return seconds
 
     def _annotations(self, definition: Any) -> None:
         if not own_annotations.ARE_LAZY:  # there, `of` returns a copy
@@ -99,7 +110,7 @@ class Watch:
         return self._digest_at_start is not None and self._digest_now() == self._digest_at_start
 
     def _digest_now(self) -> bytes | None:
-        return _digest_of(self._mutable_values, self._stand_ins)
+        return _digest_of(list(self._mutable_values.values()), self._stand_ins)
 
     def _parts_of(self, obj: Any) -> Iterable[Any] | None:
         """Extend immutable.parts to the program's functions, and to what is sent by name."""

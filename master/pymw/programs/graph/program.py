@@ -45,6 +45,10 @@ class PickleCache:
     values: dict[Variable, PickledValue] = field(default_factory=dict)
     groups: dict[tuple[Variable, ...], Group] = field(default_factory=dict)
 
+    def copy(self) -> PickleCache:
+        """Return a cache with the same entries."""
+        return PickleCache(self.values.copy(), self.groups.copy())
+
 
 class Program:
     """A snapshot in the form in which it is sent.

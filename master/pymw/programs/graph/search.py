@@ -107,7 +107,7 @@ class Search:
             return False
         if type(pickled.value) is PickledCall:  # see pickle_guess
             return False
-        return watch.contents(value, pickled.stand_ins)
+        return watch.contents(variable, value, pickled.stand_ins)
 
     def add_part_of_definition(self, variable: Variable, value: Any, is_constant: bool) -> None:
         """Add a value that is pickled inside its class or function.

@@ -12,6 +12,7 @@ So a worker creates a class once, with its methods, and the other attributes are
 from __future__ import annotations
 
 import abc
+import sys
 from abc import ABCMeta
 from enum import EnumMeta
 from functools import partial
@@ -46,12 +47,22 @@ def visit_definition(search: Search, definition: Any) -> None:
         snapshot.definitions.by_name[module_name, definition.__qualname__] = definition
     if id(definition) in search.visited.definitions:
         return
+    if is_by_value(module_name):
+        _watch_name_of(search, definition)
     visit_module(search, module_name)
     owner = Owner(definition, module_name, (definition.__qualname__,))
     if isinstance(definition, type):
         _visit_class(search, owner)
     else:
         visit_callable(search, owner)
+
+
+def _watch_name_of(search: Search, definition: Any) -> None:
+    """Notice if the name comes to mean another definition, as when a notebook's cell runs again."""
+    if "." in definition.__qualname__:
+        search.snapshot.watch.result(partial(is_definition, definition))
+    else:
+        search.snapshot.watch.name(vars(sys.modules[definition.__module__]), definition.__qualname__)
 
 
 def visit_attribute(search: Search, attribute: Attribute) -> None:

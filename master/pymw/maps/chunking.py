@@ -21,6 +21,8 @@ MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator ma
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
 _MAX_CHUNK = 4096  # calls in a task
 _ROUNDS = 4  # tasks that remain for each worker, so that all of them end at about the same time
+_TINY = 0.002  # seconds of work that are not worth dividing, even at the end of a map
+_MAX_TINY = 4  # calls in such a task: the next ones may be much longer
 _AHEAD = 1 << 27  # bytes of arguments and values that have not been read yet
 _TASK, _CALL = 1000, 100  # bytes that a task and a value take besides their content
 _TASKS = 100_000  # that may wait if it is unknown how many run at once
@@ -190,7 +192,11 @@ class Chunking:
             return self._size
         share = taken // 2 if left is None else left // _ROUNDS
         light = _AHEAD // _ROUNDS // max(1, int(self._pace.size))
-        return max(1, min(self._size, min(share, light) // self._width))
+        share_of_worker = share // self._width
+        if left is not None:
+            tiny = min(self._pace.calls_in(_TINY), _MAX_TINY, left // self._width)
+            share_of_worker = max(share_of_worker, tiny)
+        return max(1, min(self._size, share_of_worker, light // self._width))
 
     def hurry(self) -> None:
         """Submit everything now, regardless of memory."""

@@ -171,7 +171,9 @@ class Process:
 def _own_memory(pid: int) -> int:
     """Return the bytes of a process's memory that no file backs; 0 if the system does not report it."""
     try:
-        _, resident, shared, *_ = Path(f"/proc/{pid}/statm").read_text("ascii").split()
+        # It is read after each batch, and a Path with a text file would take several times as long.
+        with open(f"/proc/{pid}/statm", "rb", buffering=0) as file:  # noqa: PTH123
+            _, resident, shared, *_ = file.read(256).split()
     except (OSError, ValueError):
         return 0
     return (int(resident) - int(shared)) * mmap.PAGESIZE

@@ -34,6 +34,7 @@ _PICKLING_METHODS = ("__reduce__", "__reduce_ex__", "__setstate__")
 # Libraries put their buffers into short tuples near the top of a reduction; longer ones are the user's data.
 _MAX_SEARCHED_DEPTH = 2
 _MAX_SEARCHED_LENGTH = 9
+_MAY_HOLD_DATA = frozenset([PickleBuffer, bytes, tuple])
 _MAX_MAPPINGS = 128  # in a process: each needs a descriptor, and tasks may keep their arrays
 
 
@@ -133,6 +134,8 @@ class Reducer:
             if stored is not None:
                 return PickledCall(bytes, self.reference(stored, is_read_only=True))
         elif type(value) is tuple and depth < _MAX_SEARCHED_DEPTH and len(value) <= _MAX_SEARCHED_LENGTH:
+            if _MAY_HOLD_DATA.isdisjoint(map(type, value)):  # the usual case, such as a shape
+                return value
             replaced = tuple(self._with_references(element, depth + 1) for element in value)
             if any(map(operator.is_not, value, replaced)):  # otherwise the tuple keeps its identity
                 return replaced

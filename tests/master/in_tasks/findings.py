@@ -1,5 +1,6 @@
 """A program whose tasks get a warning only if they have done something that makes them differ."""
 
+import ctypes
 import dataclasses
 import functools
 import multiprocessing
@@ -15,6 +16,10 @@ import pymw
 rng = np.random.default_rng(1)
 legacy = random.Random(1)
 raw = np.frombuffer(multiprocessing.RawArray("d", 4))
+counts = multiprocessing.RawArray("i", 4)
+flag = multiprocessing.RawValue("i", 0)
+row = multiprocessing.RawArray(ctypes.c_int * 2, 2)[1]
+private = (ctypes.c_int * 2)()
 memory = shared_memory.SharedMemory(create=True, size=32)
 in_memory = np.ndarray(4, buffer=memory.buf)
 mapped = np.memmap("mapped", "f8", "w+", shape=(2, 4))
@@ -66,6 +71,10 @@ def write(array):
 
 def fill():
     raw[0] = in_memory[1] = mapped[1, 1] = 1
+
+
+def fill_without_numpy():
+    counts[0] = flag.value = row[1] = private[0] = 1
 
 
 def seed_random():
@@ -121,6 +130,8 @@ def seeds():
 def shared_arrays():
     expect([], lambda: raw.sum() + in_memory.sum() + float(mapped.sum()))
     expect(["through raw.", "through in_memory.", "through mapped."], fill)
+    expect([], lambda: sum(counts) + flag.value + row[0])
+    expect(["through counts.", "through flag.", "through row."], fill_without_numpy)
     expect([], write, np.zeros(2))
     expect(["write has written to an array in shared memory"], write, mapped[:, 1])
 

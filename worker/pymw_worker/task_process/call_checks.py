@@ -92,6 +92,8 @@ class SharedArray(_Check):
         array = self._array()
         if array is None or not self._is_copy:
             return None
+        if not hasattr(array, "__array_interface__"):  # an object of ctypes, such as a RawArray
+            return binascii.crc32(array)
         elements = sys.modules["numpy"].asarray(array).ravel("K")
         return binascii.crc32(elements.view("u1"))
 

@@ -17,15 +17,37 @@ def is_shared(value: Any) -> bool:
 
 
 def is_array_type(cls: type) -> bool:
-    """Return whether it is numpy.ndarray, or a subclass."""
-    return issubclass(cls, getattr(sys.modules.get("numpy"), "ndarray", ()))
+    """Return whether it is numpy.ndarray or a subclass, or a type of ctypes, such as that of a RawValue."""
+    return issubclass(cls, getattr(sys.modules.get("numpy"), "ndarray", ())) or _is_of_ctypes(cls)
+
+
+def _is_of_ctypes(cls: type) -> bool:
+    ctypes = sys.modules.get("ctypes")
+    return ctypes is not None and issubclass(cls, ctypes.Array.__base__)  # the base of all has no public name
 
 
 def is_shared_array(value: Any) -> bool:
     """Return whether it is a writable array in memory that other processes may have as well."""
-    if not is_array_type(type(value)) or not value.flags.writeable:
+    if not is_array_type(type(value)):
+        return False
+    if not _is_of_ctypes(type(value)) and not value.flags.writeable:
         return False
     memory = value
-    while is_array_type(type(memory)) or isinstance(memory, memoryview):
-        memory = memory.obj if isinstance(memory, memoryview) else memory.base
-    return type(memory) is mmap.mmap or is_shared(memory)
+    while memory is not None and type(memory) is not mmap.mmap:  # a RawArray and a SharedMemory have one, too
+        memory = _viewed_by(memory)
+    return memory is not None
+
+
+def _viewed_by(view: Any) -> Any:
+    """Return the object whose memory a view uses; None if it has its own memory, or is not a view."""
+    if isinstance(view, memoryview):
+        return view.obj
+    if not is_array_type(type(view)):
+        return None
+    if not _is_of_ctypes(type(view)):
+        return view.base
+    if view._b_base_ is not None:  # it is an element or a field
+        return view._b_base_
+    # `from_buffer` keeps a memoryview there: directly for a number, otherwise in a dictionary.
+    kept = view._objects.values() if type(view._objects) is dict else [view._objects]
+    return next((obj for obj in kept if type(obj) is memoryview), None)

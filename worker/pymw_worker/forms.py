@@ -96,15 +96,17 @@ def _moment(moment):
 
 
 def _method(method):
-    """Reduce a method as pickle does, to its name, unless that would lead the reader to another method."""
+    """Reduce a method to its name, as pickle does; to its function if the name leads to another method."""
     owner, name = method.__self__, method.__name__
     if isinstance(owner, type):
         is_found = getattr(owner, name, None) == method
     else:
         is_found = getattr(type(owner), name, None) is method.__func__
-    if not is_found:
+    if is_found:
+        return method.__reduce__()
+    if type(method.__func__) is not types.FunctionType:
         raise pickle.PicklingError("the method %s is not part of its object's class" % name)
-    return method.__reduce__()
+    return method.__func__.__get__, (owner,)  # as after `result.copy = MethodType(f, result)`
 
 
 def _fraction(fraction):

@@ -1,8 +1,11 @@
 """Finds where an object is inside a value, so that a message can name the part that cannot be sent."""
 
+import types
+
 from pymw_worker import text
 
 _MOST = 100000  # objects that are searched
+_SENT_BY_NAME = (type, types.FunctionType, types.ModuleType)
 _SHOWN = 40  # characters of a key
 
 
@@ -32,3 +35,17 @@ def _children(value):
     if type(attributes) is dict:
         for name, attribute in attributes.items():
             yield ".%s" % (name,), attribute
+    if not isinstance(value, _SENT_BY_NAME):
+        for name, attribute in _slots(value):
+            yield ".%s" % (name,), attribute
+
+
+def _slots(value):
+    """Yield the attributes that are not in a __dict__, such as a defaultdict's default_factory."""
+    for cls in type(value).__mro__:
+        for name, descriptor in vars(cls).items():
+            if type(descriptor) is types.MemberDescriptorType:
+                try:
+                    yield name, descriptor.__get__(value)
+                except AttributeError:  # the slot is empty
+                    pass

@@ -4,6 +4,7 @@ import dataclasses
 import enum
 import sys
 import threading
+from collections import defaultdict
 from types import MethodType, SimpleNamespace
 
 import pymw
@@ -122,7 +123,14 @@ def with_own_method(_):
 
 
 def with_lambda(_):
-    return {"atoms": [SimpleNamespace(calc=SimpleNamespace(cutoff=lambda r: r))]}
+    return {"atoms": [SimpleNamespace(calc=defaultdict(lambda: 3))]}
+
+
+def alone_and_grouped(master, function):
+    """Return the values or exceptions of one task, and of a map's chunk."""
+    single = master.submit(function, 0)
+    grouped = list(master.map(function, range(2), chunksize=2, errors="return", timeout=SOON))
+    return [single.exception(SOON) or single.result(), *grouped]
 
 
 class Returned:
@@ -163,18 +171,16 @@ class Returned:
         assert parts[0] is part
         assert (type(frozen), frozen.code, colour) == (Frozen, 1, Colour.RED)
 
-    @pytest.mark.parametrize("function", [with_own_method, with_lambda])
-    def test_a_value_comes_back_the_same_however_calls_are_grouped(self, master, function):
-        single = master.submit(function, 0)
-        grouped = list(master.map(function, range(2), chunksize=2, errors="return", timeout=SOON))
-        for value in [single.exception(SOON) or single.result(), *grouped]:
-            if not self.returns_code:
-                part = "value.copy" if function is with_own_method else "value['atoms'][0].calc.cutoff"
-                assert isinstance(value, errors.ValueLost) and f"{part} is code" in str(value)
-            elif function is with_own_method:
-                assert value.copy() == "its own"
+    def test_an_object_s_own_method_comes_back_the_same_however_calls_are_grouped(self, master):
+        assert [value.copy() for value in alone_and_grouped(master, with_own_method)] == ["its own"] * 3
+
+    def test_a_lambda_comes_back_the_same_however_calls_are_grouped(self, master):
+        for value in alone_and_grouped(master, with_lambda):
+            if self.returns_code:
+                assert value["atoms"][0].calc.default_factory() == 3
             else:
-                assert value["atoms"][0].calc.cutoff(3) == 3
+                assert isinstance(value, errors.ValueLost)
+                assert "value['atoms'][0].calc.default_factory is code" in str(value)
 
     def test_the_log_tells_how_long_it_took(self, master):
         future = master.submit(same, 1)

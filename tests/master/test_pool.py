@@ -83,6 +83,7 @@ def test_a_map_raises_its_first_exception_when_all_calls_have_ended(pool, tmp_pa
     paths = [tmp_path / "missing" / "a", *(tmp_path / str(number) for number in range(20))]
     with pytest.raises(FileNotFoundError) as caught:
         pool.map(touch, paths)
+    assert type(caught.value.__cause__) is multiprocessing.pool.RemoteTraceback
     assert "in touch" in str(caught.value.__cause__)
     assert len(list(tmp_path.iterdir())) == 20
 

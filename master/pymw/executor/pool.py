@@ -35,13 +35,14 @@ RUN, CLOSE, TERMINATE = "RUN", "CLOSE", "TERMINATE"
 class Pool(multiprocessing.pool.Pool):
     """A drop-in for multiprocessing.Pool, on this computer's cores or on any other interface.
 
-    Example::
+    This example uses two cores. `pymw.Pool(interface="boinc", project="lab")` would use volunteers.
 
-        from pymw import Pool
-
-        if __name__ == "__main__":
-            with Pool(4) as pool:  # for volunteers: Pool(interface="boinc", project="lab")
-                print(pool.map(abs, [-1, -2, -3]))  # [1, 2, 3]
+        >>> import pymw
+        >>> with pymw.Pool(2) as pool:
+        ...     print(pool.map(abs, [-1, -2, -3]))
+        ...     print(pool.apply_async(pow, (2, 10)).get())
+        [1, 2, 3]
+        1024
 
     Attributes:
         size: The number of processes. Libraries use it to decide how many calls they make at once.

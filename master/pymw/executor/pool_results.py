@@ -13,6 +13,7 @@ from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any, Generic, TypeVar
 
+from pymw.errors import RemoteTraceback
 from pymw.executor import broken_pool
 from pymw.maps.map_piece import Outcomes
 from pymw.system import interrupts
@@ -79,6 +80,15 @@ class Handler:
             self._thread.join()
 
 
+def _as_in_a_pool(error: BaseException) -> BaseException:
+    """Return a call's exception with the classes that programs for multiprocessing look for."""
+    error = broken_pool.matching(error)
+    if isinstance(error.__cause__, RemoteTraceback):
+        traceback = multiprocessing.pool.RemoteTraceback(str(error.__cause__))  # type: ignore[attr-defined]
+        BaseException.__setattr__(error, "__cause__", traceback)  # its own class may be a frozen dataclass
+    return error
+
+
 class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore[type-arg]
     """The result of Pool.apply_async."""
 
@@ -124,7 +134,7 @@ class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore
     def take_future(self, future: Future[T]) -> None:
         """Take the value or exception of a task that has ended."""
         error = CancelledError() if future.cancelled() else future.exception()
-        self._settle(error is None, future.result() if error is None else error)
+        self._settle(error is None, future.result() if error is None else _as_in_a_pool(error))
 
     def _settle(self, success: bool, value: Any) -> None:
         self._success, self._value = success, value
@@ -179,7 +189,7 @@ class MapResult(AsyncResult[list[T]]):
         for number in range(len(pieces)):
             piece = pieces[number]
             if piece.failures:
-                self._settle(False, broken_pool.matching(piece.failures[min(piece.failures)]))
+                self._settle(False, _as_in_a_pool(piece.failures[min(piece.failures)]))
                 return
             values += piece.values
         self._settle(True, values)
@@ -192,9 +202,8 @@ class IMapIterator(Generic[T]):
         self._pool = pool  # a program may keep only the iterator
         self._handler = handler
         self._changed = interrupts.Condition(threading.RLock())
-        self._ready: deque[tuple[Any, BaseException | None]] = (
-            deque()
-        )  # a value or an exception for each call
+        # A value or an exception for each call.
+        self._ready: deque[tuple[Any, BaseException | None]] = deque()
         self._early: dict[int, Outcomes] = {}  # pieces that have ended before their turn
         self._released = 0  # pieces that have gone into `_ready`
         self._expected: int | None = None
@@ -215,7 +224,7 @@ class IMapIterator(Generic[T]):
             value: T
             value, error = self._ready.popleft()
         if error is not None:
-            raise broken_pool.matching(error)
+            raise _as_in_a_pool(error)
         return value
 
     __next__ = next

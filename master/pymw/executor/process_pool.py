@@ -69,6 +69,15 @@ class Executor(Master, ProcessPoolExecutor):
     It takes the same arguments, and does what the standard says: running tasks are never stopped, except by
     Ctrl-C and time limits; the end of the program waits for them; what they print is shown; `map` reads
     generators and files at once, unless it has a `buffersize`.
+
+    This example uses two cores. `pymw.Executor(interface="boinc", project="lab")` would use volunteers.
+
+        >>> import pymw
+        >>> with pymw.Executor(2) as executor:
+        ...     print(executor.submit(pow, 2, 10).result())
+        ...     print(list(executor.map(abs, [-1, -2, -3])))
+        1024
+        [1, 2, 3]
     """
 
     # Libraries such as adaptive accept only a ProcessPoolExecutor. Master replaces all of its methods.

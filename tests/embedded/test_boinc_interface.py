@@ -18,6 +18,7 @@ import pymw
 import pytest
 from pymw import InterfaceError, errors
 from pymw.boinc.embedded.project import Project
+from pymw.executor.pool_results import MapResult
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.pymw import PyMW_Master, PyMW_Task
 from pymw.tasks import task_keys
@@ -120,6 +121,17 @@ def leave() -> None:
     Path("else").touch()
 
 
+LOADED: list[int] = []
+
+
+def load(factor: int) -> None:
+    LOADED.append(factor)
+
+
+def scale_by_loaded(x: int) -> list[int]:
+    return [x * factor for factor in LOADED]
+
+
 @dataclasses.dataclass
 class Answers:
     """Tasks from several programs."""
@@ -140,6 +152,7 @@ class Answers:
     mark: Path
     original: PyMW_Master
     squares: list[PyMW_Task]
+    scaled: MapResult[list[int]]
 
 
 @pytest.fixture(scope="module")
@@ -179,6 +192,7 @@ def answers(shared_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         careful = masters.enter_context(pymw.Master(_original(home)))
         unsigned = masters.enter_context(pymw.Master(attacker))
         original = masters.enter_context(PyMW_Master(_original(home)))
+        pool = masters.enter_context(pymw.Pool(4, load, (10,), interface="boinc", project=home))
         yield Answers(
             greeting=open_minded.submit(greet, "volunteer"),
             failing=open_minded.submit(fail, "lost"),
@@ -198,6 +212,7 @@ def answers(shared_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterat
             squares=[
                 original.submit_task(source_of_square, (n,), dep_funcs=(helper_of_square,)) for n in range(3)
             ],
+            scaled=pool.map_async(scale_by_loaded, range(12)),
         )
         for master in (open_minded, careful, unsigned, original):
             master.cancel()
@@ -276,6 +291,11 @@ def test_an_unreturnable_value_raises_an_error(answers: Answers) -> None:
 def test_the_original_s_tasks_travel_as_source_and_come_back(answers: Answers) -> None:
     assert [answers.original.get_result(task)[1] for task in answers.squares] == [0, 1, 4]
     assert all(task.bundle is not None and task.bundle.form == "source" for task in answers.squares)
+
+
+def test_a_pool_s_initializer_runs_once_in_each_job(answers: Answers) -> None:
+    assert answers.scaled.get(SOON) == [[10 * x] for x in range(12)]
+    assert LOADED == []
 
 
 def test_a_task_that_dies_on_every_computer_says_so(answers: Answers, shared_lab: Lab) -> None:

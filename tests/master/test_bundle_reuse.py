@@ -145,7 +145,7 @@ def test_slow_checks_get_one_note_that_names_the_variable(program, monkeypatch, 
     for key in range(20):
         work.pack((key,), {})
     (note,) = caplog.messages
-    assert "submit(look_up, ...)" in note and "pymw_test_shapes.TABLE" in note and "Use map" in note
+    assert "calls of look_up" in note and "pymw_test_shapes.TABLE" in note and "Use map" in note
 
 
 @pytest.mark.parametrize("method", ["map", "imap", "starmap"])

@@ -23,7 +23,6 @@ from pymw.errors import FunctionError
 from pymw.programs import code_bundle
 from pymw.programs.bundles import data_files, several_calls
 from pymw.programs.bundles.several_calls import SeveralCalls
-from pymw.programs.changes.check_cost import CheckCost
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file
 from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies, union
@@ -107,15 +106,19 @@ class BundleCache:
     """
 
     def __init__(
-        self, function: Callable[..., Any], options: Options, workers: Workers, cost: CheckCost | None = None
+        self,
+        function: Callable[..., Any],
+        options: Options,
+        workers: Workers,
+        add_cost: Callable[[float, Snapshot], None] | None = None,
     ) -> None:
-        """`cost` is told how long it takes to read the program, for each check and each new bundle."""
+        """`add_cost` gets the seconds that each check and each new bundle have taken to read the program."""
         self.python = WASI_PYTHON if options.runtime else HERE
         self.is_source = options.portable or isinstance(function, Command)
         self._function = function
         self._options = options
         self._workers = workers
-        self._cost = cost
+        self._add_cost = add_cost
         self._first_pickles: PickleCache | None = None  # see MapBundles
         # Several threads may submit, so this is never changed in place.
         self._bundles: dict[Dependencies, CachedBundle] = {}
@@ -175,8 +178,8 @@ class BundleCache:
         return True
 
     def _count_time(self, cached: CachedBundle, started: float) -> None:
-        if self._cost is not None and cached.snapshot is not None:
-            self._cost.add(cached.bundle.entry, time.thread_time() - started, cached.snapshot)
+        if self._add_cost is not None and cached.snapshot is not None:
+            self._add_cost(time.thread_time() - started, cached.snapshot)
 
     def _rebuild(self, dependencies: Dependencies, previous: CachedBundle | None) -> CachedBundle:
         # These are read first: if another thread changes them meanwhile, the next check notices it.

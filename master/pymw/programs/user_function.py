@@ -197,7 +197,8 @@ class UserFunctions:
         return _FunctionsOfMap(self.workers, self._recent_maps, shares_jobs)
 
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
-        bundles = BundleCache(function, options, self.workers, self._check_cost)
+        add_cost = partial(self._check_cost.add, _shown_name(function))
+        bundles = BundleCache(function, options, self.workers, add_cost)
         return UserFunction(function, options, bundles=bundles)
 
     def _is_worth_keeping(self, new: UserFunction) -> bool:

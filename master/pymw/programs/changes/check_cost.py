@@ -51,9 +51,9 @@ class CheckCost:
         if cause := _costliest(snapshot):
             # It is logged, not a Python warning: a program that makes those errors must not fail by timing.
             self._notes.warn(
-                f"{checks.count} calls of submit({function_name}, ...) have taken {checks.seconds:.1f} s to "
-                f"read {cause} again, in case of a change. Use map, which reads it once for all calls, or "
-                "load large data in an initializer",
+                f"submitting {checks.count} calls of {function_name} has taken {checks.seconds:.1f} s, "
+                f"because each one reads {cause} again to see whether it has changed. Use map, which reads "
+                "it once for all calls, or load large data in an initializer",
                 topic=function_name,
             )
 

@@ -5,10 +5,15 @@ import sys
 import types
 from pathlib import Path
 
+import numpy
 import pymw
 import pytest
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import check_cost
+from pymw.programs.graph.pickler import GraphPickler
+from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.variables import Variable
+from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Workers
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
@@ -165,3 +170,34 @@ def test_a_pool_s_map_reads_a_variable_as_often_for_many_items_as_for_few(method
 
     with pymw.Pool(1) as pool:
         assert readings_for(pool, 200) == readings_for(pool, 10)
+
+
+@pytest.mark.parametrize(("slowest", "cause"), [(0.001, "the state of 300 modules"), (0.9, "variable m.v7")])
+def test_the_note_blames_many_modules_unless_one_variable_stands_out(slowest, cause, caplog):
+    seconds = {Variable("m", (), f"v{number}"): 0.0001 for number in range(300)}
+    seconds[Variable("m", (), "v7")] = slowest
+    snapshot = Snapshot(as_text=False, watch=types.SimpleNamespace(seconds_by_variable=lambda: seconds))
+    snapshot.modules.imported = dict.fromkeys(map(str, range(300)))
+    cost = check_cost.CheckCost()
+    for _ in range(5):
+        cost.add("simulate", 1.0, snapshot)
+    (note,) = caplog.messages
+    assert cause in note
+
+
+def test_the_quick_way_for_small_arrays_writes_the_same_pickles(monkeypatch):
+    generator = random.Random(65)
+    arrays = []
+    for _ in range(100):
+        dtype = generator.choice(["f8", ">i4", "M8[s]", "U3", "O", "i1,f4"])
+        array = numpy.arange(6 * generator.choice([0, 1, 340, 342, 3000])).astype(dtype).reshape(-1, 6)
+        arrays.append(generator.choice([array, array.T, array[::2], array.view(numpy.recarray)]))
+
+    def pickles():
+        with mapped_data.storing(master._interface.store):
+            return [GraphPickler(for_arguments=True).dumps(array) for array in arrays]
+
+    with pymw.Master(1) as master:
+        quick = pickles()
+        monkeypatch.setattr(mapped_data, "is_small_array", lambda _: False)
+        assert pickles() == quick

@@ -70,7 +70,7 @@ class CachedBundle:
 
     @property
     def is_small(self) -> bool:
-        """Whether it takes little memory, and little time to check."""
+        """Whether it takes little time to check, and to build again."""
         return self.size <= _SMALL and not self.bundle.stored
 
     def matches_program(self, files_now: _Files) -> bool:

@@ -21,6 +21,7 @@ from pymw.programs.settings.values import Settings
 from pymw.tasks.options import Options
 
 _MAX_RECENT_MAPS = 8
+_MAX_BYTES = 1 << 23  # of the bundles that one map leaves for the next: they keep the program's data alive
 
 
 class MapBundles(BundleCache):
@@ -49,7 +50,8 @@ class MapBundles(BundleCache):
         # If a bundle is unfinished or was dropped, `_first_pickles` has values that no snapshot watches.
         if self._unfinished_builds or len(self._bundles) > MAX_VARIANTS:
             return False
-        return all(cached.is_small for cached in self._bundles.values())  # they keep the program's data alive
+        has_large_arrays = any(cached.bundle.stored for cached in self._bundles.values())
+        return self.size <= _MAX_BYTES and not has_large_arrays
 
     def last_built(self) -> CachedBundle:
         return self.current(NO_DEPENDENCIES)

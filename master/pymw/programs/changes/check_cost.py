@@ -48,7 +48,7 @@ class CheckCost:
         if checks.count < _LOOP or checks.seconds < SECONDS_BEFORE_NOTE:
             return
         del self._slow_checks[function_name]
-        if cause := _costliest(snapshot):
+        if cause := _costliest(snapshot, checks.seconds / checks.count):
             # It is logged, not a Python warning: a program that makes those errors must not fail by timing.
             self._notes.warn(
                 f"submitting {checks.count} calls of {function_name} has taken {checks.seconds:.1f} s, "
@@ -58,15 +58,15 @@ class CheckCost:
             )
 
 
-def _costliest(snapshot: Snapshot) -> str | None:
+def _costliest(snapshot: Snapshot, seconds_per_check: float) -> str | None:
     """Return the words for what makes a check slow; None if nothing stands out."""
     seconds = snapshot.watch.seconds_by_variable()
-    if seconds and sum(seconds.values()) >= _SLOW_CHECK / 2:
-        variable = max(seconds, key=seconds.__getitem__)
-        if variable == CALLED:
-            return "the data that the function holds"
-        return f"the variable {variable.display_name()}"
     module_count = len(snapshot.modules.imported)
-    if module_count >= _MANY_MODULES:
+    if module_count >= _MANY_MODULES and max(seconds.values(), default=0) < seconds_per_check / 4:
         return f"the state of {module_count} modules"
-    return None
+    if not seconds or sum(seconds.values()) < _SLOW_CHECK / 2:
+        return None
+    variable = max(seconds, key=seconds.__getitem__)
+    if variable == CALLED:
+        return "the data that the function holds"
+    return f"the variable {variable.display_name()}"

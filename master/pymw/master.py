@@ -22,6 +22,7 @@ from pymw.errors import FunctionError, warn
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.maps.chunking import MEASURED, CallSource, Chunking
+from pymw.maps.map_loop import LatestLoop
 from pymw.maps.map_piece import Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
 from pymw.programs.bundles.several_calls import SeveralCalls
@@ -115,6 +116,7 @@ class Master(concurrent.futures.Executor):
         self._functions = UserFunctions(workers=workers)
         self._named_files = NamedFiles(self._interface)
         self._warnings = WarnOnce()
+        self._latest_loop = LatestLoop()
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
@@ -346,7 +348,7 @@ class Master(concurrent.futures.Executor):
         sees_calls = buffersize is None and self._sees_each_call()
         if sees_calls or self._needs_task_for_each_call(fn):
             chunksize = 1
-        chunking = self._chunking(chunksize, buffersize, at_once)
+        chunking = self._chunking(fn, chunksize, buffersize, at_once)
         returns_errors = errors == "return"
         if sees_calls:
             tasks = Tasks(self.submit, fn, None, None, self._interface.read, returns_errors)
@@ -359,13 +361,17 @@ class Master(concurrent.futures.Executor):
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 
-    def _chunking(self, chunksize: int | None, buffersize: int | None, at_once: bool) -> Chunking:
+    def _chunking(
+        self, fn: Callable[..., Any], chunksize: int | None, buffersize: int | None, at_once: bool
+    ) -> Chunking:
         """Return how a map forms its tasks. With `at_once`, all are submitted before any has ended."""
         if chunksize is None:
             can_measure = buffersize is None and not at_once
             chunksize = MEASURED if can_measure and self._may_chunk() else 1
         width = self._interface.chunk_width or self._interface.width
-        return Chunking(chunksize, width, buffersize, eager=self._run is not None)
+        return Chunking(
+            chunksize, width, buffersize, eager=self._run is not None, loop=self._latest_loop.of(fn)
+        )
 
     def _task_maker(
         self, fn: Callable[..., Any], in_chunks: bool, stops: bool, returns_errors: bool

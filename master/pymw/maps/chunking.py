@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import operator
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sized
 from itertools import chain, count, cycle, islice, repeat
 from typing import Any
 
+from pymw.maps.map_loop import MapLoop
 from pymw.maps.waiting_arguments import WaitingArguments
 from pymw.programs.changes import immutable
 from pymw.programs.graph.call_arguments import are_atoms
@@ -21,8 +23,6 @@ MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator ma
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
 _MAX_CHUNK = 4096  # calls in a task
 _ROUNDS = 4  # tasks that remain for each worker, so that all of them end at about the same time
-_TINY = 0.002  # seconds of work that are not worth dividing, even at the end of a map
-_MAX_TINY = 4  # calls in such a task: the next ones may be much longer
 _AHEAD = 1 << 27  # bytes of arguments and values that have not been read yet
 _TASK, _CALL = 1000, 100  # bytes that a task and a value take besides their content
 _TASKS = 100_000  # that may wait if it is unknown how many run at once
@@ -148,7 +148,9 @@ class Chunking:
         is_free: Set while the program waits for the whole map, and not for the values that it reads.
     """
 
-    def __init__(self, chunksize: int, width: int, buffersize: int | None, eager: bool) -> None:
+    def __init__(
+        self, chunksize: int, width: int, buffersize: int | None, eager: bool, loop: MapLoop | None = None
+    ) -> None:
         """Start without measurements.
 
         Args:
@@ -156,6 +158,7 @@ class Chunking:
             width: How many tasks run at once; 0 if unknown.
             buffersize: How many tasks may run ahead; None to choose a good number.
             eager: Whether to submit as many as possible at once.
+            loop: The maps of the same function right before this one.
         """
         self.in_chunks = chunksize != 1
         self.learns = chunksize == MEASURED
@@ -168,6 +171,9 @@ class Chunking:
         self._running = 0
         self._unread = 0  # bytes
         self._pace = Pace(memory=0)  # the calls of a map often get longer or shorter along its arguments
+        loop = loop or MapLoop()
+        self._least_size = loop.tiny_calls()
+        self._average_pace = loop.begin_map()
 
     @property
     def is_idle(self) -> bool:
@@ -192,11 +198,11 @@ class Chunking:
             return self._size
         share = taken // 2 if left is None else left // _ROUNDS
         light = _AHEAD // _ROUNDS // max(1, int(self._pace.size))
-        share_of_worker = share // self._width
-        if left is not None:
-            tiny = min(self._pace.calls_in(_TINY), _MAX_TINY, left // self._width)
-            share_of_worker = max(share_of_worker, tiny)
-        return max(1, min(self._size, share_of_worker, light // self._width))
+        size = max(1, min(self._size, min(share, light) // self._width))
+        if left is None:
+            return size
+        one_task_for_each_worker = math.ceil((taken + left) / self._width)
+        return max(size, min(self._least_size, one_task_for_each_worker))
 
     def hurry(self) -> None:
         """Submit everything now, regardless of memory."""
@@ -224,6 +230,8 @@ class Chunking:
         self._pace.note(calls, calls * (seconds or 0.0), size)
         if self.learns and seconds is not None:
             self._size = min(self._pace.calls_in(_ENOUGH), self._pace.most, _MAX_CHUNK)
+            self._least_size = min(self._least_size, self._pace.calls_in(_ENOUGH))  # they have become longer
+            self._average_pace.note(calls, calls * seconds, size)
         size += _TASK + calls * _CALL
         self._unread += size - weight
         return size

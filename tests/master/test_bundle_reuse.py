@@ -5,15 +5,12 @@ import sys
 import types
 from pathlib import Path
 
-import numpy
 import pymw
 import pytest
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import check_cost
-from pymw.programs.graph.pickler import GraphPickler
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import Variable
-from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Workers
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
@@ -183,21 +180,3 @@ def test_the_note_blames_many_modules_unless_one_variable_stands_out(slowest, ca
         cost.add("simulate", 1.0, snapshot)
     (note,) = caplog.messages
     assert cause in note
-
-
-def test_the_quick_way_for_small_arrays_writes_the_same_pickles(monkeypatch):
-    generator = random.Random(65)
-    arrays = []
-    for _ in range(100):
-        dtype = generator.choice(["f8", ">i4", "M8[s]", "U3", "O", "i1,f4"])
-        array = numpy.arange(6 * generator.choice([0, 1, 340, 342, 3000])).astype(dtype).reshape(-1, 6)
-        arrays.append(generator.choice([array, array.T, array[::2], array.view(numpy.recarray)]))
-
-    def pickles():
-        with mapped_data.storing(master._interface.store):
-            return [GraphPickler(for_arguments=True).dumps(array) for array in arrays]
-
-    with pymw.Master(1) as master:
-        quick = pickles()
-        monkeypatch.setattr(mapped_data, "is_small_array", lambda _: False)
-        assert pickles() == quick

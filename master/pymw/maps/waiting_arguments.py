@@ -63,10 +63,7 @@ class WaitingArguments:
 
 def _state(value: Any, store: Store | None) -> State:
     file, stored = Hash(), list[Stored]()
-    if store is None or mapped_data.is_small_array(value):
-        pickler = pickle.Pickler(file, 5)
-    else:
-        pickler = _WithoutArrays(file, store, stored)
+    pickler = pickle.Pickler(file, 5) if store is None else _WithoutArrays(file, store, stored)
     if (digest := file.of(value, pickler)) is None:  # the slower cloudpickle takes lambdas, too
         return Hash().of(value), []
     return digest, stored

@@ -103,8 +103,6 @@ class Reducer:
 
     def reduced(self, obj: Any, protocol: int, reducer: Callable[[Any], Any] | None) -> Any:
         """Return how to pickle an object, starting from a given reducer, or else from `__reduce_ex__`."""
-        if reducer is None and is_small_array(obj):  # samplers send thousands of these
-            return obj.__reduce_ex__(protocol)
         if reducer is None:
             reduction = self._reduce_array(obj) or obj.__reduce_ex__(protocol)
         else:
@@ -190,13 +188,6 @@ class Reducer:
         if stored is None:
             return None
         return _array, (cls, array.shape, array.dtype, self.reference(stored, is_read_only=False), order)
-
-
-def is_small_array(obj: Any) -> bool:
-    """Return whether it is a plain array in whose pickle nothing is ever stored."""
-    if type(obj) is not _loaded_class("numpy", "ndarray"):
-        return False
-    return bool(obj.nbytes < _LEAST_PART and not obj.dtype.hasobject)
 
 
 def _loaded_class(module: str, name: str) -> Any:

@@ -93,12 +93,12 @@ def work(executor):
     for step in range(200):
         list(executor.map(FIRST[0], [Individual([step] * 20) for _ in range(32)]))
 """,
-    # 100 maps of 32 numbers in that project.
+    # 200 maps of 32 numbers in that project.
     "modules-maps": """
 from project import module0
 FIRST = module0.function0, 0
 def work(executor):
-    for step in range(100):
+    for step in range(200):
         list(executor.map(module0.function0, range(32)))
 """,
     # 900 calls of `submit`, each with another pair out of 30 classes.

@@ -53,7 +53,9 @@ def test_every_public_method_is_in_the_reference(name: str) -> None:
     assert public - shown == INTERNAL[name]
 
 
-@pytest.mark.parametrize("name", ["Master", "Master.submit", "Master.map", "Master.starmap"])
+@pytest.mark.parametrize(
+    "name", ["Master", "Master.submit", "Master.map", "Master.starmap", "Executor", "Pool"]
+)
 def test_the_example_of_a_docstring_prints_what_it_shows(name: str) -> None:
     docstring = inspect.getdoc(pkgutil.resolve_name(f"pymw:{name}"))
     example = doctest.DocTestParser().get_doctest(docstring, {}, name, None, None)

@@ -110,10 +110,7 @@ class Master(concurrent.futures.Executor):
         self._interface.allow += tuple(allow)
         self._interface.trusted = checks.flag("trusted", trusted)
         self._task_class = self.task_class or self._interface.task_class
-        is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
-        workers = Workers(is_local, run is not None, self._interface.in_process)
-        workers.gets_environment = not self._interface.on_volunteers
-        self._functions = UserFunctions(workers=workers)
+        self._functions = UserFunctions(self._describe_workers())
         self._named_files = NamedFiles(self._interface)
         self._warnings = WarnOnce()
         self._latest_loop = LatestLoop()
@@ -121,6 +118,12 @@ class Master(concurrent.futures.Executor):
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
         self._display = self._start_display() if checks.flag("progress", progress) else None
+
+    def _describe_workers(self) -> Workers:
+        is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
+        workers = Workers(is_local, self._run is not None, self._interface.in_process)
+        workers.gets_environment = not self._interface.on_volunteers
+        return workers
 
     def _start_display(self) -> Display | NotebookBar | Lines:
         from pymw.dispatching import progress_display  # noqa: PLC0415  rich takes a while to import

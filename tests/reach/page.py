@@ -54,25 +54,32 @@ x86_64-pc-linux-gnu, and were then imported on a system that has nothing but a L
 SERVERS = """\
 ## Stock BOINC servers
 
-[The tests with a real server](testing.md) ran on 2026-12-26, on servers that were compiled from BOINC's
-sources, with a 64-bit and a 32-bit Linux client.
+[These tests of a real server](testing.md) ran on 2026-12-27, on three releases of BOINC's server and on its
+development version. The servers were compiled from BOINC's sources, and ran with Apache, PHP 8.2 and
+MariaDB. BOINC's example application got work on the same project during the tests. A 64-bit and a 32-bit
+Linux client were attached, except for `--cores` and `--gpu`, which had one 64-bit client.
 
-| tried | 1.4.7 | 1.6.2 | commit `c5c6cb79` |
-| --- | --- | --- | --- |
-| `monte_pi.py`, and `pymw_setup --check` without a fault | works | works | works |
-| a task that brings numpy, by folder and by URL | works | works | works |
-| two programs with different versions of numpy at once | works | works | works |
-| each platform gets its own layers | **fails** | works | works |
-| a quorum with layers spans platforms | **fails** | works | works |
-| upgrading from PyMW 1.1.0 with tasks in flight | not run | not run | works |
+| what was tried | 1.2.1 | 1.4.7 | 1.6.2 | commit `c5c6cb79` |
+| --- | --- | --- | --- | --- |
+| `monte_pi.py` runs, and `pymw_setup --check` finds no fault | works | works | works | works |
+| a task brings numpy, by directory and by URL | works | works | works | works |
+| two programs use different versions of numpy at once | works | works | works | works |
+| each client gets the packages for its platform | works | works | works | works |
+| 300 tasks that fit no computer delay no others | works | works | works | works |
+| PyMW reports a full feeder, and cancelling frees it | works | works | works | works |
+| PyMW reports a failing scheduler and a lost plan class | works | works | works | works |
+| two platforms check a task that needs packages | not tried | works | works | works |
+| packages with `--cores`, messages and a restarted run | not tried | works | works | works |
+| packages with `--gpu`, on a GPU that software simulates | not tried | works | works | works |
+| an upgrade from PyMW 1.1.0 while tasks are unfinished | not tried | works | works | works |
 
-On 1.4.7 the 32-bit client got no job with layers; the cause is not known.
+Release 1.2.1 was written for PHP 7, and cannot send results by URL without the function
+`get_magic_quotes_gpc`, which PHP 8 lacks. For these tests, PHP was given that function. PHP 7 itself was
+not tried.
 
-On 2026-12-27, release 1.6.2 passed the first four rows again, and also showed [the handling of a full
-feeder](boinc-server.md#when-no-computer-gets-a-task), of a scheduler with errors, and of a lost plan class.
-These three were not repeated on the other servers. On 1.4.7, a quorum whose second platform came late had
-not ended after 15 minutes. On 1.2.1, `monte_pi.py` ran, and nothing with layers was tried. Layers with
-`--cores`, `--gpu` and runs have passed on no real server.
+On 1.6.2, the scheduler was also made to crash on [the variants of PyMW
+1.1.0](upgrading.md#from-110-on-a-stock-server). `pymw_setup --check` reported it, the upgrade repaired it,
+and all tasks returned their values.
 """
 # Each table: its heading, what it is about, and its columns.
 TABLES = {

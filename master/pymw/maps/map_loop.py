@@ -18,7 +18,7 @@ from typing import Any
 from pymw.tasks.pace import Pace
 
 _LOOP = 3  # maps in a row, after which the next one is expected to be like them
-_TINY_SECONDS = 0.002  # of work, which is not worth dividing among tasks
+_TINY_SECONDS = 0.01  # of work, which is not worth dividing among tasks
 _TINY_BYTES = 1 << 20  # of its values
 _MAX_TINY_CALLS = 16  # in a task: this limits the harm if the calls become long
 

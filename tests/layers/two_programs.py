@@ -71,10 +71,10 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
         pymw.Master(remote, environment=lab.folder / "old.txt", portable=True, python=OTHER) as second,
     ):
         futures = [first.submit(versions), second.submit(versions)]
-        # A Python takes seconds to unpack and compile. The first program's layer with commands also has a
-        # file `python`, but is ready in an instant.
+        # The second program's Python is its first layer, and the only one that takes long to unpack. Any of
+        # its files will do: the last ones are there for less than a tenth of a second.
         of_other = f"*.layer{OTHER.replace('.', '')}"
-        unpacking = _matches(downloads, f"*/{of_other}.*{folders.TEMPORARY}/python*")
+        unpacking = _matches(downloads, f"*/{of_other}.*{folders.TEMPORARY}/*")
         wait_for(lambda: bool(unpacking() or lab.project.hosts()[0].errors), SOON, "unpacking", str)
         client.kill()
         assert unpacking(), [future.state for future in futures]

@@ -168,8 +168,9 @@ def test_a_full_disk_leaves_work_that_outlives_the_program(small_disk: Path, boa
             while True:
                 file.write(bytes(4096))
         with pytest.raises(RunError, match="the disk is full"):
-            for x in range(1000):
-                master.submit(square, bytes([x % 256]) * 10_000).exception(0.01)
+            master.submit(square, bytes(10_000)).result(30)
+        with pytest.raises(RunError, match="the disk is full"):
+            master.submit(square, 3)
         assert isinstance(tasks[0].exception(30), RunError)
     assert interface.stopped == []
     ballast.unlink()

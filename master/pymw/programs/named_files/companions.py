@@ -14,8 +14,7 @@ import os
 import re
 from pathlib import Path
 
-from pymw_packager.files import decoded
-
+from pymw.programs import config_files
 from pymw.programs.bundles import data_files
 
 # Files of these formats are whole by themselves. Beside one with the same stem, they are usually its results
@@ -25,7 +24,6 @@ _WHOLE = frozenset(
     ".nc .h5 .fits .sqlite .db .jpg .jpeg .png .gif .svg .pdf .wav .flac .mp3 .mp4 .zip .html .docx "
     ".log .out .bak .py .ipynb .so .dll".split()
 )
-_SETTINGS = (".cfg", ".conf", ".ini", ".json", ".toml", ".yaml", ".yml")
 _MAX_SETTINGS = 1 << 16  # bytes; a larger file holds data
 _COMMENT = re.compile(r"(?:^|\s)[#;]")
 _QUOTED_OR_WORD = re.compile(r""""([^"\n]+)"|'([^'\n]+)'|([^\s"'=,\[\]{}]+)""")
@@ -50,19 +48,7 @@ def _is_whole(name: str) -> bool:
 
 def in_settings(path: Path) -> list[str]:
     """Return the words in a file of settings, without those in comments; none for other files."""
-    if path.suffix.lower() not in _SETTINGS:
-        return []
-    try:
-        with path.open("rb") as file:
-            content = file.read(_MAX_SETTINGS + 1)
-    except OSError:  # sending it reports that
-        return []
-    if len(content) > _MAX_SETTINGS:
-        return []
-    try:
-        text = decoded(content)
-    except ValueError:  # an older encoding: most paths are ASCII
-        text = content.decode("latin-1")
+    text = config_files.text_of(path, _MAX_SETTINGS)
     words = []
     for line in text.splitlines():
         setting = _COMMENT.split(line)[0]

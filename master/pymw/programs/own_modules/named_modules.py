@@ -14,10 +14,10 @@ import re
 from collections.abc import Iterable, Set
 from pathlib import Path
 
+from pymw.programs import config_files
 from pymw.programs.own_modules import module_files, module_origin
 from pymw.programs.own_modules.module_origin import Owner
 
-_SETTINGS = (".yaml", ".yml", ".json", ".toml", ".ini", ".cfg", ".conf", ".gin")
 _MAX_FILE = 1 << 20  # bytes; a larger file holds data
 _LONGEST = 200  # characters of a name
 _IMPORTERS = ("import_module", "__import__", "run_module", "resolve_name", "locate")
@@ -40,7 +40,8 @@ def find(
     pattern = _DOTTED_NAME if mentions.isdisjoint(_IMPORTERS) else _ANY_NAME
     names = dict.fromkeys(text for text in strings if len(text) <= _LONGEST and pattern.fullmatch(text))
     for file in files:
-        names.update(dict.fromkeys(_names_in(file)))
+        text = config_files.text_of(file, _MAX_FILE)
+        names.update(dict.fromkeys(_DOTTED_NAME.findall(text)))
     dotted = {name.rstrip(".").replace(":", ".") for name in names}
     tops = set(map(module_origin.top_of, dotted))
     own_tops = {top for top in tops if module_origin.is_owned_by(top, Owner.USER)}
@@ -53,20 +54,6 @@ def in_namespace(package: str) -> list[str]:
     folders = map(Path, module_origin.locations(package))
     names = sorted(file.stem for folder in folders for file in folder.glob("*.py"))
     return [f"{package}.{name}" for name in names if name.isidentifier()]
-
-
-def _names_in(file: Path) -> list[str]:
-    if file.suffix.lower() not in _SETTINGS:
-        return []
-    try:
-        with file.open("rb") as stream:
-            content = stream.read(_MAX_FILE + 1)
-    except OSError:  # sending it reports that
-        return []
-    if len(content) > _MAX_FILE:
-        return []
-    # The names are ASCII, so without the zeros of UTF-16 every usual encoding reads alike.
-    return _DOTTED_NAME.findall(content.replace(b"\0", b"").decode("latin-1"))
 
 
 def _module_of(name: str) -> str:

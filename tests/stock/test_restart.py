@@ -26,3 +26,15 @@ def test_a_process_that_has_got_the_number_of_a_stopped_daemon_survives(
         finally:
             other.kill()
     assert other.returncode == -signal.SIGKILL
+
+
+def test_daemons_restart_if_their_folder_is_a_link_to_another_disk(
+    fresh_project: FreshProject, tmp_path: Path
+) -> None:
+    (tmp_path / "scratch").mkdir()
+    (fresh_project.folder / f"tmp_{fresh_project.host}").symlink_to(tmp_path / "scratch")
+    daemons.restart(fresh_project.home)
+    before = {process.pid for process in daemons.local_daemons(fresh_project.home)}
+    daemons.restart(fresh_project.home)
+    after = {process.pid for process in daemons.local_daemons(fresh_project.home)}
+    assert before and before.isdisjoint(after)

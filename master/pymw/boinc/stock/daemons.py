@@ -252,17 +252,31 @@ def local_daemons(home: ServerHome) -> list[DaemonProcess]:
 
 
 def _process(home: ServerHome, daemon: DaemonEntry) -> DaemonProcess:
-    # The pid file stays when a daemon dies, and another process may get its number.
     file = home.folder / f"pid_{short_host()}" / daemon.pid
     try:
-        pid, started = int(file.read_text(encoding="ascii").strip()), file.stat().st_mtime
+        started = file.stat().st_mtime
+    except OSError:
+        return DaemonProcess(daemon, None)
+    pid = _running_pid(home, file)
+    return DaemonProcess(daemon, pid, started) if pid else DaemonProcess(daemon, None)
+
+
+def _running_pid(home: ServerHome, file: Path) -> int | None:
+    """Return the number in a pid file, unless that process has ended or is not one of the project's.
+
+    The file stays when a daemon dies, and another process may get its number.
+    """
+    try:
+        pid = int(file.read_text(encoding="ascii"))
+    except (OSError, ValueError):
+        return None
+    try:
         folder = Path(f"/proc/{pid}/cwd").readlink()
     except PermissionError:
-        return DaemonProcess(daemon, pid, started)  # another user's process, which cannot be inspected
-    except (OSError, ValueError):
-        return DaemonProcess(daemon, None)  # also for a zombie, which has no folder
-    runs = folder == (home.folder / f"tmp_{short_host()}").resolve()
-    return DaemonProcess(daemon, pid, started) if runs else DaemonProcess(daemon, None)
+        return pid  # another user's process, which cannot be inspected
+    except OSError:
+        return None  # also for a zombie, which has no folder
+    return pid if folder == (home.folder / f"tmp_{short_host()}").resolve() else None
 
 
 def restart(home: ServerHome) -> str:
@@ -297,12 +311,9 @@ def _remove_stale_pid_files(home: ServerHome) -> None:
 
     It signals the number in every pid file, and under Python 3 it leaves these files behind.
     """
-    project = home.folder.resolve()
     for file in (home.folder / f"pid_{short_host()}").glob("*.pid"):
-        # If the process cannot be read, it has ended or is another user's, and no signal reaches it.
-        with contextlib.suppress(OSError, ValueError):
-            pid = int(file.read_text(encoding="ascii"))
-            if not Path(f"/proc/{pid}/cwd").readlink().is_relative_to(project):
+        if _running_pid(home, file) is None:
+            with contextlib.suppress(OSError):  # it is gone, or belongs to another user
                 file.unlink()
 
 

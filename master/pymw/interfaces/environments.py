@@ -169,7 +169,8 @@ class Environments:
         named = [name for name in options.packages if not isinstance(name, Reported)]
         reported = tuple(str(name) for name in options.packages if isinstance(name, Reported))
         packages = (*named, *_for_gpu(code, options))
-        package_files = frozenset(filter(None, (_in_package(path) for _, path in options.listed_files)))
+        listed = [Path(path).absolute() for _, path in options.listed_files]
+        package_files = frozenset(filter(None, map(_in_package, listed)))
         return Request(
             code.python,
             imports.certain,
@@ -244,9 +245,12 @@ def _has_provisional(plans: _Plans | None) -> bool:
 
 
 @lru_cache(maxsize=4096)
-def _in_package(path: str) -> str:
-    """Return the real path of a file in a package's folder; "" for others, so that tasks share a request."""
-    file = Path(path).resolve()
+def _in_package(path: Path) -> str:
+    """Return the real path of a file in a package's folder; "" for others, so that tasks share a request.
+
+    The path must be absolute, because the answer is cached and the program may change its folder.
+    """
+    file = path.resolve()
     return str(file) if any((folder / "__init__.py").is_file() for folder in file.parents) else ""
 
 

@@ -119,6 +119,11 @@ def task_key(options: argparse.Namespace) -> int:
                 f"with your options and: pymw-package --platform {version.platform} {keys} "
                 f"--app-version {major}.{minor:02} --output {typed(layout.apps)}"
             )
+        if earlier is not None:
+            print(
+                f"If the earlier key was stolen, build with --revoked {typed(earlier)} instead of giving "
+                "that file to --key. Otherwise the new app versions still trust it."
+            )
         unfinished = counts.workunits - counts.succeeded - counts.failed
         if earlier is not None and unfinished:
             print(

@@ -175,8 +175,8 @@ class CommandFailed(TaskError):
 
     Attributes:
         returncode: Its exit status, or -N if signal N killed it.
-        stdout: What it has printed.
-        stderr: What it has written to its standard error.
+        stdout: Its standard output.
+        stderr: Its standard error.
     """
 
     returncode: int = 1

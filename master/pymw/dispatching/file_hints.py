@@ -118,7 +118,7 @@ def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
 
 
 def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Path]:
-    """Return the program's paths that a task lacks, by the best evidence that there is."""
+    """Return the program's paths that a task lacks, by the best available evidence."""
     outside_of_home = [name for name in failure.missed if not name.startswith("~/")]
     names = in_error + _named_in(failure.trace) + outside_of_home
     paths = [path for name in names for path in _here(name)]

@@ -103,7 +103,7 @@ class Refusals:
         return InterfaceError(f"the project does not offer such a GPU: {remedy}")
 
     def _upgrade(self, options: str) -> str:
-        """Return the advice to upgrade a stock project with these options, which keeps whom it trusts."""
+        """Return the advice to upgrade a stock project with these options. It keeps the trusted keys."""
         command = "pymw_setup --upgrade" if self._backend.learns else self._backend.packaging_command()
         return f"run {command} {options} --restart on its server"
 

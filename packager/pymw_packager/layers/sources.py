@@ -236,9 +236,8 @@ class Sources:
             return False
         libraries = pythons.usual_libraries(platform, self._python.minor)
         installed = self._wanted.installed
-        for name in needs.closure(
-            installed, [Requirement(distribution.name)]
-        ):  # as torch, for its extensions
+        # A dependency may bring libraries, as torch does for its extensions.
+        for name in needs.closure(installed, [Requirement(distribution.name)]):
             libraries.update(libraries_among(installed[name].files, platform))
         return not links.Links([package], platform).lacking(libraries)
 

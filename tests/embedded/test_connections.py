@@ -1,17 +1,22 @@
-"""How many connections an address may have: with TLS, behind a proxy, and where many computers share one."""
+"""How long connections last, and how many an address may have: with TLS, behind a proxy, behind a router."""
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import socket
 import ssl
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import anyio
+import httpx
 import pytest
-from pymw.boinc.embedded.http import request_limits, serve
+from pymw.boinc.embedded.http import file_server, request_limits, serve
 from pymw.boinc.embedded.http.connections import Admission
+from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.embedded.project import Project
 from pymw.errors import ProjectError
 
@@ -61,6 +66,33 @@ def is_open(connection: socket.socket) -> bool:
         return False
     except TimeoutError:
         return True
+
+
+@pytest.mark.parametrize("size", [0, 1, 65_535, 65_536, 65_537, 327_680])
+def test_a_client_may_ask_again_as_soon_as_it_has_a_files_last_byte(project, monkeypatch, size):
+    """The disk is so slow that the server notices the end of the file only after the next request."""
+    has_asked_again = threading.Event()
+    read = anyio.AsyncFile.read
+
+    async def read_slowly(file, nbytes):
+        data = await read(file, nbytes)
+        if not data:
+            await asyncio.to_thread(has_asked_again.wait)
+        return data
+
+    monkeypatch.setattr(anyio.AsyncFile, "read", read_slowly)
+    monkeypatch.setattr(file_server, "_SMALL", -1)
+    path = Layout(project.folder).download("table")
+    path.parent.mkdir(exist_ok=True)
+    path.write_bytes(bytes(size))
+    with served(project) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
+        try:
+            first = http.get("/pymw/download/table", timeout=60)
+            second = http.get("/pymw/get_project_config.php", timeout=60)
+        finally:
+            has_asked_again.set()
+    assert (first.content, second.status_code) == (bytes(size), 200)
+    assert first.extensions["network_stream"] is second.extensions["network_stream"]
 
 
 def test_the_connections_of_an_address_are_limited(project: Project, connect: Connect) -> None:

@@ -30,6 +30,7 @@ from pymw.boinc.embedded.http import connections, request_limits
 from pymw.boinc.embedded.http.app import Application
 from pymw.boinc.embedded.http.connections import Admission
 from pymw.boinc.embedded.http.file_server import FileServer
+from pymw.boinc.embedded.http.reply_ends import EndsWithLastByte
 from pymw.boinc.embedded.http.request_limits import Broken, TooLarge
 from pymw.boinc.embedded.http.rounds import regularly
 from pymw.boinc.embedded.http.tls import Certificate, SecureListener
@@ -190,7 +191,7 @@ def _server(application: ASGIApp, settings: Settings, listening: Listening) -> S
     if listening.certificate is not None and listening.key is not None:
         certificate = Certificate(listening.certificate, listening.key)
     config = uvicorn.Config(
-        application,
+        EndsWithLastByte(application),
         http=connections.limited(admission, settings.path),
         ws="none",
         lifespan="off" if isinstance(application, Redirect) else "on",

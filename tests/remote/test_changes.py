@@ -75,7 +75,7 @@ def test_only_a_running_program_follows_a_moved_project() -> None:
             with pytest.raises(ProjectError, match="redirects to"):
                 http.ask("POST", "submit_rpc_handler.php", b"x")
             assert asked == []
-            http.follows = True
+            http.has_worked = True
             with pytest.raises(Unreachable, match="has moved to"):
                 http.ask("POST", "submit_rpc_handler.php", b"x")
             assert http.ask("POST", "submit_rpc_handler.php", b"x").body == b"here"

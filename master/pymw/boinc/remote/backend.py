@@ -87,7 +87,7 @@ class RemoteBackend(DescribedBackend):
         self.learns = self._reports_reasons = agreements.FUNCTION in self._facts.agreements
         self._closing = threading.Event()
         self._outages = WarnOnce()
-        self._http.follows = True
+        self._http.has_worked = True
         find = partial(account_key.find_key, self._http.url, account_file)
         self._rpc, self._last_rpc, self._quick_rpc = (
             Rpc(self._http, key, self._closing, retry_seconds, find)
@@ -186,8 +186,10 @@ class RemoteBackend(DescribedBackend):
             ended = self._jobs.unreported()
         finished = self._collection.fetch(ended[:_FETCHED])
         self._reported = [job for job in finished if self._jobs.mark_reported(job.name)]
-        if ended and not finished:  # the project can't send them now
-            self._closing.wait(seconds)
+        if ended and not finished:  # the project can't send them now, which must not hold up later ones
+            is_closing = self._closing.wait(seconds)
+            if not is_closing and time.monotonic() >= self._next_query:
+                self._query_jobs()
         return self._reported
 
     def messages(self, batch: str) -> list[tuple[str, TaskMessages]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import logging
+import threading
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Executor
@@ -27,7 +28,7 @@ from pymw.system import files
 
 log = logging.getLogger(__name__)
 _PAUSE = 10.0  # seconds after a write error, such as a full disk, until files are fetched again
-_GIVE_UP = 86_400.0  # seconds of such errors after which the job fails
+_GIVE_UP = 86_400.0  # seconds for which an ended job waits to be fetched
 _UNDO_SECONDS = 30.0  # for pymw_assimilator to turn a stated failure into an error
 _NO_JOB = "no such job"
 # The output files of an earlier program's job: the result, the log, the task's own files.
@@ -48,7 +49,8 @@ class Collection:
         self._folder = folder
         self._executor = executor
         self._downloads = itertools.count(1)
-        self._unwritable_since: float | None = None
+        self._lock = threading.Lock()
+        self._waiting_since: dict[str, float] = {}  # of the jobs that could not be fetched
         self._next_try = 0.0
         self._stated_since: dict[int, float] = {}  # by result
 
@@ -90,6 +92,32 @@ class Collection:
         return job, True
 
     def _fetch(self, job: str) -> FinishedJob | None:
+        """Return the outcome of a job; None if it must be fetched later."""
+        try:
+            finished = self._outcome(job)
+        except Unreachable as error:
+            if self._may_wait(job, error):
+                return None
+            finished = _unavailable(job, error)
+        except Unwritable as error:
+            if not self._may_wait(job, error):
+                raise
+            self._next_try = time.monotonic() + _PAUSE
+            return None
+        with self._lock:
+            self._waiting_since.pop(job, None)
+        return finished
+
+    def _may_wait(self, job: str, error: ProjectError) -> bool:
+        """Note that a job cannot be fetched now, and return whether there is time left for it."""
+        now = time.monotonic()
+        with self._lock:
+            if not self._waiting_since:
+                log.warning("%s; results stay at the project until this changes", error)
+            since = self._waiting_since.setdefault(job, now)
+        return now - since <= _GIVE_UP
+
+    def _outcome(self, job: str) -> FinishedJob | None:
         if self._jobs.status(job) == CANCELLED:
             return FinishedJob(job, reason=endings.failure_reason(job, ErrorMask.CANCELLED), cancelled=True)
         try:
@@ -97,24 +125,12 @@ class Collection:
             if self._jobs.status(job) == DONE:
                 return self._success(job, fields)
             return self._failure(job, fields)
-        except Unreachable as error:
-            log.info("%s: %s", job, error)
-            return None
         except (Rejected, ReplyTooLarge) as error:
             is_gone = isinstance(error, Rejected) and error.reason.startswith(_NO_JOB)
             if is_gone and self._jobs.status(job) != ERROR:
                 self._jobs.reopen(job)  # an earlier state of the project was restored
                 return None
-            return FinishedJob(job, reason=f"the job {job} has ended, but its output is unavailable: {error}")
-        except Unwritable as error:
-            now = time.monotonic()
-            if self._unwritable_since is None:
-                log.warning("%s; results stay at the project until this changes", error)
-                self._unwritable_since = now
-            elif now - self._unwritable_since > _GIVE_UP:
-                raise
-            self._next_try = now + _PAUSE
-            return None
+            return _unavailable(job, error)
 
     def _success(self, job: str, fields: Fields) -> FinishedJob | None:
         canonical_id = fields.integer("canonical_resultid", high=LARGEST_ID)
@@ -145,7 +161,6 @@ class Collection:
         except ProjectError:
             path.unlink(missing_ok=True)  # an incomplete file also needs space
             raise
-        self._unwritable_since = None
         return path
 
     def _failure(self, job: str, fields: Fields) -> FinishedJob:
@@ -189,6 +204,10 @@ class Collection:
 
     def _job_id(self, job: str) -> int:
         return self._jobs.batch_of(job).job_ids.get(job, 0)
+
+
+def _unavailable(job: str, error: ProjectError) -> FinishedJob:
+    return FinishedJob(job, reason=f"the job {job} has ended, but its output is unavailable: {error}")
 
 
 def _by(fields: Fields) -> dict[str, str]:

@@ -39,6 +39,17 @@ class ReplyTooLarge(ProjectError):
     """The project's reply is larger than expected."""
 
 
+class ForeignAnswer(ProjectError):
+    """An answer does not come from the project, but for example from a proxy or a hotel's login page.
+
+    `finding` is the message without its advice, which helps only if the user's URL is wrong.
+    """
+
+    def __init__(self, finding: str, advice: str = "is that the project's master URL?") -> None:
+        super().__init__(f"{finding}: {advice}")
+        self.finding = finding
+
+
 @dataclass(frozen=True)
 class Reply:
     """A project's answer; `type` is its media type without parameters."""
@@ -64,8 +75,8 @@ class _Counted:
 class HttpClient:
     """Sends requests to the project at a master URL. Any thread may use it."""
 
-    follows = False
-    """Whether to follow when the project reports a new URL: only after the user's URL has worked."""
+    has_worked = False
+    """Whether the project has answered at the user's URL. Only then is a move to a new URL followed."""
 
     def __init__(self, url: str) -> None:
         """Check the URL: http(s)://HOST/PATH/. This does not send anything yet.
@@ -151,18 +162,18 @@ class HttpClient:
             raise Unreachable(f"{self.url} cannot be reached: {_reason(error)}") from error
 
     def _check_status(self, response: httpx.Response, path: str) -> None:
-        """Raise Unreachable if a later request may succeed, here or elsewhere, ProjectError for redirects."""
+        """Raise Unreachable if a later request may succeed, and ForeignAnswer for other redirects."""
         if response.status_code in _PASSING:
             raise Unreachable(f"{self.url} answers {response.status_code} {response.reason_phrase}")
         if 300 <= response.status_code < 400:
             location = response.headers.get("Location", "")
-            if self.follows and response.status_code in _MOVED and location.endswith(f"/{path}"):
+            if self.has_worked and response.status_code in _MOVED and location.endswith(f"/{path}"):
                 self._move(location.removesuffix(path))
             # Following it would give the account key to the other server.
             target = urlsplit(location)
-            raise ProjectError(
-                f"{self.url} redirects to {target.scheme}://{target.netloc}{target.path}: use that URL if it "
-                "is the project that you want"
+            raise ForeignAnswer(
+                f"{self.url} redirects to {target.scheme}://{target.netloc}{target.path}",
+                "use that URL if it is the project that you want",
             )
 
     def _move(self, url: str) -> None:

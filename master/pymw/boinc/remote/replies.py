@@ -14,11 +14,12 @@ from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.markup import Fields, elements
 from pymw.boinc.remote import limits
-from pymw.boinc.remote.http import Reply
+from pymw.boinc.remote.http import ForeignAnswer, Reply
 from pymw.errors import ProjectError
 
 LARGEST_ID = 2**63
 _PASSING = (-183, -138)  # error numbers: the project or its database is stopped
+_REFUSAL = b"ERROR: "  # how get_output.php refuses; PHP's warnings may come first
 _CDATA = re.compile(r"\s*<!\[CDATA\[\n?(.*)\]\]>\s*", re.DOTALL)
 _EXIT_STATUS = re.compile(r">\s*(-?[0-9]{1,10}) \(0x[0-9A-Fa-f]{1,16}\)")
 _HOST = re.compile(r"show_host_detail\.php\?hostid=([0-9]{1,18})")
@@ -45,7 +46,7 @@ class ResultPage:
 def reply_content(reply: Reply, command: str, url: str) -> str:
     """Return the content of the reply to a command; if the reply is incomplete, its beginning.
 
-    Raises Rejected, Unreachable, LimitExceeded, ProjectError.
+    Raises Rejected, Unreachable, LimitExceeded, ForeignAnswer.
     """
     text = reply.body.decode("utf-8", "replace")
     _, start_tag, content = text.partition(f"<{command}>")
@@ -63,10 +64,21 @@ def reply_content(reply: Reply, command: str, url: str) -> str:
         return content.partition(f"</{command}>")[0]
     if reply.status >= 500:
         raise Unreachable(f"{url} answers {command} with status {reply.status}")
-    raise ProjectError(
+    raise ForeignAnswer(
         f"{url} does not answer {command} like a BOINC project that accepts jobs by URL (status "
-        f"{reply.status}): is that the project's master URL?"
+        f"{reply.status})"
     )
+
+
+def check_download(reply: Reply, result: str, url: str) -> None:
+    """Raise Rejected or ForeignAnswer unless the reply was an output file of a result."""
+    if reply.status == 200 and reply.type == "application/octet-stream":
+        return
+    finding = f"{url} does not send the output of {result}"
+    if reply.status == 200 and _REFUSAL in reply.body:
+        reason = html.unescape(reply.body[:200].decode("utf-8", "replace"))
+        raise Rejected(f"{finding}: {reason}", reason)
+    raise ForeignAnswer(f"{finding} (status {reply.status})")
 
 
 def error_reason(text: str) -> str:

@@ -7,8 +7,8 @@ import html
 import itertools
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import IO, TypeVar
 from urllib.parse import urlencode
@@ -24,7 +24,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.contents import Content
-from pymw.boinc.remote.http import Advance, HttpClient, Reply
+from pymw.boinc.remote.http import Advance, ForeignAnswer, HttpClient, Reply
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected, ResultPage
 from pymw.errors import KeyFileError, ProjectError
 from pymw.tasks.counts import FunctionCounts, total
@@ -140,8 +140,9 @@ class Rpc:
         """
 
         def ask() -> str:
-            reply = self._post("query_completed_job", (element("job_name", name),), HANDLER)
-            return self._content(reply, "query_completed_job")
+            with self._foreign_answer_as_outage():
+                reply = self._post("query_completed_job", (element("job_name", name),), HANDLER)
+                return self._content(reply, "query_completed_job")
 
         return Fields(replies.first_element(self.again(ask), "completed_job"))
 
@@ -238,15 +239,14 @@ class Rpc:
             {"cmd": "result_file", "result_name": result, "file_num": number, "auth_str": key_hash}
         )
 
-        def download() -> Reply:
+        def download() -> None:
             file.seek(0)
             file.truncate()
-            return self._http.download(f"{OUTPUT}?{query}", file, max_nbytes)
+            with self._foreign_answer_as_outage():
+                reply = self._http.download(f"{OUTPUT}?{query}", file, max_nbytes)
+                replies.check_download(reply, result, self._http.url)
 
-        reply = self.again(download)
-        if reply.status != 200 or reply.type != "application/octet-stream":
-            reason = html.unescape(reply.body[:200].decode("utf-8", "replace"))
-            raise Rejected(f"{self._http.url} does not send the output of {result}: {reason}", reason)
+        self.again(download)
 
     def result_page(self, result: int) -> ResultPage:
         """Return the content of the web page of the result with this id, if there is one."""
@@ -294,8 +294,9 @@ class Rpc:
     def upload_files(self, files: Mapping[str, Content], keep_until: float, advance: Advance) -> None:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))
-        reply = self._without_key(self._http.upload(JOB_FILE, request, files, advance))
-        self._content(reply, "upload_files")
+        with self._foreign_answer_as_outage():
+            reply = self._without_key(self._http.upload(JOB_FILE, request, files, advance))
+            self._content(reply, "upload_files")
 
     def counts(self) -> dict[str, int]:
         """Return the numbers of all programs' jobs and results at the project, by the project's names."""
@@ -330,11 +331,22 @@ class Rpc:
         return self.again(lambda: self._call(command, *arguments, path=path))
 
     def _call(self, command: str, *arguments: str, path: str = HANDLER) -> str:
-        reply = self._post(command, arguments, path)
-        content = self._content(reply, command)
+        with self._foreign_answer_as_outage():
+            reply = self._post(command, arguments, path)
+            content = self._content(reply, command)
         if reply.status != 200:
             raise Unreachable(f"{self._http.url} answers {command} with status {reply.status}")
         return content
+
+    @contextmanager
+    def _foreign_answer_as_outage(self) -> Iterator[None]:
+        """Raise Unreachable if something else answers at a URL that has worked: the project may come back."""
+        try:
+            yield
+        except ForeignAnswer as error:
+            if self._http.has_worked:
+                raise Unreachable(error.finding) from error
+            raise
 
     def _content(self, reply: Reply, command: str) -> str:
         """Return the content of a reply. Raises the errors of replies.reply_content.

@@ -1,0 +1,87 @@
+"""Something else answers at the project's URL for a while: a maintenance page, a proxy, a login page."""
+
+from contextlib import contextmanager
+from urllib.parse import urlsplit
+
+import httpx
+import pymw
+import pytest
+
+from tests.master.interfaces.tasks import eventually, same
+from tests.remote.web_server import web_server
+
+pytestmark = pytest.mark.slow
+
+PAGE = {"Content-Type": "text/html"}
+FOREIGN = [
+    (200, PAGE, b"<html>Please accept the hotel's terms.</html>"),
+    (302, {"Location": "/login"}, b""),
+    (400, {}, b"Invalid HTTP request received."),
+    (403, PAGE, b"<html>Forbidden</html>"),
+    (404, PAGE, b"<html>Not Found</html>"),
+]
+REQUESTS = [
+    *(b"query_files", b"upload_files", b"create_batch", b"submit_batch", b"query_batch2"),
+    *(b"query_completed_job", b"query_job", b"get_output.php"),
+]
+
+
+@contextmanager
+def proxy(site, intercept):
+    """Yield a URL that leads to a project, except when `intercept` returns an answer for a request."""
+    with httpx.Client(trust_env=False, timeout=60) as http:
+
+        def answer(path, body):
+            if foreign := intercept(path.encode() + body):
+                return foreign
+            headers = {"Content-Type": "application/x-www-form-urlencoded"}
+            if body.startswith(b"--"):
+                headers["Content-Type"] = b"multipart/form-data; boundary=" + body.split()[0][2:]
+            reply = http.request(
+                "POST" if body else "GET", site.url + path[1:], content=body, headers=headers
+            )
+            return reply.status_code, {"Content-Type": reply.headers["Content-Type"]}, reply.content
+
+        with web_server(answer) as url:
+            yield url
+
+
+@pytest.fixture(autouse=True)
+def short_pauses(monkeypatch):
+    monkeypatch.setattr("pymw.boinc.remote.rpc._PAUSES", (0.01,))
+    monkeypatch.setattr("pymw.boinc.remote.submission._PAUSE", 0.01)
+
+
+def test_a_task_outlasts_each_foreign_answer_to_each_request(site):
+    answers = {request: list(FOREIGN) for request in REQUESTS}
+
+    def intercept(request):
+        for name, left in answers.items():
+            if left and name in request:
+                return left.pop()
+        return None
+
+    with proxy(site, intercept) as url, pymw.Master("boinc", url, environment=False) as master:
+        assert master.submit(same, 7).result(120) == 7
+    assert not any(answers.values())
+
+
+def test_a_result_that_never_comes_holds_up_no_other_and_fails_in_the_end(site, monkeypatch, caplog):
+    blocked = []
+
+    def intercept(request):
+        if b"get_output.php" not in request:
+            return None
+        result = urlsplit(request).query.split(b"&")[1]
+        if not blocked:
+            blocked.append(result)
+        return FOREIGN[3] if result in blocked else None
+
+    with proxy(site, intercept) as url, pymw.Master("boinc", url, environment=False) as master:
+        first = master.submit(same, 1)
+        eventually(lambda: blocked)
+        assert master.submit(same, 2).result(120) == 2
+        assert not first.done()
+        monkeypatch.setattr("pymw.boinc.remote.collection._GIVE_UP", 0.0)
+        assert "its output is unavailable" in str(first.exception(120))
+    assert caplog.text.count("(status 403); results stay at the project") == 1

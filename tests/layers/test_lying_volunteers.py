@@ -233,5 +233,17 @@ def test_a_failed_task_waits_for_the_index_but_not_for_ever(
 
     monkeypatch.setattr(repairer, "_PATIENCE", 0.0)
     server.drops = 10**6
+    (name,) = volunteer.tasks
+    volunteer.fail(
+        name, 206, f"No module named 'wrapper'\n{lacks.LINE}module:wrapper\npymw unloadable: module"
+    )
+    volunteer.ask(seconds=0)
+    wait_for(lambda: master._dispatcher._repairer.holds(future), SOON, "the report", str)
+    # This task's error does not name the package, so it does not wait as long as the first.
+    other = master.submit(abs, -2)
+    take(volunteer)
     complain(volunteer, ["namesake"])
-    assert "packages=['namesake']" in notes_of(future.exception(SOON), caplog)
+    assert "packages=['namesake']" in notes_of(other.exception(SOON), caplog)
+    assert not future.done()
+    server.drops = 0
+    assert "packages=['wrapper', 'project']" in notes_of(future.exception(SOON), caplog)

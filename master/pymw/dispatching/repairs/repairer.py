@@ -13,6 +13,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable
+from typing import NamedTuple
 from weakref import WeakSet
 
 from pymw_packager.errors import NetworkError, PackagerError
@@ -33,10 +34,20 @@ log = logging.getLogger("pymw")
 
 Report = tuple[Task, Ending]
 
-# Seconds for which failed tasks wait for the index: their error may have another cause.
+# Seconds for which a failed task waits for the index: as in any outage if its error names what it has
+# lacked, and briefly otherwise, because the error may have another cause.
+_OUTAGE_SECONDS = 86_400.0
 _PATIENCE = 300.0
 _PAUSE = 5.0  # seconds between two attempts to reach it
 _MAX_SEEN = 10_000  # names in the reports of tasks that have succeeded: a volunteer can invent any number
+
+
+class _Held(NamedTuple):
+    """A failed attempt, what it has lacked, and the monotonic time until which it waits for the index."""
+
+    end: Ending
+    causes: Causes
+    deadline: float
 
 
 class Repairer:
@@ -62,11 +73,10 @@ class Repairer:
         self._closing = threading.Event()
         self._lock = threading.Lock()
         self._additions: dict[str, Additions] = {}  # by the function's name
-        self._held: dict[Task, tuple[Ending, Causes]] = {}
+        self._held: dict[Task, _Held] = {}
         self._outdated: WeakSet[Task] = WeakSet()  # whose present attempt began before the last addition
         self._seen: set[tuple[str, Lack]] = set()
         self._thread: threading.Thread | None = None
-        self._unreachable_since: float | None = None
 
     def complete(self, tasks: Iterable[Task]) -> None:
         """Give tasks that are about to start the packages which their functions have lacked."""
@@ -119,15 +129,18 @@ class Repairer:
             if not reports.has_failed(end):
                 self._note_success(task, end, reported)
                 return False
-            causes = self._computer.causes(reported, reports.packages_of(end))
+            present = reports.packages_of(end)
+            causes = self._computer.causes(reported, present)
+            proven = self._computer.causes(reports.named_by_error(end, reported), present)
         except Exception:  # the program's own finders may raise anything, and the task must still end
             log.debug("what a task has lacked cannot be looked up", exc_info=True)
             return False
         if not (causes.packages and self._may_add(task.options)):
             end.advice = notes.of_failure(task, causes, _not_chosen(causes.packages, task.options))
             return False
+        patience = _OUTAGE_SECONDS if proven.packages else _PATIENCE
         with self._lock:
-            self._held[task] = end, causes
+            self._held[task] = _Held(end, causes, time.monotonic() + patience)
             if self._thread is None:
                 self._thread = threading.Thread(target=self._work, name="pymw repairs", daemon=True)
                 self._thread.start()
@@ -153,14 +166,31 @@ class Repairer:
                 if self._closing.is_set() or not self._held:
                     self._thread = None
                     return
-                task, (end, causes) = next(iter(self._held.items()))
+                task, held = next(iter(self._held.items()))
             try:
                 if not task.done():
-                    self._repair(task, end, causes)
+                    self._repair(task, held.end, held.causes)
+            except (NotReadyError, NetworkError) as error:
+                self._wait(str(error).rstrip("."))
+                continue
             except Exception:  # otherwise the task would never end
                 if not self._closing.is_set():
                     log.exception("the packages that a task has lacked cannot be added")
-            self._give_back(task, end)
+            self._give_back(task, held.end)
+
+    def _wait(self, reason: str) -> None:
+        """Pause before the next attempt to reach the index, and end the tasks that have waited enough."""
+        now = time.monotonic()
+        with self._lock:
+            overdue = {task: held for task, held in self._held.items() if now >= held.deadline}
+        for task, held in overdue.items():
+            refused = {name: Refusal(reason, (name,)) for name in held.causes.packages}
+            held.end.advice = notes.of_failure(task, held.causes, refused)
+            self._give_back(task, held.end)
+        if self._held:
+            message = f"a task lacks a package, and PyMW keeps trying to add it: {reason}"
+            self._warnings.warn(message, "waiting")
+            self._closing.wait(_PAUSE)
 
     def _give_back(self, task: Task, end: Ending) -> None:
         try:
@@ -169,7 +199,7 @@ class Repairer:
             log.exception("the end of a task cannot be handled")
             task.stop()
         with self._lock:
-            if self._held[task][0] is end:  # its next attempt may have ended already
+            if self._held[task].end is end:  # its next attempt may have ended already
                 del self._held[task]
 
     def _repair(self, task: Task, end: Ending, causes: Causes) -> None:
@@ -187,24 +217,14 @@ class Repairer:
         end.advice = notes.of_failure(task, causes, verdict.refused)
 
     def _verdict(self, task: Task, additions: Additions, packages: list[str]) -> Verdict:
-        """Add packages; wait for a while if the index or the project does not answer."""
-        while True:
-            try:
-                verdict = additions.add(packages, task, self._interface, self._computer.catalogue)
-                self._unreachable_since = None
-                return verdict
-            except (PyMWError, PackagerError) as error:
-                reason = str(error).rstrip(".")
-                if not (isinstance(error, NotReadyError | NetworkError) and self._waits(task, reason)):
-                    return Verdict({}, {name: Refusal(reason, (name,)) for name in packages})
-
-    def _waits(self, task: Task, reason: str) -> bool:
-        """Pause before the next attempt; return False if there must be none."""
-        self._unreachable_since = self._unreachable_since or time.monotonic()
-        if task.done() or time.monotonic() - self._unreachable_since > _PATIENCE:
-            return False
-        self._warnings.warn(f"a task lacks a package, and PyMW keeps trying to add it: {reason}", "waiting")
-        return not self._closing.wait(_PAUSE)
+        """Add packages. Raises NotReadyError or NetworkError if the project or the index does not answer."""
+        try:
+            return additions.add(packages, task, self._interface, self._computer.catalogue)
+        except (NotReadyError, NetworkError):
+            raise
+        except (PyMWError, PackagerError) as error:
+            reason = str(error).rstrip(".")
+            return Verdict({}, {name: Refusal(reason, (name,)) for name in packages})
 
     def _update_unfinished(self, function: str, additions: Additions) -> None:
         """Give the new packages to the function's other tasks, so that they don't all fail once."""

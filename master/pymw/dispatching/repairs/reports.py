@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from pymw_worker import lacks
@@ -40,6 +41,13 @@ def of(end: Ending) -> list[Lack]:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
     noted = [Lack(*entry) for entry in reversed(lacks.parse(" ".join(entries)))]
     return [*noted, *_possible_plug_ins(end)]
+
+
+def named_by_error(end: Ending, reported: Iterable[Lack]) -> list[Lack]:
+    """Return the things that the attempt's error itself names. It may have done well without the others."""
+    text = _IN_STDERR.sub("", _all_text(end))
+    words = set(_WORD.findall(text))
+    return [lack for lack in reported if lack.name in words]
 
 
 def _possible_plug_ins(end: Ending) -> list[Lack]:

@@ -86,7 +86,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
     parser.add_argument("tasks", nargs="?", type=int, default=100_000, help="tasks (100000)")
     parser.add_argument(
-        "folder", nargs="?", help="folder for the run (default: the system's folder for temporary files)"
+        "folder",
+        nargs="?",
+        help="directory for the run (default: the system's directory for temporary files)",
     )
     options = parser.parse_args()
     tasks = options.tasks

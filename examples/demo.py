@@ -61,7 +61,7 @@ def main() -> int:
         console.print(f"[red]The demo has stopped:[/red] {error}")
         return 1
     except KeyboardInterrupt:
-        console.print("Interrupted: all that the demo started has been stopped, its folder is gone.")
+        console.print("Interrupted: all that the demo started has been stopped, its directory is gone.")
         return 130
 
 
@@ -118,7 +118,7 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
         while status == 0:
             status = _run(command, lab)
     if status == 0:
-        console.print("Now all that was started is stopped, and the folder goes.")
+        console.print("Now all that was started is stopped, and the directory goes.")
         if not in_browser:
             console.print("To help from your browser: make demo ARGS=--browser")
     return status

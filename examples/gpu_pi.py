@@ -42,7 +42,7 @@ def share_inside(seed: int, rounds: int) -> float:
 def main() -> None:
     """Run the tasks, and print the estimate."""
     parser = argparse.ArgumentParser(description="Estimates pi on graphics cards.")
-    parser.add_argument("project", nargs="?", help="its folder or URL (default: this computer's cards)")
+    parser.add_argument("project", nargs="?", help="its directory or URL (default: this computer's cards)")
     parser.add_argument("--tasks", type=int, default=8)
     parser.add_argument("--rounds", type=int, default=10, help="of a million points, in each task")
     options = parser.parse_args()

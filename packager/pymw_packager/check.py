@@ -99,12 +99,12 @@ def app_versions(folder: Path) -> list[Path]:
         StorageError: there is none.
     """
     if not folder.is_dir():
-        raise StorageError(f"{folder} is not a folder; name the --output of a build, or one app version.")
+        raise StorageError(f"{folder} is not a directory; name the --output of a build, or one app version.")
     if (folder / VERSION_XML).exists():
         return [folder.resolve()]
     folders = sorted(path.resolve() for path in folder.glob(f"{APP}/[!.]*/[!.]*") if path.is_dir())
     if not folders:
-        raise StorageError(f"{folder} has no folder {APP}/VERSION/PLATFORM; name the --output of a build.")
+        raise StorageError(f"{folder} has no directory {APP}/VERSION/PLATFORM; name the --output of a build.")
     return folders
 
 

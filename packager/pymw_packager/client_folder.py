@@ -94,7 +94,7 @@ def _identity(app_version: Path) -> tuple[str, str, int]:
         version = normal_version(folder.parent.name)
     except UsageError:
         raise UsageError(
-            f"{app_version} is not the folder of an app version: its path must end in VERSION/PLATFORM, "
+            f"{app_version} is not the directory of an app version: its path must end in VERSION/PLATFORM, "
             "as pymw/1.04/windows_intelx86 does."
         ) from None
     return platform, plan_class, version_num(version)

@@ -134,10 +134,10 @@ def _remedy(path: Path, number: int) -> str:
     if is_temporary or (path.is_relative_to(cache) and os.name != "nt"):
         variable = ("TEMP" if os.name == "nt" else "TMPDIR") if is_temporary else "XDG_CACHE_HOME"
         first = "free some space or " if number in (errno.ENOSPC, errno.EDQUOT) else ""
-        return f"; {first}name another folder in the variable {variable}"
+        return f"; {first}name another directory in the variable {variable}"
     return {
         errno.ENOSPC: "; free some space or choose another --output",
         errno.EDQUOT: "; free some space or choose another --output",
-        errno.EACCES: "; change its permissions or choose another folder",
-        errno.EROFS: "; choose another folder",
+        errno.EACCES: "; change its permissions or choose another directory",
+        errno.EROFS: "; choose another directory",
     }.get(number, "")

@@ -138,7 +138,7 @@ def read(path: Path) -> Iterator[tuple[Member, IO[bytes] | None]]:
         ):
             for info in archive:
                 if not (info.isreg() or info.isdir()):
-                    raise FormatError(f"{path.name} holds {info.name}, which is neither file nor folder.")
+                    raise FormatError(f"{path.name} holds {info.name}, which is neither file nor directory.")
                 member = Member(info.name, info.size, info.isdir(), bool(info.mode & 0o100))
                 content = archive.extractfile(info)
                 yield member, content and io.BytesIO(pe_filter.restored(content.read()))
@@ -184,7 +184,9 @@ def _members(runtime: Path) -> Iterator[Member]:
             status = path.lstat()
             is_folder = stat.S_ISDIR(status.st_mode)
             if not (is_folder or stat.S_ISREG(status.st_mode)):
-                raise InterpreterError(f"{path} is neither a file nor a folder; a payload can hold no links.")
+                raise InterpreterError(
+                    f"{path} is neither a file nor a directory; a payload can hold no links."
+                )
             name = path.relative_to(runtime).as_posix()
             executable = is_folder or _is_executable(path, status)
             yield Member(name, 0 if is_folder else status.st_size, is_folder, executable)

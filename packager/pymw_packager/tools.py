@@ -102,7 +102,7 @@ def _distribution(tool: str, say: Say | None) -> importlib.metadata.Distribution
                 _install(tool, place, say or PlainProgress().say)
     for cached in importlib.metadata.distributions(name=tool, path=[str(place)]):
         return cached
-    raise MissingToolError(f"{place} is damaged; remove this folder and try again.")
+    raise MissingToolError(f"{place} is damaged; remove this directory and try again.")
 
 
 def _install(tool: str, place: Path, say: Say) -> None:

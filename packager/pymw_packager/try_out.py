@@ -57,7 +57,7 @@ def for_this_machine(folder: Path) -> list[Path]:
         name = host.name if host else "a platform that its BOINC client accepts"
         raise UsageError(
             f"{folder} holds no app version for this machine; build one with --platform {name}, "
-            "or name the folder of one."
+            "or name the directory of one."
         )
     return chosen
 

@@ -56,7 +56,7 @@ def test_a_program_waits_while_the_folder_is_away_and_says_so(
     future = master.submit(same, 1)
     eventually(lambda: workunits(project.folder) == 1)
     project.folder.rename(tmp_path / "away")
-    assert f"the project's folder {project.folder} is gone" in master.why()
+    assert f"the project's directory {project.folder} is gone" in master.why()
     assert not future.done()
     (tmp_path / "away").rename(project.folder)
     master.cancel()

@@ -61,7 +61,7 @@ def test_a_missing_server_app_version_or_computer_is_reported(project: Project, 
     with serve.only_server(Layout(project.folder)):
         assert why(project) == no_version(project)
     shutil.rmtree(project.folder)
-    assert why(project) == f"the project's folder {project.folder} is gone"
+    assert why(project) == f"the project's directory {project.folder} is gone"
 
 
 def test_silent_computers_and_those_without_an_app_version_are_reported(

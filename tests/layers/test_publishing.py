@@ -47,7 +47,7 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
     assert "studylab/patients.csv (it is a table that the code does not name)" in caplog.text
     publishing.Announcer().announce(public, Plan())
     assert capsys.readouterr().err.splitlines()[2:] == [
-        "  data in their folders: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
+        "  data in their directories: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
         "  files: inputs/ (1 file); 0 kB in all",
     ]
     named = publishing.filtered(code, Options(files=["studylab/patients.csv"]), WarnOnce())

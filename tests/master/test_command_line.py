@@ -79,10 +79,10 @@ def test_an_unknown_interface_ends_the_program_with_a_list_of_names(
     [
         (["-n", "0"], "the number of workers is 0: -n must be a whole number of at least 1"),
         (["-n", "many"], "the number of workers is many: -n must be a whole number of at least 1"),
-        (["-i", "boinc"], "the BOINC interface needs a project: give its folder or URL, as -p DIR or as"),
+        (["-i", "boinc"], "the BOINC interface needs a project: give its directory or URL, as -p DIR or as"),
         (
             ["-i", "boinc", "-p", "/nowhere"],
-            f"the folder {NOWHERE} does not exist: `pymw project create {NOWHERE}` creates",
+            f"the directory {NOWHERE} does not exist: `pymw project create {NOWHERE}` creates",
         ),
     ],
 )
@@ -110,9 +110,9 @@ def test_words_after_two_dashes_are_not_options(kind: str) -> None:
 
 
 def test_a_boinc_project_is_named_by_one_word() -> None:
-    with pytest.raises(errors.InterfaceError, match="needs a project: give its folder or URL"):
+    with pytest.raises(errors.InterfaceError, match="needs a project: give its directory or URL"):
         pymw.Master("boinc")
-    with pytest.raises(errors.InterfaceError, match=re.escape(f"the folder {NOWHERE} does not exist")):
+    with pytest.raises(errors.InterfaceError, match=re.escape(f"the directory {NOWHERE} does not exist")):
         pymw.Executor(interface="boinc", project="/nowhere")
     with pytest.raises(errors.InterfaceError, match='only for the interface "boinc"'):
         pymw.Master("multicore", project="/nowhere")

@@ -271,7 +271,7 @@ def test_a_command_gets_the_files_that_its_strings_name_except_secrets():
 
 def test_too_much_at_once_is_refused_with_a_remedy(generic, monkeypatch):
     monkeypatch.setattr("pymw.programs.named_files.parcels._MAX_SMALL_FILES", 10)
-    with pytest.raises(pymw.ArgumentError, match=r"the folder tables.*paths of its own files"):
+    with pytest.raises(pymw.ArgumentError, match=r"the directory tables.*paths of its own files"):
         generic.submit(function_of(READ), "tables")
 
 

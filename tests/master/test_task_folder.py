@@ -128,7 +128,7 @@ def test_outputs_arrive_in_place_unless_two_differ_or_a_link_is_in_the_way(maste
 
 def test_outputs_may_be_named_by_absolute_paths_in_the_program_s_folder(home):
     assert Options().changed(outputs=[home / "figures", home / "*.csv"]).outputs == ("figures", "*.csv")
-    with pytest.raises(ValueError, match="in the task's folder"):
+    with pytest.raises(ValueError, match="in the task's directory"):
         Options().changed(outputs=home.parent / "up")
 
 

@@ -326,5 +326,7 @@ def test_app_versions_are_found_from_the_output_and_by_themselves(windows: Path,
 def test_a_folder_without_app_versions_is_refused(name: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     (tmp_path / "empty").mkdir()
-    with pytest.raises(StorageError, match=f"{name} (is not a folder|has no folder pymw/VERSION/PLATFORM)"):
+    with pytest.raises(
+        StorageError, match=f"{name} (is not a directory|has no directory pymw/VERSION/PLATFORM)"
+    ):
         app_versions(tmp_path / name)

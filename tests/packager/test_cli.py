@@ -61,7 +61,7 @@ def test_list_shows_every_platform_and_who_accepts_it() -> None:
         ([*LINUX, "--package", "numpy"], "the app version for x86_64-pc-linux-gnu has no Python"),
         ([*LINUX, "--frob"], "unrecognized arguments: --frob"),
         ([*LINUX, "--output", "/dev/null"], "/dev/null/pymw cannot be written: Not a directory"),
-        (["--check", "absent"], "absent is not a folder"),
+        (["--check", "absent"], "absent is not a directory"),
     ],
 )
 def test_what_cannot_be_done_is_one_sentence(arguments: list[str], text: str, tmp_path: Path) -> None:
@@ -82,7 +82,7 @@ def test_a_cache_that_cannot_be_written_is_named_with_its_variable(tmp_path: Pat
     options = ["--platform", "windows_intelx86", "--output", tmp_path / "apps", "--json"]
     told = run(*options, env=environment).stderr.splitlines()[-1]
     assert f"{tmp_path}/file/pymw" in told
-    assert "name another folder in the variable XDG_CACHE_HOME" in told
+    assert "name another directory in the variable XDG_CACHE_HOME" in told
 
 
 def test_a_build_reports_each_file_and_the_download(tmp_path: Path) -> None:

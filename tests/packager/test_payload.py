@@ -118,7 +118,7 @@ def test_only_files_and_folders_are_packed(kind: str, tmp_path: Path) -> None:
         odd.symlink_to("a.py")
     else:
         os.mkfifo(odd)
-    with pytest.raises(InterpreterError, match="odd is neither a file nor a folder"):
+    with pytest.raises(InterpreterError, match="odd is neither a file nor a directory"):
         pack(runtime, tmp_path / "out")
 
 
@@ -186,7 +186,7 @@ def test_a_link_in_a_payload_is_refused(tmp_path: Path) -> None:
         archive.addfile(info)
     path = tmp_path / "linked.tar.zst"
     path.write_bytes(zstandard.compress(buffer.getvalue()))
-    with pytest.raises(FormatError, match="holds python, which is neither file nor folder"):
+    with pytest.raises(FormatError, match="holds python, which is neither file nor directory"):
         read_all(path)
 
 

@@ -338,7 +338,7 @@ def test_wrong_options_and_folders_give_one_sentence(
     monkeypatch.chdir(tmp_path)
     assert cli.main(["-p", "tasks"]) == 2
     sentence = (
-        f"pymw_assimilator: {tmp_path} is not in a project of the BOINC server: go to its folder, or set"
+        f"pymw_assimilator: {tmp_path} is not in a project of the BOINC server: go to its directory, or set"
     )
     assert capsys.readouterr().err == f"{sentence} BOINC_PROJECT_DIR.\n"
     monkeypatch.setenv("BOINC_PROJECT_DIR", str(stock_project.home.folder))

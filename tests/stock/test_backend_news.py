@@ -180,7 +180,10 @@ def test_a_stock_project_is_known_by_its_config_xml(project: StockProject) -> No
     [
         (lambda project: (project.home.folder / "bin" / "create_work").unlink(), "create_work is missing"),
         (lambda project: project.home.facts.unlink(), "pymw_tasks` in this project first"),
-        (lambda project: shutil.rmtree(project.task_dir), "tasks is not a folder that pymw_setup has made"),
+        (
+            lambda project: shutil.rmtree(project.task_dir),
+            "tasks is not a directory that pymw_setup has made",
+        ),
         (lambda project: project.database.change("DELETE FROM app"), "has no application pymw"),
         (lambda project: (project.home.folder / "templates").rmdir(), "templates is missing"),
     ],

@@ -153,7 +153,7 @@ def test_a_task_dir_whose_file_system_is_not_mounted_loses_nothing(
         subprocess.run(["mount", "--bind", stock_project.home.folder / "html", small_disk], check=True)
         try:
             stock_project.finished({f"{BATCH}_1": VALUE})
-            daemon.wait_for_log(f"{small_disk} is not a folder that pymw_setup has made")
+            daemon.wait_for_log(f"{small_disk} is not a directory that pymw_setup has made")
             assert stock_project.states() == {f"{BATCH}_1": 1}
         finally:
             subprocess.run(["umount", small_disk], check=True)

@@ -111,7 +111,7 @@ def test_a_project_that_is_set_up_and_runs_has_no_faults(
     for words in (
         "pymw_assimilator runs, process",
         "sample_trivial_validator runs",
-        f"the task folder is {tmp_path / 'tasks'}",
+        f"the task directory is {tmp_path / 'tasks'}",
         "version 1.00 for windows_intelx86; tasks signed with ",
         "/sandbox/ and its scheduler answer",
         "/sandbox/download gives volunteers the application",
@@ -227,8 +227,8 @@ def test_damage_after_the_setup_is_found(project: FreshProject, web: Web, tmp_pa
     faults = "\n".join(project.faults("-p", tmp_path / "other"))
     for words in (
         "sample_trivial_validator runs, but reports: 2026-11-25 10:00:01.0 [CRITICAL]  check_set: out of",
-        f"the assimilator's folder is {tmp_path / 'tasks'}, not {tmp_path / 'other'}",
-        "tasks is not a folder that pymw_setup has made",
+        f"the assimilator's directory is {tmp_path / 'tasks'}, not {tmp_path / 'other'}",
+        "tasks is not a directory that pymw_setup has made",
         "keys has no upload_public",
         "the application pymw is deprecated",
         "one computer may compute all 2 results of a task",

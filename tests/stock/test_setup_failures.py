@@ -94,14 +94,14 @@ def test_a_stopped_database_and_a_folder_without_a_project_are_reported(
     finally:
         mariadb.start()
     assert "nor its bin/: config.xml is missing" in fresh_project.setup(*arguments, status=2, cwd=tmp_path)
-    assert "name a folder for results with -p" in fresh_project.setup("--key", key, status=2)
+    assert "name a directory for results with -p" in fresh_project.setup("--key", key, status=2)
     assert "--quorum 0: it must be from 1 to 100" in fresh_project.setup(*arguments, "--quorum", 0, status=2)
     assert "unknown platform" in fresh_project.setup(*arguments, "--platform", "windows_intel", status=2)
     assert "is not a version that BOINC takes" in fresh_project.setup(
         *arguments, "--app-version", "x", status=2
     )
     assert "which BOINC uses" in fresh_project.setup("-p", fresh_project.folder / "html/user/x", status=2)
-    assert "is not a folder" in fresh_project.setup("-p", key, status=2)
+    assert "is not a directory" in fresh_project.setup("-p", key, status=2)
     assert fresh_project.fingerprint() == before
 
 

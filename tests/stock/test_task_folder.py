@@ -168,7 +168,7 @@ def test_a_batch_has_the_permissions_of_task_dir(tasks: TaskFolder) -> None:
 def test_an_empty_mount_point_is_not_a_task_dir(tasks: TaskFolder) -> None:
     tasks.check()
     (tasks.path / LOCK).unlink()
-    with pytest.raises(ProjectError, match="is not a folder that pymw_setup has made, or its file s"):
+    with pytest.raises(ProjectError, match="is not a directory that pymw_setup has made, or its file s"):
         tasks.check()
     with pytest.raises(ProjectError, match="cannot be read: Not a directory"):
         TaskFolder(Path(os.devnull)).check()

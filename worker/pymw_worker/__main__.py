@@ -16,10 +16,10 @@ from pymw_worker.text import message_of
 
 _USAGE = """%prog [options]
 
-Runs one PyMW task in the current folder: reads the code bundle and the arguments, calls
+Runs one PyMW task in the current directory: reads the code bundle and the arguments, calls
 the function in a separate process, and writes the result and the log.
 
-  By hand:         run this in a folder that contains pymw_bundle and pymw_arguments, or
+  By hand:         run this in a directory that contains pymw_bundle and pymw_arguments, or
                    name these files: --bundle FILE --arguments FILE. Ctrl-C stops it.
   Under a client:  if there is an init_data.xml, the worker obeys the BOINC client (suspend,
                    resume, quit, abort) and reports progress to it, and file names may

@@ -79,7 +79,7 @@ def _findings(what: str | None) -> Iterator[Finding]:
         return _stock(folder)
     if not folder.is_dir():
         raise ProjectError(
-            f"the folder {folder} does not exist: `pymw project create {typed(folder)}` makes a project"
+            f"the directory {folder} does not exist: `pymw project create {typed(folder)}` makes a project"
         )
     return _app_versions(folder)
 

@@ -113,7 +113,7 @@ def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
     )
     if not (has_failed_to_write or (written and is_undecided)):
         return for_inputs
-    start = f"{for_inputs}\n" if for_inputs else "The task runs in another folder than the program. "
+    start = f"{for_inputs}\n" if for_inputs else "The task runs in another directory than the program. "
     return f"{start}If it writes there, set {outputs_line(written, options, as_flags)}"
 
 
@@ -239,7 +239,7 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool, of_call: Na
     else:
         line = _files_line(list(dict.fromkeys(map(_to_send, lacking))), options, as_flags)
     shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
-    cause = f"The program has {shown}, but the task runs in another folder."
+    cause = f"The program has {shown}, but the task runs in another directory."
     return f"{cause} If workers may read it, send it with {line}"
 
 

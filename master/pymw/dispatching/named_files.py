@@ -249,7 +249,7 @@ class NamedFiles:
         shown = Path(os.path.relpath(link)).as_posix() + "/" * link.is_dir()
         message = (
             f"volunteers don't get {shown}, because it is a link to {link.resolve()}, outside of the "
-            f"program's folder. If they may read it, set files=[True, {shown!r}]"
+            f"program's directory. If they may read it, set files=[True, {shown!r}]"
         )
         # A folder of links would give a warning for each.
         self._warnings.warn(terminal.visible(message), topic=link.parent)
@@ -292,7 +292,7 @@ def _files_of(search: Search, named_paths: Iterable[NamedPath]) -> _Files:
         try:
             paths = search.files_of(named)
         except OSError as error:
-            raise ArgumentError(f"the folder {error.filename} cannot be read: {error.strerror}") from error
+            raise ArgumentError(f"the directory {error.filename} cannot be read: {error.strerror}") from error
         files.paths.update(paths)
         allowed.update(paths.keys() - search.astray(named, paths))
     files.astray = files.paths.keys() - allowed

@@ -203,9 +203,9 @@ class OutputFiles:
         names = end.facts["left"].split("\n")[:100]
         remedy = file_hints.outputs_line(names, task.options, _is_from_shell(task))
         self._warnings.warn(
-            f"{task.work.name} wrote {terminal.in_a_line(names[0])} to its current folder. Such files are "
-            "lost with interfaces that give each task a separate folder (generic, boinc): to get them, set "
-            f"{remedy}",
+            f"{task.work.name} wrote {terminal.in_a_line(names[0])} to its current directory. Such files are "
+            "lost with interfaces that give each task a separate directory (generic, boinc): to get them, "
+            f"set {remedy}",
             topic,
         )
 

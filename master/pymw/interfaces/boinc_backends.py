@@ -25,7 +25,7 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
     """
     if not str(home):
         raise InterfaceError(
-            "the BOINC interface needs a project: give its folder or URL, as -p DIR or as "
+            "the BOINC interface needs a project: give its directory or URL, as -p DIR or as "
             'pymw.Master("boinc", project=DIR)'
         )
     if str(home).startswith(("http://", "https://")):
@@ -37,7 +37,7 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
     folder = user_path(home)
     if not folder.is_dir():
         raise InterfaceError(
-            f"the folder {folder} does not exist: `pymw project create {typed(folder)}` creates a project"
+            f"the directory {folder} does not exist: `pymw project create {typed(folder)}` creates a project"
         )
     if (folder / "config.xml").exists():
         if app_dir:
@@ -83,7 +83,7 @@ def _add_versions(home: Path, app_dir: Path) -> None:
     folders = sorted({path.parent for path in app_dir.rglob("version.xml")})
     if not folders:
         raise ProjectError(
-            f"{app_dir} does not contain an app version, which is a folder with a version.xml: build one "
+            f"{app_dir} does not contain an app version, which is a directory with a version.xml: build one "
             "with pymw-package"
         )
     with Project.open(home) as project:

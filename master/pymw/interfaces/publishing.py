@@ -143,7 +143,7 @@ def _lines_about_code(code: CodeBundle, plan: Plan) -> list[str]:
     packages = sorted({name for each in plan.platforms.values() for name in each.private})
     kinds = {
         "your modules": list(_by_folder(filter(_is_code, modules))),
-        "data in their folders": [name for name in sorted(modules) if not _is_code(name)],
+        "data in their directories": [name for name in sorted(modules) if not _is_code(name)],
         "your projects and named packages": packages,
     }
     return [f"  {kind}: {_shortened(names)}" for kind, names in kinds.items() if names]

@@ -36,7 +36,7 @@ def parent() -> Path:
 def find(run: str | PathLike[str]) -> Path:
     """Return a run's folder: a name is below parent(), unless it is a path. Raises RunError if invalid."""
     if not isinstance(run, str | PathLike):
-        raise TypeError(f"run is {run!r}: it must be a name or a folder")
+        raise TypeError(f"run is {run!r}: it must be a name or a directory")
     name = os.fspath(run)
     if name in ("", ".", "..") or "\0" in name:
         raise RunError(f"a run cannot be named {name!r}")
@@ -61,13 +61,13 @@ def check(folder: Path) -> None:
         if not folder.exists():
             return
         if not folder.is_dir():
-            raise RunError(f"the run {folder} is a file: name a folder")
+            raise RunError(f"the run {folder} is a file: name a directory")
         if not is_run(folder):
             others = {entry.name for entry in folder.iterdir()} - {LOCK, OWNER}
             others = {name for name in others if not name.startswith((OWNER, LOCK))}
             if others:
                 raise RunError(
-                    f"the folder {folder} is not a run: it contains other files, such as {min(others)}"
+                    f"the directory {folder} is not a run: it contains other files, such as {min(others)}"
                 )
             return
         _check_head(folder)
@@ -92,7 +92,7 @@ def _check_head(folder: Path) -> None:
             raise RunError(f"the run {folder} is damaged: its {DATABASE} is not a database") from error
         return  # parts of it are only in the log, or missing: readers will notice
     if application != APPLICATION:
-        raise RunError(f"the folder {folder} is not a run: its {DATABASE} was created by another program")
+        raise RunError(f"the directory {folder} is not a run: its {DATABASE} was created by another program")
     if version > SCHEMA:
         raise RunError(f"the run {folder} was created by a newer PyMW: update this one")
 
@@ -132,7 +132,7 @@ class Lock:
         with contextlib.suppress(OSError):  # a file system without such locks
             while not locks.lock(self._folder_handle, wait=False):
                 if time.monotonic() > end:
-                    raise sqlite3.OperationalError("the folder is locked")
+                    raise sqlite3.OperationalError("the directory is locked")
                 time.sleep(_LOCK_TIMEOUT / 50)
 
     def release(self) -> None:

@@ -83,13 +83,13 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]
 def _outputs(name: str, value: Any) -> tuple[str, ...]:
     """Return patterns with / between their parts, and only names there."""
     patterns = []
-    for item in _several(name, value, 'names in the task\'s folder, such as "*.csv"', str, PathLike):
+    for item in _several(name, value, 'names in the task\'s directory, such as "*.csv"', str, PathLike):
         typed = fspath(item).replace("\\", "/")
         if Path(typed).is_absolute():  # as the program has it, such as Path("figures").resolve()
             typed = file_names.relative_name(typed) or typed
         parts = [part for part in typed.split("/") if part not in ("", ".")]
         if not typed or typed.startswith("/") or ":" in typed or ".." in parts or not typed.isprintable():
-            raise ValueError(f"{name} holds {item!r}: it must be the name of a file in the task's folder")
+            raise ValueError(f"{name} holds {item!r}: it must be the name of a file in the task's directory")
         patterns.append("/".join(parts) or "**")
     return tuple(patterns)
 
@@ -242,8 +242,8 @@ class Options:
         Changes.VALUE,
         Sharing.OWN_JOB,
         Interfaces.PROCESSES,
-        complaint="the option outputs needs a separate folder for each task, which threads of this program "
-        "cannot have: use another interface",
+        complaint="the option outputs needs a separate directory for each task, which threads of this "
+        "program cannot have: use another interface",
     )
     fresh: bool = _option(
         False,

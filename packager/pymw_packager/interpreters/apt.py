@@ -146,7 +146,7 @@ class Apt:
                 ["apt-cache", *self._options, "show", "--no-all-versions", *names],
                 InterpreterError,
                 f"apt cannot read its indexes in {self._state}",
-                remedy="; remove that folder",
+                remedy="; remove that directory",
                 environment={**os.environ, "LC_ALL": "C"},  # for the words below
             )
         except InterpreterError as error:

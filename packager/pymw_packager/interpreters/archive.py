@@ -107,9 +107,9 @@ def _opened(source: Path) -> Iterator[Path]:
         yield source
         return
     if not source.is_file():
-        raise UsageError(f"--interpreter {source}: this folder or archive does not exist.")
+        raise UsageError(f"--interpreter {source}: this directory or archive does not exist.")
     if INTERPRETER.match(source.name):
-        raise UsageError(f"{source} is a program; name the folder of a portable Python, or {INSTEAD}.")
+        raise UsageError(f"{source} is a program; name the directory of a portable Python, or {INSTEAD}.")
     with tempfile.TemporaryDirectory(prefix="pymw-archive-") as work:
         try:
             _unpack(source, work)
@@ -155,7 +155,7 @@ def _inside(archive: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
         target = os.path.join(os.path.dirname(beside), member.linkname)  # noqa: PTH118, PTH120  no Path
         for name in (member.name, target):
             if os.path.isabs(name) or os.path.normpath(name).startswith(".."):  # noqa: PTH117
-                raise tarfile.TarError(f"{member.name} would leave the folder")
+                raise tarfile.TarError(f"{member.name} would leave the directory")
         if not (member.isreg() or member.isdir() or member.issym() or member.islnk()):
             raise tarfile.TarError(f"{member.name} is a device")
         member.mode &= 0o755
@@ -211,7 +211,7 @@ def _copy(prefix: Path, program: Path, tree: Path) -> None:
         file = Path(os.path.realpath(home / path))
         if not file.is_relative_to(home):
             raise InterpreterError(
-                f"{home / path} is a link out of {prefix}; name a Python with all its files in one folder."
+                f"{home / path} is a link out of {prefix}; name a Python with all its files in one directory."
             )
         if file.is_file() and not _is_linker_script(path, content := file.read_bytes()):
             runtime.write(tree / path, content, executable=os.access(file, os.X_OK))

@@ -108,7 +108,7 @@ def staged(destination: Path) -> Iterator[Path]:
         StorageError: ``destination`` already exists, or a file cannot be written.
     """
     if os.path.lexists(destination):
-        raise StorageError(f"{destination} already exists; name a new folder.")
+        raise StorageError(f"{destination} already exists; name a new directory.")
     with error_context(destination, "written"):
         destination.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(

@@ -164,7 +164,7 @@ def test_export_into_a_pipe_that_closes_is_quiet(runs: Path) -> None:
     [
         (["status", "nothing"], "cannot find a run in "),
         (["export", ".."], "a run cannot be named '..'"),
-        (["runs", "--folder", "nowhere"], "the folder nowhere does not exist"),
+        (["runs", "--folder", "nowhere"], "the directory nowhere does not exist"),
         (["export", "sweep-7", "--output", "nowhere/all.jsonl"], "No such file or directory"),
         (["frobnicate"], "invalid choice: 'frobnicate'"),
         ([], "the following arguments are required: COMMAND"),

@@ -107,7 +107,7 @@ def test_a_folder_with_other_things_is_left_alone(run: Path) -> None:
 
 def test_a_file_is_refused_as_a_run(run: Path) -> None:
     run.write_text("precious")
-    with pytest.raises(RunError, match="is a file: name a folder"):
+    with pytest.raises(RunError, match="is a file: name a directory"):
         Master(Threads(), run=run)
     assert run.read_text() == "precious"
 

@@ -278,5 +278,5 @@ def test_damaged_indexes_are_not_taken_for_ones_without_the_package(source: apt.
     source.refresh()
     (index,) = (tmp_path / "state" / "lists").glob("*Packages*")
     index.write_text("Version: 1\n")
-    with pytest.raises(InterpreterError, match=r"^apt cannot read its indexes in .*; remove that folder"):
+    with pytest.raises(InterpreterError, match=r"^apt cannot read its indexes in .*; remove that directory"):
         source.has("tiny")

@@ -65,7 +65,7 @@ def _with_options(parser):
         metavar="NAME=FILE",
         action="append",
         default=[],
-        help="another input file, which is NAME in the task's folder; may be repeated",
+        help="another input file, which is NAME in the task's directory; may be repeated",
     )
     parser.add_option(
         "--layers", metavar="FOLDER", default="", help="where the layers are, if there is no client"

@@ -43,7 +43,7 @@ def write(layout: Layout, archive: Path) -> None:
     """Write a backup that only its owner can read, because it contains all keys. Raises ProjectError."""
     with files.error_context(archive, "written"):
         if archive.is_dir():
-            raise ProjectError(f"{archive} is a folder: name a file")
+            raise ProjectError(f"{archive} is a directory: name a file")
         new = files.NewFile(archive)
         try:
             is_small = archive.suffix in (".gz", ".tgz")
@@ -75,7 +75,7 @@ def restore(archive: Path, folder: Path, url: str = "", *, is_copy: bool = False
     layout = Layout(folder)
     with files.error_context(folder, "made"):
         if folder.exists() and any(folder.iterdir()):
-            raise ProjectConflict(f"{folder} is not empty: restore a backup into a new folder")
+            raise ProjectConflict(f"{folder} is not empty: restore a backup into a new directory")
     try:
         with files.error_context(folder, "made"):
             layout.make()

@@ -130,7 +130,7 @@ class Project:
         layout = Layout(folder)
         with files.error_context(folder, "made"):
             if folder.exists() and any(folder.iterdir()):
-                raise ProjectConflict(f"{folder} is not empty: create a project in a new folder")
+                raise ProjectConflict(f"{folder} is not empty: create a project in a new directory")
             layout.make()
             _make_keys(layout)
             if not chosen.unsigned:

@@ -19,7 +19,7 @@ _STALE = 600.0  # seconds; generous, because the clocks of the program and the s
 _LONGEST = 500  # characters of a sentence
 _NO_DAEMON = (
     "the project's pymw_assimilator is not running, or was not restarted after an upgrade: run "
-    "`pymw_setup --restart` in the project's folder on its server"
+    "`pymw_setup --restart` in the project's directory on its server"
 )
 
 

@@ -175,7 +175,7 @@ def _waits(url: str) -> str:
 
 def no_folder(folder: object) -> str:
     """Return the message that the project's folder is gone."""
-    return f"the project's folder {folder} is gone"
+    return f"the project's directory {folder} is gone"
 
 
 def obstacles(project: Situation, now: float) -> Iterator[Reason]:

@@ -415,7 +415,7 @@ def _read_facts(http: HttpClient) -> Facts:
     if reply.status == 404:
         raise ProjectError(
             f"{http.url} cannot run PyMW's tasks yet: run `pymw_setup -p pymw_tasks --restart` in the "
-            "project's folder on its server"
+            "project's directory on its server"
         )
     try:
         facts = project_facts.parse(reply.body)

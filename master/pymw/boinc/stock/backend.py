@@ -302,7 +302,7 @@ class ServerBackend(DescribedBackend):
             self._folder.check()
             if not batch.exists() and batch in self._watched():
                 raise ProjectError(
-                    f"the folder {batch.folder} is gone, and with it the results of this program"
+                    f"the directory {batch.folder} is gone, and with it the results of this program"
                 )
         return finished
 
@@ -347,7 +347,7 @@ def _check_folders(home: ServerHome, folder: TaskFolder) -> None:
         raise ProjectError(f"{program} is missing or not executable: is {home.folder} a complete project?")
     for path in (folder.path, home.download_dir, home.folder / templates.FOLDER):
         if not path.is_dir():
-            raise ProjectError(f"the project's folder {path} is missing")
+            raise ProjectError(f"the project's directory {path} is missing")
         if not os.access(path, os.W_OK | os.X_OK):
             remedy = f"its owner can `chmod 1777 {path}`" if path == folder.path else "ask to join its group"
             raise ProjectError(f"{path} is not writable, but programs that submit jobs write there: {remedy}")

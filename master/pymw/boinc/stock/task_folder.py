@@ -185,7 +185,8 @@ class TaskFolder:
                 (self.path / LOCK).lstat()
             except FileNotFoundError as error:
                 raise ProjectError(
-                    f"{self.path} is not a folder that pymw_setup has made, or its file system is not mounted"
+                    f"{self.path} is not a directory that pymw_setup has made, or its file system is not "
+                    "mounted"
                 ) from error
 
     def batch(self, name: str) -> BatchFolder:

@@ -56,8 +56,9 @@ def make(wanted: OutputRequest) -> Path:
         folder.mkdir()
     except OSError as error:
         raise Unloadable(
-            f"the folder {folder} for the task's files cannot be created on the computer {platform.node()}: "
-            f"{text.reason(error)}; files_to= must name a folder that it shares with the program"
+            f"the directory {folder} for the task's files cannot be created on the computer "
+            f"{platform.node()}: {text.reason(error)}; files_to= must name a directory that it shares with "
+            "the program"
         ) from error
     return folder
 

@@ -241,7 +241,9 @@ def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
             if not any(_may_hold(folder, pattern) for pattern in patterns) or is_hidden(folder, patterns):
                 continue
             if len(folders) > _MAX_FOLDERS:
-                raise FunctionError(f"outputs matches more than {_MAX_FOLDERS:,} folders here: name fewer")
+                raise FunctionError(
+                    f"outputs matches more than {_MAX_FOLDERS:,} directories here: name fewer"
+                )
             if (home / folder / "pyvenv.cfg").exists():
                 continue
             folders.append(folder)

@@ -173,8 +173,8 @@ def by_size(files: Mapping[str, Path]) -> tuple[dict[str, Path], dict[str, Path]
     if sum(sizes[name] for name in small) > _MAX_SMALL_FILES:
         folder = max(small, key=sizes.__getitem__).rpartition("/")[0] or "."
         raise ArgumentError(
-            f"a task has more than 1 GB of files to send, as in the folder {folder}: give each call the "
-            "paths of its own files as arguments, and keep the folder's name out of the function"
+            f"a task has more than 1 GB of files to send, as in the directory {folder}: give each call the "
+            "paths of its own files as arguments, and keep the directory's name out of the function"
         )
     return small, {name: path for name, path in files.items() if name not in small}
 

@@ -141,7 +141,7 @@ class Modules:
 
     def _add_by_path(self, path: Path) -> str:
         if path.is_dir() and not (path / "__init__.py").exists():
-            raise FunctionError(f"the folder {path} is not a package: it has no __init__.py")
+            raise FunctionError(f"the directory {path} is not a package: it has no __init__.py")
         if not path.exists():
             raise FunctionError(f"the module {path} cannot be read: the file does not exist")
         self._user_paths[path.stem] = path

@@ -179,7 +179,7 @@ class _Environment:
         content = file.read_bytes()
         old, new = placeholder.encode(), relocation.PLACEHOLDER.encode()
         if is_binary and len(old) < len(new):
-            raise NoWheelError(f"conda's file {name} has too little room for the folder of a volunteer.")
+            raise NoWheelError(f"conda's file {name} has too little room for the directory of a volunteer.")
         replaced = relocation.replaced(content, old, new) if is_binary else content.replace(old, new)
         self._new_file(name, may_be_named=False).write_bytes(replaced)  # a hard link may share the old file
         self._relocated.add(name)

@@ -89,7 +89,7 @@ def require_trust(folder: Path) -> None:
     if not config.trust:
         raise ProjectError(
             f"the app version in {folder} trusts no task key: a compromised server could run anything on "
-            "volunteers' computers. Remove this folder, and build it again with the project's "
+            "volunteers' computers. Remove this directory, and build it again with the project's "
             "keys/task.pub as --key, or set unsigned = true in pymw_project.toml"
         )
 

@@ -21,7 +21,7 @@ from pymw.errors import ProjectError
 
 DESCRIPTION = """\
 Passes the results of jobs to the programs that wait for them. pymw_setup adds it to the daemons in
-config.xml; bin/start and bin/stop start and stop it. Run it in the project's folder, or set
+config.xml; bin/start and bin/stop start and stop it. Run it in the project's directory, or set
 BOINC_PROJECT_DIR."""
 
 EPILOG = """\
@@ -71,7 +71,7 @@ def _project_folder() -> Path:
         if (folder / "config.xml").is_file():
             return folder
     raise ProjectError(
-        f"{current} is not in a project of the BOINC server: go to its folder, or set {_HOME_VARIABLE}"
+        f"{current} is not in a project of the BOINC server: go to its directory, or set {_HOME_VARIABLE}"
     )
 
 
@@ -79,7 +79,7 @@ def _parser() -> argparse.ArgumentParser:
     parser = command.Parser(prog=ASSIMILATOR, description=DESCRIPTION, epilog=EPILOG, add_help=False)
 
     add = parser.add_argument
-    add("-p", "--pymw", metavar="TASK_DIR", type=user_path, required=True, help="folder for results")
+    add("-p", "--pymw", metavar="TASK_DIR", type=user_path, required=True, help="directory for results")
     add("--app", metavar="NAME", default=names.APP, help="the application (default: %(default)s)")
     add(
         "--sleep_interval",

@@ -243,7 +243,7 @@ class Binding:
             return self._failures[constants.layer_list][1].replace(str(self._home.download_dir), "download")
         platforms = ", ".join(map(_platform, job.apps))
         if self._computers.keys().isdisjoint(job.apps):
-            remedy = "run `pymw_setup --restart` in its folder"
+            remedy = "run `pymw_setup --restart` in its directory"
             return f"the project has no application for layers on {platforms}: {remedy}"
         return f"it has packages for {platforms}, and no such computer has asked for a day"
 

@@ -186,16 +186,16 @@ def _assimilator(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         yield repairable(str(error), "--restart")
         return
     if task_dir is not None and folder != task_dir.resolve():
-        yield repairable(f"the assimilator's folder is {folder}, not {task_dir}", "-p", task_dir.resolve())
+        yield repairable(f"the assimilator's directory is {folder}, not {task_dir}", "-p", task_dir.resolve())
     try:
         TaskFolder(folder).check()
     except ProjectError as error:
         yield repairable(str(error))
         return
     if not os.access(folder, os.W_OK | os.X_OK):
-        yield fault(f"this user may not write to the task folder {folder}", "change its mode or owner")
+        yield fault(f"this user may not write to the task directory {folder}", "change its mode or owner")
     else:
-        yield ok(f"the task folder is {folder}")
+        yield ok(f"the task directory is {folder}")
 
 
 def _keys(home: ServerHome) -> Iterator[Finding]:

@@ -215,7 +215,7 @@ def _run(options: argparse.Namespace) -> int:
     if options.check:
         return _check(home, options.pymw)
     if options.pymw is None and not home.has_task_dir:
-        raise ProjectError(f"name a folder for results with -p, for example `{home.setup_command()}`")
+        raise ProjectError(f"name a directory for results with -p, for example `{home.setup_command()}`")
     preflight.check_folder(home)
     with contextlib.closing(Database(home.database)) as database, _locked(home):
         state = read_installation(home, database)

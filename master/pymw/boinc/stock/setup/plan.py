@@ -213,11 +213,13 @@ def _task_dir(option: Path | None, home: ServerHome) -> Path:
     if not str(task_dir).isprintable():
         raise ProjectError(f"the name {str(task_dir)!r} has characters that config.xml cannot hold")
     if task_dir.exists() and not task_dir.is_dir():
-        raise ProjectError(f"{task_dir} is not a folder: name a folder, or a path that does not exist yet")
+        raise ProjectError(
+            f"{task_dir} is not a directory: name a directory, or a path that does not exist yet"
+        )
     used_by_boinc = [home.folder / name for name in ("apps", "html", "bin")]
     for folder in (*used_by_boinc, home.download_dir, home.upload_dir):
         if task_dir.is_relative_to(folder.resolve()):
-            raise ProjectError(f"{task_dir} is in {folder}, which BOINC uses: name a folder elsewhere")
+            raise ProjectError(f"{task_dir} is in {folder}, which BOINC uses: name a directory elsewhere")
     return task_dir
 
 

@@ -26,7 +26,7 @@ from pymw.boinc.stock.xml_edit import XmlText
 _COMMON = ("x86_64-pc-linux-gnu", "windows_x86_64", "arm64-apple-darwin", "aarch64-unknown-linux-gnu")
 NO_ROOM = (
     "deprecate applications that the project no longer needs, or build packages in with --package; then run "
-    "`pymw_setup --restart` in the project's folder"
+    "`pymw_setup --restart` in the project's directory"
 )
 _CURRENT = """
 SELECT a.name, p.name, v.id, v.plan_class FROM app_version v JOIN app a ON a.id = v.appid

@@ -49,7 +49,7 @@ def find_project(path: Path | None) -> ServerHome:
     if not (folder / "config.xml").exists():
         raise ProjectError(
             f"{start} is not a project of the BOINC server, nor its bin/: config.xml is missing; run "
-            "pymw_setup there, or name the project's folder with --project-home"
+            "pymw_setup there, or name the project's directory with --project-home"
         )
     return ServerHome.open(folder)
 
@@ -65,7 +65,7 @@ def check_folder(home: ServerHome) -> None:
         raise ProjectError(
             f"{folder} is not a complete BOINC project: it lacks {missing[0].relative_to(folder)}"
             if missing[0].is_relative_to(folder)
-            else f"the folder {missing[0]}, which {folder}/config.xml names, does not exist"
+            else f"the directory {missing[0]}, which {folder}/config.xml names, does not exist"
         )
     _check_entries(folder)
     _check_owner(folder)
@@ -177,7 +177,7 @@ def _check_task_dir(task_dir: Path) -> None:
         folder = folder.parent
     if not folder.is_dir() or not os.access(folder, os.W_OK | os.X_OK):
         raise ProjectError(
-            f"you cannot write into {folder}, where {task_dir} would be created: choose another folder, "
+            f"you cannot write into {folder}, where {task_dir} would be created: choose another directory, "
             "or run chmod on it"
         )
 

@@ -106,12 +106,12 @@ def check_sharing(home: ServerHome) -> Iterator[Finding]:
         tops = home.download_dir, home.folder / templates.FOLDER
         places = " ".join(map(typed, tops))
         yield fault(
-            f"{len(closed)} folders, such as {closed[0]}, are closed to other users in the project's group: "
-            "programs, the web server or the daemons may fail there",
+            f"{len(closed)} directories, such as {closed[0]}, are closed to other users in the project's "
+            "group: programs, the web server or the daemons may fail there",
             f"sudo chgrp -R {_group(home)} {places}; sudo find {places} -type d -exec chmod g+rwxs {{}} +",
         )
     elif not all(folder.is_dir() for folder in folders):
-        yield repairable("some folders for input files do not exist yet")
+        yield repairable("some directories for input files do not exist yet")
     else:
         yield ok(f"all users in the group {_group(home)} may submit")
 

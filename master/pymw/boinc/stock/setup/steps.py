@@ -106,9 +106,10 @@ class Setup:
         # First, because no task of any application is sent while they crash the scheduler.
         if variants.are_present(self._home):
             yield Step(f"the variants of PyMW 1.1.0 in {variants.FOLDER}", self._remove_variants)
-        yield Step(f"the task folder {plan.task_dir}", self._make_task_dir)
+        yield Step(f"the task directory {plan.task_dir}", self._make_task_dir)
         yield Step(
-            "the folders for input files, for the project's group", lambda: project_files.share(self._home)
+            "the directories for input files, for the project's group",
+            lambda: project_files.share(self._home),
         )
         yield Step(f"bin/{ASSIMILATOR}", self._put_assimilator)
         if plan.agreement:
@@ -131,7 +132,7 @@ class Setup:
         """Yield the steps that build a version of the application, and give it to volunteers."""
         plan = self._plan
         yield Step(_description("project.xml", self._project_changes), self._write_project)
-        yield Step(f"the folder apps/{APP}/{plan.version}", self._make_version)
+        yield Step(f"the directory apps/{APP}/{plan.version}", self._make_version)
         for recipe in plan.recipes:
             title = f"{recipe.platform.title} ({recipe.platform.name})"
             yield Step(f"the application for {title}", partial(self._build, recipe))

@@ -31,5 +31,6 @@ def test_the_first_programs_of_a_windows_may_start_together(wine: Wine) -> None:
     chosen = (wine.prefix / "wineserver").read_text()
     script = "for n in 1 2 3 4; do wine cmd /c echo $n & done; wait"
     done = wine.chroot.run(["sh", "-c", script], wine.c, wine.environment())
-    assert sorted(done.stdout.split()) == list("1234"), done.stderr
+    digits = "".join(done.stdout.split())  # each writes its line end separately, so their lines may mix
+    assert sorted(digits) == list("1234"), done.stderr
     assert list((wine.chroot.path / "tmp" / chosen).glob("server-*/lock"))

@@ -272,7 +272,7 @@ def test_tasks_in_undeclared_threads_leave_the_program_s_output_alone(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     def say(word: str) -> int:
-        print(word)
+        sys.stdout.write(f"{word}\n")  # in one piece, because the threads share the stream
         return threading.get_ident()
 
     before = sys.stdout, sys.modules["__main__"]

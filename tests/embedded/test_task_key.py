@@ -42,6 +42,15 @@ def test_one_command_changes_the_key_and_explains_the_effect_on_jobs(
         BOINCInterface(project.folder).close()
 
 
+def test_the_command_for_a_wasi_app_version_names_its_runtime(tmp_path: Path, packages: Packages) -> None:
+    with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/") as project:
+        trust = (trusted_keys.read_public(project.folder / "keys" / "task.pub"),)
+        project.add_version(packages.get(LINUX, "none", trust=trust))
+        with project._writing() as db:  # a real runtime takes long to build
+            db.execute("UPDATE app_version SET platform = ?", (f"{LINUX}__wasi",))
+        assert f"--platform {LINUX} --runtime wasi --key " in run("task-key", project.folder)
+
+
 def test_app_versions_that_trust_the_new_key_cause_no_warning(tmp_path: Path, packages: Packages) -> None:
     new = task_keys.create(tmp_path / "new.pem")
     with Administration.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/") as project:

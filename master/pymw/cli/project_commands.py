@@ -114,9 +114,10 @@ def task_key(options: argparse.Namespace) -> int:
         keys = " ".join(f"--key {typed(path)}" for path in (public, earlier) if path)
         for version in project.distrusting():
             major, minor = divmod(version.version_num + 1, 100)
+            runtime = f" --runtime {version.runtime}" if version.runtime else ""
             print(
                 f"Volunteers with {version.platform} refuse it until you add a new app version. Build it "
-                f"with your options and: pymw-package --platform {version.platform} {keys} "
+                f"with your options and: pymw-package --platform {version.platform}{runtime} {keys} "
                 f"--app-version {major}.{minor:02} --output {typed(layout.apps)}"
             )
         if earlier is not None:

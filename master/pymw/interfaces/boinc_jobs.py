@@ -383,7 +383,7 @@ def load_key(backend: Backend, path: Path | None) -> task_keys.TaskKey | None:
     if trusted and key.public not in trusted:
         key_ids = " or ".join(signatures.key_id(public) for public in trusted)
         raise InterfaceError(
-            f"the project's volunteers trust the task key {key_ids}, not {key.id}: name its file with key=, "
-            "or let the project's owner add the public half of yours (--key FILE.pub) to the application"
+            f"the project's volunteers trust the task key {key_ids}, not {key.id}: name its file with key=. "
+            "On a stock server, the owner can also add the public half of yours (--key FILE.pub)"
         )
     return key

@@ -10,6 +10,10 @@ from pathlib import Path, PureWindowsPath
 from tests.bench.chroot import ENVIRONMENT, Chroot
 
 TEMPLATE = "var/lib/pymw-wine-prefix"
+_DOWNLOADED = "mscoree,mshtml"  # Wine asks to download them when it meets a fresh prefix
+# These take most of the time of a start. And on a busy machine, the service that runs Wine's drivers can
+# crash while it starts, which Wine reports on the stderr of the program under test.
+_SERVICES = "services.exe,explorer.exe,winemenubuilder.exe"
 
 
 @dataclass(frozen=True)
@@ -19,13 +23,15 @@ class Wine:
     Attributes:
         chroot: where Wine is installed.
         prefix: Wine's folder of this Windows.
+        has_services: whether it starts Wine's services, drivers and desktop.
     """
 
     chroot: Chroot
     prefix: Path
+    has_services: bool = False
 
     @classmethod
-    def create(cls, chroot: Chroot, prefix: Path) -> "Wine":
+    def create(cls, chroot: Chroot, prefix: Path, has_services: bool = False) -> "Wine":
         """Make a Windows in a folder of the chroot. C:\\windows, which is large, is the template's."""
         template = chroot.path / TEMPLATE
         prefix.mkdir()
@@ -46,7 +52,7 @@ class Wine:
         sockets.mkdir(mode=0o700)
         (prefix / "wineserver").write_text(sockets.name)
         (prefix / "wineserver").chmod(0o400)  # or Wine replaces it
-        return cls(chroot, prefix)
+        return cls(chroot, prefix, has_services)
 
     @property
     def c(self) -> Path:
@@ -60,14 +66,12 @@ class Wine:
         return str(PureWindowsPath("Z:\\", path.relative_to(self.chroot.path)))
 
     def environment(self, more: Mapping[str, str] | None = None) -> dict[str, str]:
-        """Return the variables for a command in the chroot that calls `wine`.
-
-        mscoree and mshtml are off, because Wine asks to download them when it meets a fresh prefix.
-        """
+        """Return the variables for a command in the chroot that calls `wine`."""
+        turned_off = _DOWNLOADED if self.has_services else f"{_DOWNLOADED},{_SERVICES}"
         return {
             **ENVIRONMENT,
             "WINEPREFIX": self.chroot.inside(self.prefix),
-            "WINEDLLOVERRIDES": "mscoree,mshtml=",
+            "WINEDLLOVERRIDES": f"{turned_off}=",
             "WINEDEBUG": "-all",
             **(more or {}),
         }

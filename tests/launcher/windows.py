@@ -15,8 +15,6 @@ from tests.bench.wine import Wine
 from tests.launcher.application import Application
 
 PLATFORM = "windows_intelx86"
-# Parts of Wine that are turned off. Its services and its desktop would take most of the time of a start.
-_UNUSED = "mscoree,mshtml,services.exe,explorer.exe,winemenubuilder.exe="
 # Launchers in one slot wait for each other.
 _ANOTHER_SLOT = """
 def another_slot():
@@ -43,7 +41,7 @@ class WindowsApplication(Application):
 
     def variables(self, more: Mapping[str, str] | None = None) -> dict[str, str]:
         """Return the variables of a start; PATH is that of Windows."""
-        return {"WINEPATH": ";".join(map(str, self.path)), "WINEDLLOVERRIDES": _UNUSED, **(more or {})}
+        return {"WINEPATH": ";".join(map(str, self.path)), **(more or {})}
 
     def run(
         self, *arguments: str, environment: Mapping[str, str] | None = None, before: Sequence[str] = ()

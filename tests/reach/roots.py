@@ -114,7 +114,7 @@ def _install_wine(system: Chroot, suite: str) -> None:
         shutil.copytree(dlls, system.path / WINE_FOLDER / dlls.name, dirs_exist_ok=True)
         _install_zlib(system, "i686", "i386")
     (system.path / TEMPLATE).mkdir(parents=True)
-    variables = Wine(system, system.path / TEMPLATE).environment()
+    variables = Wine(system, system.path / TEMPLATE, has_services=True).environment()
     done = system.run(["sh", "-c", "wine wineboot --init && wineserver --wait"], None, variables, 500)
     assert done.returncode == 0, done.stderr
     (system.path / ".pymw_windows").touch()

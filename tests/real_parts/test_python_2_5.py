@@ -92,7 +92,7 @@ def computer(
         stack.enter_context(pytest.MonkeyPatch.context()).chdir(folder)  # for the tasks' output files
         if request.param == WINDOWS:
             system = roots.wine("trixie", "amd64")
-            wine = Wine.create(system, stack.enter_context(system.folder()) / "windows")
+            wine = Wine.create(system, stack.enter_context(system.folder()) / "windows", has_services=True)
         lab = stack.enter_context(opened(folder, packages, signed=True))
         client = _on_windows(lab, packages, wine) if request.param == WINDOWS else _on_linux(lab)
         master = pymw.Master(BOINCInterface(lab.project.folder), portable=True, python="2.5")

@@ -54,7 +54,7 @@ def test_the_readmes_program_runs_on_a_volunteers_windows(
         url = f"http://127.0.0.1:{free_port()}/pymw/"
         laptop.run("pymw", "project", "create", "lab", "--url", url)
         key = (laptop.folder / "lab/keys/volunteer_key").read_text("ascii").strip()
-        client = parts.windows_client(Wine.create(system, elsewhere / "windows"), url, key)
+        client = parts.windows_client(Wine.create(system, elsewhere / "windows", has_services=True), url, key)
         (laptop.folder / "program.py").write_text(PROGRAM_ON_VOLUNTEERS, encoding="utf-8")
         (laptop.folder / "terminals.py").write_text(TERMINALS, encoding="utf-8")
         certificates = laptop.wine.path(system.path / CERTIFICATES)

@@ -35,7 +35,7 @@ def test_numpy_works_under_32_bit_windows(wine: Wine) -> None:
     runtime = build("windows_intelx86", wine.c / "runtime")
     assert (runtime.folder / "MSVCP140.dll").is_file(), "numpy is linked to it, and Windows may lack it"
     # Wine has its own MSVCP140.dll, but the payload's must be used.
-    ours = {"WINEDLLOVERRIDES": "mscoree,mshtml=;msvcp140,vcruntime140=n"}
+    ours = {"WINEDLLOVERRIDES": wine.environment()["WINEDLLOVERRIDES"] + ";msvcp140,vcruntime140=n"}
     done = wine.run([wine.path(runtime.folder / "python.exe"), "-E", "-c", PROGRAM], environment=ours)
     assert done.stdout.strip() == PRINTED, done.stderr
 

@@ -5,16 +5,18 @@ python tests/master/untrusted/fuzz_readers.py [SECONDS] [READER ...]   (default:
 Inputs are seeds with a few changes or parts of other seeds, and with a new checksum, so that readers get
 further. Seeds are in seeds/READER; inputs that cause a fault are added there, so that they are tried again.
 Each reader has its own process with 2 GB of address space; an audit hook forbids it to import, open or start
-anything.
+anything. The variable PYMW_FUZZ_SEED repeats the same mutations; without it, each run tries new ones.
 """
 
 from __future__ import annotations
 
 import hashlib
+import os
 import random
 import subprocess
 import sys
 import time
+import traceback
 import unicodedata  # noqa: F401  # the readers import it for the first name that is not ASCII; here that is an event
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -23,6 +25,7 @@ from typing import Any
 
 from pymw.errors import UntrustedResult
 from pymw.results import untrusted_reader
+from pymw.results.untrusted import refusals
 from pymw.results.untrusted.interpreter import OPCODES
 from pymw_worker import arguments, bundle, log, outcome, signatures
 from pymw_worker.errors import FormatError
@@ -68,7 +71,11 @@ class Target:
 
     def watch(self) -> None:
         """From now on, forbid the reader to import, open or start anything."""
-        sys.addaudithook(lambda event, _: self._events.append(event) if event.startswith(FORBIDDEN) else None)
+        sys.addaudithook(self._note)
+
+    def _note(self, event: str, arguments: object) -> None:
+        if event.startswith(FORBIDDEN) and not is_search_for_library(event):
+            self._events.append(event)
 
     def throw(self, data: bytes) -> None:
         """Let the reader read one input."""
@@ -93,6 +100,18 @@ class Target:
             print(
                 f"{path}: {said or 'ended'}; did {', '.join(done) or 'nothing'}; {seconds:.1f} s", flush=True
             )
+
+
+def is_search_for_library(event: str) -> bool:
+    """Return whether a refusal is looking at sys.path, to say whether the program has a library installed.
+
+    Such listings are cached, so that it depends on earlier inputs and on other processes whether they happen.
+    """
+    if event not in ("os.listdir", "open"):
+        return False
+    return any(
+        frame.f_code is refusals._is_installed.__code__ for frame, _ in traceback.walk_stack(sys._getframe())
+    )
 
 
 def mutated(seeds: list[bytes], chance: random.Random) -> bytes:
@@ -166,10 +185,9 @@ def main(words: list[str]) -> int:
     if words[:1] == ["--one"]:
         return fuzz(words[1], float(words[2]), int(words[3]))
     seconds = words[0] if words else "60"
+    seed = os.environ.get("PYMW_FUZZ_SEED", str(time.time_ns()))
     codes = [
-        subprocess.run(
-            [sys.executable, __file__, "--one", name, seconds, str(time.time_ns())], check=False
-        ).returncode
+        subprocess.run([sys.executable, __file__, "--one", name, seconds, seed], check=False).returncode
         for name in words[1:] or READERS
     ]
     return 1 if any(codes) else 0

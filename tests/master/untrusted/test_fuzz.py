@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from pymw.results import untrusted_reader
 from pymw.results.untrusted.interpreter import OPCODES
 from pymw_worker import values
 
-from tests.bench.soak import rounds
+from tests.bench.soak import SOAKING, rounds
 from tests.master.untrusted.values import ALLOW
 
 pytestmark = pytest.mark.slow
@@ -79,6 +80,7 @@ def test_any_date_is_a_date_or_refused(packed: bytes) -> None:
 def test_the_fuzzer_finds_nothing() -> None:
     done = subprocess.run(
         [sys.executable, str(Path(__file__).with_name("fuzz_readers.py")), str(rounds(3, 50) / 10)],
+        env=os.environ if SOAKING else os.environ | {"PYMW_FUZZ_SEED": "1"},
         capture_output=True,
         text=True,
         timeout=300,

@@ -168,7 +168,12 @@ def test_waiting_jobs_are_replaced_before_they_fail_too(laptop, master, project,
     values = master.map(abs, [-3])
     wait_for(lambda: project.counts().results_unsent == 2, SOON, "the other jobs", str)
     complain(volunteer, ["public"])
-    wait_for(lambda: last_job(master) == 6 and project.counts().results_unsent == 3, SOON, "new jobs", str)
+
+    def are_replaced():
+        counts = project.counts()  # three jobs also wait when only the first new one has arrived
+        return (counts.workunits, counts.results_unsent) == (6, 3)
+
+    wait_for(are_replaced, SOON, "new jobs", project.counts)
     for _ in range(3):
         reply = take(volunteer)
         assert reply.text.count("<open_name>pymw_layer_") == len(reply.tasks())
@@ -205,10 +210,6 @@ def test_a_job_from_before_a_run_s_restart_is_repaired_too(
             assert not future.done() and "pymw_layer_" in take(volunteer).text
         finally:
             second.cancel()
-
-
-def last_job(master) -> int:
-    return master._interface._last_number
 
 
 def test_a_failed_task_waits_for_the_index_but_not_for_ever(

@@ -16,7 +16,6 @@ import random
 import subprocess
 import sys
 import time
-import traceback
 import unicodedata  # noqa: F401  # the readers import it for the first name that is not ASCII; here that is an event
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -25,7 +24,6 @@ from typing import Any
 
 from pymw.errors import UntrustedResult
 from pymw.results import untrusted_reader
-from pymw.results.untrusted import refusals
 from pymw.results.untrusted.interpreter import OPCODES
 from pymw_worker import arguments, bundle, log, outcome, signatures
 from pymw_worker.errors import FormatError
@@ -74,7 +72,7 @@ class Target:
         sys.addaudithook(self._note)
 
     def _note(self, event: str, arguments: object) -> None:
-        if event.startswith(FORBIDDEN) and not is_search_for_library(event):
+        if event.startswith(FORBIDDEN):
             self._events.append(event)
 
     def throw(self, data: bytes) -> None:
@@ -100,18 +98,6 @@ class Target:
             print(
                 f"{path}: {said or 'ended'}; did {', '.join(done) or 'nothing'}; {seconds:.1f} s", flush=True
             )
-
-
-def is_search_for_library(event: str) -> bool:
-    """Return whether a refusal is looking at sys.path, to say whether the program has a library installed.
-
-    Such listings are cached, so that it depends on earlier inputs and on other processes whether they happen.
-    """
-    if event not in ("os.listdir", "open"):
-        return False
-    return any(
-        frame.f_code is refusals._is_installed.__code__ for frame, _ in traceback.walk_stack(sys._getframe())
-    )
 
 
 def mutated(seeds: list[bytes], chance: random.Random) -> bytes:

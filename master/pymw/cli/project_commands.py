@@ -9,6 +9,7 @@ import socket
 import sys
 
 from pymw_packager.command import OK
+from pymw_packager.names import version_text
 
 from pymw.boinc.embedded import backup as backups
 from pymw.boinc.embedded.administration import Administration
@@ -113,12 +114,11 @@ def task_key(options: argparse.Namespace) -> int:
         print(f"From their next start, programs sign tasks with the key {task_keys.read_public(public).id}.")
         keys = " ".join(f"--key {typed(path)}" for path in (public, earlier) if path)
         for version in project.distrusting():
-            major, minor = divmod(version.version_num + 1, 100)
             runtime = f" --runtime {version.runtime}" if version.runtime else ""
             print(
                 f"Volunteers with {version.platform} refuse it until you add a new app version. Build it "
                 f"with your options and: pymw-package --platform {version.platform}{runtime} {keys} "
-                f"--app-version {major}.{minor:02} --output {typed(layout.apps)}"
+                f"--app-version {version_text(version.version_num + 1)} --output {typed(layout.apps)}"
             )
         if earlier is not None:
             print(

@@ -19,7 +19,7 @@ from pymw.errors import ProjectError
 
 LARGEST_ID = 2**63
 _PASSING = (-183, -138)  # error numbers: the project or its database is stopped
-_REFUSAL = b"ERROR: "  # how get_output.php refuses; PHP's warnings may come first
+_REFUSAL = b"ERROR: "  # begins the last line if get_output.php refuses; PHP's warnings may come first
 _CDATA = re.compile(r"\s*<!\[CDATA\[\n?(.*)\]\]>\s*", re.DOTALL)
 _EXIT_STATUS = re.compile(r">\s*(-?[0-9]{1,10}) \(0x[0-9A-Fa-f]{1,16}\)")
 _HOST = re.compile(r"show_host_detail\.php\?hostid=([0-9]{1,18})")
@@ -75,8 +75,9 @@ def check_download(reply: Reply, result: str, url: str) -> None:
     if reply.status == 200 and reply.type == "application/octet-stream":
         return
     finding = f"{url} does not send the output of {result}"
-    if reply.status == 200 and _REFUSAL in reply.body:
-        reason = html.unescape(reply.body[:200].decode("utf-8", "replace"))
+    last_line = reply.body.rstrip().rpartition(b"\n")[2]
+    if reply.status == 200 and last_line.startswith(_REFUSAL):
+        reason = html.unescape(last_line[:200].decode("utf-8", "replace"))
         raise Rejected(f"{finding}: {reason}", reason)
     raise ForeignAnswer(f"{finding} (status {reply.status})")
 

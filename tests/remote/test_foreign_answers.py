@@ -1,23 +1,32 @@
 """Something else answers at the project's URL for a while: a maintenance page, a proxy, a login page."""
 
+import threading
 from contextlib import contextmanager
 from urllib.parse import urlsplit
 
 import httpx
 import pymw
 import pytest
+from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.remote.account_key import AccountKey
+from pymw.boinc.remote.http import HttpClient
+from pymw.boinc.remote.rpc import Rpc
+from pymw.errors import ProjectError
 
+from tests.embedded.conftest import served
 from tests.master.interfaces.tasks import eventually, same
 from tests.remote.web_server import web_server
 
 pytestmark = pytest.mark.slow
 
 PAGE = {"Content-Type": "text/html"}
+FORBIDDEN = (403, PAGE, b"<html>Forbidden</html>")
 FOREIGN = [
     (200, PAGE, b"<html>Please accept the hotel's terms.</html>"),
+    (200, PAGE, b"<html><title>ERROR: Access denied</title>\nAsk your administrator.</html>"),
     (302, {"Location": "/login"}, b""),
     (400, {}, b"Invalid HTTP request received."),
-    (403, PAGE, b"<html>Forbidden</html>"),
+    FORBIDDEN,
     (404, PAGE, b"<html>Not Found</html>"),
 ]
 REQUESTS = [
@@ -75,7 +84,7 @@ def test_a_result_that_never_comes_holds_up_no_other_and_fails_in_the_end(site, 
         result = urlsplit(request).query.split(b"&")[1]
         if not blocked:
             blocked.append(result)
-        return FOREIGN[3] if result in blocked else None
+        return FORBIDDEN if result in blocked else None
 
     with proxy(site, intercept) as url, pymw.Master("boinc", url, environment=False) as master:
         first = master.submit(same, 1)
@@ -85,3 +94,15 @@ def test_a_result_that_never_comes_holds_up_no_other_and_fails_in_the_end(site, 
         monkeypatch.setattr("pymw.boinc.remote.collection._GIVE_UP", 0.0)
         assert "its output is unavailable" in str(first.exception(120))
     assert caplog.text.count("(status 403); results stay at the project") == 1
+
+
+def test_a_foreign_certificate_is_an_outage_only_after_the_url_has_worked(idle, certificate):
+    """With https, that is all that a program sees of a login page."""
+    with served(idle.project, *certificate) as port, HttpClient(f"https://127.0.0.1:{port}/pymw/") as http:
+        calls = Rpc(http, AccountKey(idle.key), threading.Event(), 0.0)
+        with pytest.raises(ProjectError, match="SSL_CERT_FILE") as caught:
+            calls.batches("")
+        assert not isinstance(caught.value, Unreachable)
+        http.has_worked = True
+        with pytest.raises(Unreachable, match="has no valid certificate"):
+            calls.batches("")

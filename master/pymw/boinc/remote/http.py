@@ -155,9 +155,9 @@ class HttpClient:
         except httpx.HTTPError as error:
             certificate_error = _certificate_error(error)
             if certificate_error is not None:
-                raise ProjectError(
-                    f"{self.url} has no valid certificate: {certificate_error.verify_message}; set "
-                    "SSL_CERT_FILE to trust certificates besides the system's"
+                raise ForeignAnswer(
+                    f"{self.url} has no valid certificate ({certificate_error.verify_message})",
+                    "set SSL_CERT_FILE to trust certificates besides the system's",
                 ) from error
             raise Unreachable(f"{self.url} cannot be reached: {_reason(error)}") from error
 

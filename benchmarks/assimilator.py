@@ -20,10 +20,10 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from pymw.boinc.stock.assimilator.conventions import Log, Stop
-from pymw.boinc.stock.assimilator.daemon import Daemon
-from pymw.boinc.stock.assimilator.finished_workunits import FinishedWorkunit, FinishedWorkunits
-from pymw.boinc.stock.assimilator.handover import Handover
+from pymw_server.stock.assimilator.conventions import Log, Stop
+from pymw_server.stock.assimilator.daemon import Daemon
+from pymw_server.stock.assimilator.finished_workunits import FinishedWorkunit, FinishedWorkunits
+from pymw_server.stock.assimilator.handover import Handover
 from rich.console import Console
 from rich.table import Table
 

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import psutil
 import pymw
-from pymw.boinc.embedded.layout import Layout
 from pymw_packager import task_keys, wasi
 from pymw_packager.wasi import facts
 from pymw_platforms import BROWSER
+from pymw_server.embedded.layout import Layout
 from rich.console import Console
 from rich.table import Table
 

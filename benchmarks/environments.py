@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pymw_platforms
-from pymw.boinc.embedded.project import Project
 from pymw.programs import code_bundle
 from pymw_packager import app_version, payload, worker_archive
 from pymw_packager.app_version import Recipe
 from pymw_packager.layers import store
 from pymw_packager.progress import Progress
+from pymw_server.embedded.project import Project
 from pymw_worker import arguments, bundle, names, outcome
 
 LINUX = "x86_64-pc-linux-gnu"

@@ -16,7 +16,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from pymw.boinc.embedded.volunteer import Volunteer
+from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import opened

@@ -24,12 +24,12 @@ from dataclasses import asdict, replace
 from pathlib import Path
 
 import pymw_platforms
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_packager import app_version
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_process import answers, dies_with_us, free_port
 from pymw_packager.progress import Progress
+from pymw_server.embedded.project import Project
 from simulated_clients import Plan, Seen
 
 SLICE = 10_000  # workunits in this process's memory at once

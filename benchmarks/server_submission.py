@@ -25,12 +25,12 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.home import ServerHome
 from pymw.programs import code_bundle
 from pymw.tasks import task_keys
 from pymw.tasks.task_keys import TaskKey
 from pymw_packager.names import APP
+from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.home import ServerHome
 from rich.console import Console
 from rich.table import Table
 

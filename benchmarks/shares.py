@@ -21,7 +21,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pymw
-from pymw.boinc.embedded.volunteer import Volunteer
+from pymw_server.embedded.volunteer import Volunteer
 from short_calls import project, rest
 
 KNOWN = 20

@@ -17,12 +17,12 @@ from pathlib import Path
 
 import pymw
 import pymw_platforms
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw_packager import app_version
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_process import dies_with_us, free_port
 from pymw_packager.progress import Progress
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.volunteer import Volunteer
 
 
 def rest(seconds: float) -> float:

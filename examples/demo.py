@@ -22,8 +22,6 @@ from pathlib import Path
 from typing import IO, Any, NoReturn
 
 import pymw_platforms
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.errors import PyMWError
 from pymw_packager import app_version, progress, report, task_keys
 from pymw_packager.app_version import Recipe
@@ -31,6 +29,8 @@ from pymw_packager.client_process import answers, dies_with_us, free_port
 from pymw_packager.errors import MissingToolError, PackagerError, UsageError
 from pymw_packager.names import WASI
 from pymw_platforms import BROWSER
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.volunteer import Volunteer
 from rich.console import Console
 
 VOLUNTEERS = 2

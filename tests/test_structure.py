@@ -18,6 +18,7 @@ PACKAGES = {
     "pymw_platforms": ("platforms", set[str]()),
     "pymw_packager": ("packager", {"pymw_platforms", "pymw_worker"}),
     "pymw": ("master", {"pymw_packager", "pymw_platforms", "pymw_worker"}),
+    "pymw_server": ("master", {"pymw", "pymw_packager", "pymw_platforms", "pymw_worker"}),
 }
 # The master's layers, from the top: its packages and modules import only from lower lines.
 LAYERS = """

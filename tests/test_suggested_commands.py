@@ -14,12 +14,12 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.stock.setup import cli as setup_command
 from pymw.cli import main as pymw_command
 from pymw_packager import cli as package_command
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.stock.setup import cli as setup_command
 
 pytestmark = pytest.mark.slow
 

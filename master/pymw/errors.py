@@ -214,7 +214,7 @@ class RemoteTraceback(Exception):
         return f"\n{visible(self.text.rstrip())}"
 
 
-_OUR_PACKAGES = ("pymw", "pymw_packager")
+_OUR_PACKAGES = ("pymw", "pymw_packager", "pymw_server")
 
 
 def warn(message: str) -> None:

@@ -8,24 +8,27 @@ from types import ModuleType
 
 # The modules inside a package move with it.
 MOVED = {
+    "pymw.boinc.embedded": "pymw_server.embedded",
+    "pymw.boinc.stock": "pymw_server.stock",
     "pymw.changes": "pymw.programs.changes",
     "pymw.code": "pymw.programs",
-    "pymw.comparison": "pymw.results.comparison",  # scripts of existing projects name it
+    "pymw.comparison": "pymw_server.comparison",  # scripts of existing projects name it
     "pymw.dispatcher": "pymw.dispatching.dispatcher",
-    "pymw.embedded": "pymw.boinc.embedded",
+    "pymw.embedded": "pymw_server.embedded",
     "pymw.ending": "pymw.tasks.ending",
     "pymw.functions": "pymw.programs.code_bundle",
     "pymw.key_files": "pymw.tasks.task_keys",
     "pymw.keys": "pymw.programs.changes.fingerprint",
     "pymw.options": "pymw.tasks.options",
     "pymw.pool": "pymw.interfaces.pool",
-    "pymw.project.project": "pymw.boinc.embedded.project",
-    "pymw.project.volunteer": "pymw.boinc.embedded.volunteer",
-    "pymw.server": "pymw.boinc.stock",  # like comparison
+    "pymw.project.project": "pymw_server.embedded.project",
+    "pymw.project.volunteer": "pymw_server.embedded.volunteer",
+    "pymw.server": "pymw_server.stock",  # like comparison
     "pymw.signing": "pymw.tasks.task_keys",
-    "pymw.stock": "pymw.boinc.stock",  # like comparison
+    "pymw.stock": "pymw_server.stock",  # like comparison
     "pymw.programs.changes.import_hook": "pymw.programs.own_modules.import_hook",
     "pymw.programs.task_keys": "pymw.tasks.task_keys",
+    "pymw.results.comparison": "pymw_server.comparison",
     "pymw.system.locks": "pymw_packager.locks",
     "pymw.system.temporary_folder": "pymw_packager.temporary_folder",
 }

@@ -15,8 +15,8 @@ import time
 from pathlib import Path
 
 import pymysql
-from pymw.boinc.stock.home import DatabaseAccess
 from pymw_packager.client_process import dies_with_us
+from pymw_server.stock.home import DatabaseAccess
 
 from tests.bench.boinc_tables import TABLES
 

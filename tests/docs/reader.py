@@ -10,9 +10,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import platformdirs
-from pymw.boinc.embedded.project import Project
 from pymw_packager import usual
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.project import Project
 
 from tests.docs.blocks import ROOT, Block
 from tests.embedded.server import Server

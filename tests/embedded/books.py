@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 
 @dataclass(frozen=True)

@@ -15,14 +15,14 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.http.serve import Listening
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_packager import task_keys
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.http.serve import Listening
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.packages import Packages
 from tests.embedded import filled

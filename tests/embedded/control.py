@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from pymw.boinc.embedded.volunteer import Volunteer
+from pymw_server.embedded.volunteer import Volunteer
 
 
 @contextmanager

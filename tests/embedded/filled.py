@@ -5,13 +5,13 @@ import sqlite3
 import time
 from pathlib import Path
 
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
 from pymw.boinc.protocol import endings, jobs
 from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
 from pymw_worker import log as log_file
 
 HOSTILE = "<script>alert(1)</script>\x1b[31m\u202eevil\x00'\""

@@ -8,9 +8,9 @@ import sys
 from pathlib import Path
 
 import httpx
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import ProjectError
+from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer

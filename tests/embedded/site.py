@@ -4,10 +4,10 @@ import asyncio
 import re
 
 import httpx
-from pymw.boinc.embedded.http.app import Application
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.settings import Settings
+from pymw_server.embedded.http.app import Application
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.settings import Settings
 
 OWNER = "/pymw/owner"
 PRIVATE = ("overview", "running", "failed", "all", "batches", "computers", "computer/1", "task/1")

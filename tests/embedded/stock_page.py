@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 import httpx
-from pymw.boinc.embedded.web import browser
-from pymw.boinc.embedded.web.browser import StockProject
 from pymw_packager.names import BROWSER_PAGE
+from pymw_server.embedded.web import browser
+from pymw_server.embedded.web.browser import StockProject
 
 PATH = "/pymw/"
 

@@ -4,8 +4,8 @@ import hashlib
 
 import httpx
 import pytest
-from pymw.boinc.embedded.http import app
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.http import app
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 

@@ -5,8 +5,6 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 import pytest
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
@@ -14,6 +12,8 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
+from pymw_server.embedded.backend import EmbeddedBackend
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 

@@ -11,14 +11,14 @@ from pathlib import Path
 import httpx
 import pymw
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
-from pymw.boinc.embedded.scheduling import homogeneous, request
-from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol.statuses import Validity
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
+from pymw_server.embedded.scheduling import homogeneous, request
+from pymw_server.embedded.validation import deadlines
 
 from tests.bench.packages import Packages
 from tests.embedded import books

@@ -12,9 +12,9 @@ import psutil
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from pymw.boinc.embedded.http import connections, request_limits
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.http import connections, request_limits
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.master.interfaces.tasks import eventually

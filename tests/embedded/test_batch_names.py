@@ -8,8 +8,8 @@ import pymw
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import job_names
+from pymw_server.embedded.project import Project
 
 from tests.embedded.server import wait_for
 from tests.embedded.site import OWNER, Site, read

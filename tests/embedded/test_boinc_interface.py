@@ -17,11 +17,11 @@ from typing import Any
 import pymw
 import pytest
 from pymw import InterfaceError, errors
-from pymw.boinc.embedded.project import Project
 from pymw.executor.pool_results import MapResult
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.pymw import PyMW_Master, PyMW_Task
 from pymw.tasks import task_keys
+from pymw_server.embedded.project import Project
 from pymw_worker import progress, report
 
 from tests.bench.packages import Packages

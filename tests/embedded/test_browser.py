@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.http.serve import Listening
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.http.serve import Listening
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.embedded import filled
 from tests.embedded.browser import Browser, chromium

@@ -5,12 +5,12 @@ import math
 import pymw
 import pytest
 import segno
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
-from pymw.boinc.embedded.web import display
 from pymw.boinc.remote import account_key
 from pymw_platforms import BROWSER
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
+from pymw_server.embedded.web import display
 
 from tests.embedded.conftest import served
 from tests.embedded.server import wait_for

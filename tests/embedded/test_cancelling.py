@@ -5,8 +5,8 @@ import threading
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.project import Project
 
 from tests.embedded.server import wait_for
 

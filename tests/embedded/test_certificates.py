@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives import serialization
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.http.tls import Certificate
-from pymw.boinc.embedded.project import Project
 from pymw.errors import ProjectError
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.http.tls import Certificate
+from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import make_certificate, served
 from tests.embedded.server import Server, wait_for

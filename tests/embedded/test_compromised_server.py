@@ -11,14 +11,6 @@ from pathlib import Path
 
 import pymw_platforms
 import pytest
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.http.serve import Listening
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import hosts
-from pymw.boinc.embedded.records.job_queries import Failure, Finished, Success
-from pymw.boinc.embedded.scheduling import replies
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.protocol import jobs as boinc_jobs
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.programs import code_bundle
@@ -29,6 +21,14 @@ from pymw_packager import task_keys as public_keys
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_process import free_port
 from pymw_packager.progress import Progress
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.http.serve import Listening
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import hosts
+from pymw_server.embedded.records.job_queries import Failure, Finished, Success
+from pymw_server.embedded.scheduling import replies
+from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker import container, names
 
 from tests.bench.packages import log_facts, value_in

@@ -10,12 +10,12 @@ from functools import partial
 
 import pymw
 import pytest
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import database
-from pymw.boinc.embedded.web import timeline
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli import main as commands
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import database
+from pymw_server.embedded.web import timeline
 from pymw_worker import outcome
 
 from tests.embedded.server import wait_for

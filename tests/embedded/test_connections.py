@@ -14,11 +14,11 @@ from pathlib import Path
 import anyio
 import httpx
 import pytest
-from pymw.boinc.embedded.http import file_server, request_limits, serve
-from pymw.boinc.embedded.http.connections import Admission
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.errors import ProjectError
+from pymw_server.embedded.http import file_server, request_limits, serve
+from pymw_server.embedded.http.connections import Admission
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import served
 

@@ -13,8 +13,8 @@ from typing import Any
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
 from pymw.runs import run_status
+from pymw_server.embedded.project import Project
 from pymw_worker import outcome, values
 
 from tests.embedded.fake_volunteer import FakeVolunteer

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.administration import Administration
-from pymw.boinc.embedded.http import app
-from pymw.boinc.embedded.project import Project, Success
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import ProjectError
+from pymw_server.embedded.administration import Administration
+from pymw_server.embedded.http import app
+from pymw_server.embedded.project import Project, Success
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served

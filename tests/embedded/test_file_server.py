@@ -5,11 +5,11 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.project import Project, Success
-from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import ProjectError
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.project import Project, Success
+from pymw_server.embedded.settings import Settings
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served

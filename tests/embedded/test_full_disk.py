@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
 from tests.embedded.server import wait_for

@@ -12,14 +12,14 @@ import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
-from pymw.boinc.embedded.http.uploads import Digest
-from pymw.boinc.embedded.records import database, submission
-from pymw.boinc.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
-from pymw.boinc.embedded.scheduling.scheduler import Scheduler
-from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol.jobs import Output, Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.records import database, submission
+from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
+from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import deadlines
 
 from tests.embedded.fake_volunteer import Reply
 

@@ -5,9 +5,9 @@ from contextlib import ExitStack
 
 import httpx
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records.job_queries import Success
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records.job_queries import Success
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 

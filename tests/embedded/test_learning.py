@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
-from pymw.boinc.embedded.records.hosts import Host
-from pymw.boinc.embedded.scheduling import learning
-from pymw.boinc.embedded.scheduling.learning import Estimates
 from pymw.boinc.protocol.job_defaults import DEFAULT_DEADLINE
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Input, Workunit
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
+from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.scheduling import learning
+from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_worker import log
 
 from tests.embedded.fake_volunteer import FakeVolunteer

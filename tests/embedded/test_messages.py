@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from pymw.boinc.embedded.scheduling import request
 from pymw.boinc.protocol import endings, markup
 from pymw.boinc.protocol.markup import BadRequest, Fields
+from pymw_server.embedded.scheduling import request
 
 DATA = Path(__file__).parent / "data"
 

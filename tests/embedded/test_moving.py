@@ -10,11 +10,11 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded import backup
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project, Success
 from pymw.errors import ProjectError
 from pymw_packager.client_process import dies_with_us, free_port
+from pymw_server.embedded import backup
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project, Success
 
 from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab, served

@@ -3,9 +3,9 @@
 from collections.abc import Callable
 
 import pytest
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.waiting_reasons import size
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running, why

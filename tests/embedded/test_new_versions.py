@@ -6,13 +6,13 @@ import shutil
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.http import new_versions
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.cli import main as commands
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import names
+from pymw_server.embedded.http import new_versions
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
 from tests.embedded.site import Site

@@ -10,9 +10,9 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw import errors
-from pymw.boinc.embedded.scheduling import pauses
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_packager.client_process import ClientProcess
+from pymw_server.embedded.scheduling import pauses
 
 from tests.bench.soak import only_soaking
 from tests.embedded.conftest import Lab

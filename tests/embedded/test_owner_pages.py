@@ -6,9 +6,9 @@ import time
 from urllib.parse import urlencode
 
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import problems
-from pymw.boinc.embedded.web import listings, owner
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import problems
+from pymw_server.embedded.web import listings, owner
 
 from tests.embedded import filled
 from tests.embedded.site import OWNER, PRIVATE, Site, read

@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import tallies
-from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.web import display, plots
 from pymw.errors import ProjectError
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import tallies
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.web import display, plots
 
 from tests.embedded import filled
 from tests.embedded.site import OWNER, PRIVATE, Site, read

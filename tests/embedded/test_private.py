@@ -8,9 +8,9 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="needs modes of files")
 

@@ -8,11 +8,11 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw import errors
-from pymw.boinc.embedded import backup
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.interfaces import boinc
+from pymw_server.embedded import backup
+from pymw_server.embedded.backend import EmbeddedBackend
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.embedded.test_waiting import change
 from tests.master.interfaces.tasks import SOON, eventually, same

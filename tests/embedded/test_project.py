@@ -13,14 +13,14 @@ from typing import Any
 
 import httpx
 import pytest
-from pymw.boinc.embedded.http import app
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import input_files
-from pymw.boinc.embedded.records.job_queries import Failure, Success
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ProjectConflict, ProjectError
+from pymw_server.embedded.http import app
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import input_files
+from pymw_server.embedded.records.job_queries import Failure, Success
 
 from tests.bench.packages import Packages
 from tests.embedded.fake_volunteer import FakeVolunteer
@@ -338,7 +338,7 @@ def test_a_program_that_is_ending_can_still_stage_files(project: Project) -> Non
     """Python refuses new threads while it exits."""
     program = f"""
     import atexit
-    from pymw.boinc.embedded.project import Project
+    from pymw_server.embedded.project import Project
     project = Project.open({str(project.folder)!r})
     atexit.register(lambda: print(*project.stage_all([b"first", b"second"], "data")))
     """

@@ -16,12 +16,12 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded import systemd_unit
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.settings import Settings
-from pymw.cli import project_commands, project_serve
 from pymw_packager.client_process import free_port
+from pymw_server.cli import project_commands, project_serve
+from pymw_server.embedded import systemd_unit
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.settings import Settings
 
 from tests.bench.packages import Packages
 from tests.embedded import filled

@@ -8,14 +8,14 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw import errors
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.project_facts import Pythons, shortage
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import in_launcher
 from pymw_packager.names import launcher_name
 from pymw_platforms import load
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.bench.packages import VERSION, Packages
 from tests.master.interfaces.tasks import eventually

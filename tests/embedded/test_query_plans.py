@@ -6,16 +6,16 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.http.uploads import Digest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.records import database, job_queries, submission
-from pymw.boinc.embedded.rpc import batches
-from pymw.boinc.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
-from pymw.boinc.embedded.scheduling.scheduler import Scheduler
-from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import deadlines
-from pymw.boinc.embedded.web import figures
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import database, job_queries, submission
+from pymw_server.embedded.rpc import batches
+from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
+from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import deadlines
+from pymw_server.embedded.web import figures
 
 from tests.embedded.test_histories import empty_project
 

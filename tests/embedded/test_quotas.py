@@ -7,12 +7,12 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database, hosts
-from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import transitions
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database, hosts
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import transitions
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served

@@ -14,11 +14,11 @@ from pathlib import Path
 import numpy
 import pymw
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
 from pymw_packager import launcher_config, usual
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
 
 from tests.bench.soak import rounds
 from tests.docs.blocks import ROOT, blocks_of

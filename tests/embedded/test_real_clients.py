@@ -5,12 +5,12 @@ from contextlib import AbstractContextManager, closing
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records.job_queries import Failure, Success
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records.job_queries import Failure, Success
+from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.packages import Packages, log_facts, value_in
 from tests.client import jobs

@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable
 
 import httpx
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, upload_request
 

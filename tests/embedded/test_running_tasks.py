@@ -9,8 +9,6 @@ import pymw
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import messages
 from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
@@ -18,6 +16,8 @@ from pymw.future import Future, Owner
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import messages
 from pymw_worker import reports
 from pymw_worker.supervisor import live
 

@@ -5,13 +5,13 @@ import json
 import time
 from collections.abc import Callable
 
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import app_versions
-from pymw.boinc.embedded.records.app_versions import AppFile, AppVersion
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import app_versions
+from pymw_server.embedded.records.app_versions import AppFile, AppVersion
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records.job_queries import Failure, Success
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records.job_queries import Failure, Success
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 

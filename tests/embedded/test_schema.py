@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
 import pytest
-from pymw.boinc.embedded.records import schema
+from pymw_server.embedded.records import schema
 
 
 def tables(db: sqlite3.Connection) -> set[tuple[str, str]]:

@@ -12,12 +12,12 @@ from typing import Any
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Validity
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.tasks.options import Options
+from pymw_server.embedded.project import Project
 
 from tests.embedded import books
 from tests.embedded.fake_volunteer import FakeVolunteer

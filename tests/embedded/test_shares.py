@@ -10,13 +10,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.http.uploads import Digest
-from pymw.boinc.embedded.records import database, submission
-from pymw.boinc.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
-from pymw.boinc.embedded.scheduling.scheduler import Scheduler
-from pymw.boinc.embedded.scheduling.workload import share
-from pymw.boinc.embedded.settings import Settings
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, Input, Workunit
+from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.records import database, submission
+from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
+from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.scheduling.workload import share
+from pymw_server.embedded.settings import Settings
 
 from tests.embedded.fake_volunteer import Reply
 from tests.embedded.test_histories import empty_project

@@ -8,13 +8,13 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw import InterfaceError, ResultLost
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.scheduling.workload import Task, Workload
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Workunit
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.backend import EmbeddedBackend
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.scheduling.workload import Task, Workload
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.volunteering import work

@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
-from pymw.boinc.embedded.http import rounds
+from pymw_server.embedded.http import rounds
 
 
 def test_sleep_is_not_a_jump_of_the_clock(monkeypatch: pytest.MonkeyPatch) -> None:

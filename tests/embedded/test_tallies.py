@@ -5,10 +5,10 @@ import time
 from collections.abc import Callable
 
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database, schema, tallies
-from pymw.boinc.embedded.web import figures, listings, timeline
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database, schema, tallies
+from pymw_server.embedded.web import figures, listings, timeline
 
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer

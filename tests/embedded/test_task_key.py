@@ -3,13 +3,13 @@
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.administration import Administration
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import InterfaceError
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.tasks import task_keys
 from pymw_packager import task_keys as trusted_keys
+from pymw_server.embedded.administration import Administration
+from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
 from tests.embedded.test_project_cli import run

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.http import upload_handler
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.system import files
+from pymw_server.embedded.http import upload_handler
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, upload_request
 

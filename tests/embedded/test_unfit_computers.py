@@ -5,12 +5,12 @@ from collections.abc import Callable
 from contextlib import closing
 
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
-from pymw.boinc.embedded.records.job_queries import Failure, Success
-from pymw.boinc.embedded.validation import deadlines, transitions
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
+from pymw_server.embedded.records.job_queries import Failure, Success
+from pymw_server.embedded.validation import deadlines, transitions
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import running

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
 from pymw.errors import ProjectError
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
 
 from tests.bench.archives import extract
 from tests.embedded.conftest import served

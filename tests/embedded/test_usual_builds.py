@@ -7,12 +7,12 @@ import threading
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.cli import project_serve
 from pymw.cli.main import main
 from pymw_packager import usual
 from pymw_packager.client_process import free_port
+from pymw_server.cli import project_serve
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
 from tests.embedded.server import Server, wait_for
@@ -35,7 +35,7 @@ os.makedirs(f"apps/pymw/0.01/{sys.argv[2]}")
 def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(
     project: Project, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.boinc.embedded.http.serve.serve", lambda *_: None)
+    monkeypatch.setattr("pymw_server.embedded.http.serve.serve", lambda *_: None)
     monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     monkeypatch.setattr(project_serve, "own_address", lambda: "192.0.2.7")
     settings = Layout(project.folder).settings
@@ -109,7 +109,7 @@ def test_waiting_for_the_next_attempt_does_not_delay_the_end(
 def test_an_app_version_that_is_damaged_later_is_repaired_or_reported_at_the_start(
     project: Project, packages: Packages, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("pymw.boinc.embedded.http.serve.serve", lambda *_: None)
+    monkeypatch.setattr("pymw_server.embedded.http.serve.serve", lambda *_: None)
     monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     built = packages.get(LINUX, "none")
     folder = shutil.copytree(built, Layout(project.folder).apps / "pymw" / built.parent.name / built.name)

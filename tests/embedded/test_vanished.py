@@ -4,11 +4,11 @@ import time
 from collections.abc import Callable
 
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records.job_queries import Success
-from pymw.boinc.embedded.scheduling import work_choice
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_platforms import BROWSER
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records.job_queries import Success
+from pymw_server.embedded.scheduling import work_choice
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import change

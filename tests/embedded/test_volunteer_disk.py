@@ -10,17 +10,17 @@ from pathlib import Path
 import httpx
 import pymw
 import pytest
-from pymw.boinc.embedded import backend
-from pymw.boinc.embedded.http import app
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import app_versions, database, messages
-from pymw.boinc.embedded.scheduling import work_choice
-from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.remote import account_key
 from pymw.cli.main import main
 from pymw.programs.bundles import data_files
+from pymw_server.embedded import backend
+from pymw_server.embedded.http import app
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import app_versions, database, messages
+from pymw_server.embedded.scheduling import work_choice
+from pymw_server.embedded.validation import deadlines
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import served

@@ -10,15 +10,15 @@ from contextlib import closing
 
 import pymw
 import pytest
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.http import serve
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli import main as commands
+from pymw_server.embedded.backend import EmbeddedBackend
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer

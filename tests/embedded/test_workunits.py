@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from pymw.boinc.embedded.validation.transitions import Decision, ResultFacts, WorkunitFacts, decide
 from pymw.boinc.protocol.exit_statuses import Fault, fault_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from pymw_server.embedded.validation.transitions import Decision, ResultFacts, WorkunitFacts, decide
 
 QUORUM = WorkunitFacts(target_nresults=2, min_quorum=2)
 

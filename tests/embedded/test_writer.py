@@ -9,10 +9,10 @@ from contextlib import closing
 from typing import Any
 
 import pytest
-from pymw.boinc.embedded.http.writer import Writer
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
+from pymw_server.embedded.http.writer import Writer
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
 
 Scenario = Callable[[Writer], Coroutine[Any, Any, None]]
 

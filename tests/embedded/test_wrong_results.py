@@ -4,9 +4,9 @@ import hashlib
 import zipfile
 
 import pymw
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.volunteer import Volunteer
 
 from tests.embedded import books
 from tests.embedded.conftest import Lab

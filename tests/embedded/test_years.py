@@ -14,19 +14,19 @@ from typing import Any
 
 import httpx
 import pytest
-from pymw.boinc.embedded import backup
-from pymw.boinc.embedded.administration import Administration
-from pymw.boinc.embedded.http import app, rounds, serve, uploads
-from pymw.boinc.embedded.http.rounds import SystemClock, regularly
-from pymw.boinc.embedded.http.serve import Listening
-from pymw.boinc.embedded.http.tls import Certificate
-from pymw.boinc.embedded.layout import Layout, held
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import accounts, database, removal
-from pymw.boinc.embedded.settings import Settings
-from pymw.boinc.embedded.validation import deadlines
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.errors import ProjectError
+from pymw_server.embedded import backup
+from pymw_server.embedded.administration import Administration
+from pymw_server.embedded.http import app, rounds, serve, uploads
+from pymw_server.embedded.http.rounds import SystemClock, regularly
+from pymw_server.embedded.http.serve import Listening
+from pymw_server.embedded.http.tls import Certificate
+from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import accounts, database, removal
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import deadlines
 from pymw_worker import outcome
 
 from tests.embedded.fake_volunteer import FakeVolunteer
@@ -337,7 +337,7 @@ def test_the_database_says_that_the_disk_is_full(project: Project, monkeypatch: 
 
 def test_a_read_only_file_system_is_named(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     flags = SimpleNamespace(f_flag=os.ST_RDONLY)
-    monkeypatch.setattr("pymw.boinc.embedded.layout.os.statvfs", lambda path: flags)
+    monkeypatch.setattr("pymw_server.embedded.layout.os.statvfs", lambda path: flags)
     with pytest.raises(ProjectError, match="is on a read-only file system"):
         Project.open(project.folder)
 

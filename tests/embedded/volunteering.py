@@ -8,8 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.server import wait_for

@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from typing import Any
 
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records.job_queries import Finished
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.programs import code_bundle
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records.job_queries import Finished
 from pymw_worker import names
 
 from tests.embedded.server import wait_for

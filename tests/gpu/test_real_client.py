@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw_packager import task_keys
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import Lab, opened

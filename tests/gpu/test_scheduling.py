@@ -8,15 +8,15 @@ from contextlib import closing
 from pathlib import Path
 
 import httpx
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.http.serve import only_server
-from pymw.boinc.embedded.layout import Layout, held
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.scheduling import cards
 from pymw.boinc.protocol import project_facts, rpc_format
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.interfaces.boinc_jobs import Refusals
 from pymw.tasks.options import Options
+from pymw_server.embedded.backend import EmbeddedBackend
+from pymw_server.embedded.http.serve import only_server
+from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.scheduling import cards
 
 from tests.embedded.conftest import http, new_client, project, site, submit  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply

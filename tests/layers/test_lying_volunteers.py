@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.http.serve import only_server
-from pymw.boinc.embedded.layout import Layout
 from pymw.dispatching.repairs import additions, repairer
 from pymw.interfaces import boinc
+from pymw_server.embedded.http.serve import only_server
+from pymw_server.embedded.layout import Layout
 from pymw_worker import lacks
 from pymw_worker.places import MISSED
 

@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock.setup import cli
 from pymw.tasks.options import HERE
 from pymw_packager.errors import IncompleteError, PostponedError, UsageError
 from pymw_packager.interpreters import pip
 from pymw_packager.layers import store, xz
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
+from pymw_server.stock.setup import cli
 
 from tests.embedded.conftest import make_certificate
 from tests.layers.index import BALLAST, Index, came_from, install, note_conda, served

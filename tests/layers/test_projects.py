@@ -12,11 +12,6 @@ from pathlib import Path
 import httpx
 import pymw
 import pytest
-from pymw.boinc.embedded.backend import EmbeddedBackend
-from pymw.boinc.embedded.http.serve import only_server
-from pymw.boinc.embedded.layout import Layout, held
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import input_files
 from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import STICKY_SECONDS, Input, Workunit
@@ -29,6 +24,11 @@ from pymw.tasks.options import Options
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
 from pymw_packager.layers import xz
+from pymw_server.embedded.backend import EmbeddedBackend
+from pymw_server.embedded.http.serve import only_server
+from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import input_files
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking

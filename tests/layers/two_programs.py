@@ -8,13 +8,13 @@ from pathlib import Path
 import pymw
 import pymw_platforms
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.boinc.remote import account_key
 from pymw.tasks.options import HERE
 from pymw_packager import task_keys
 from pymw_packager.layers import pythons, store
 from pymw_packager.progress import Progress
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker.layers import folders
 
 from tests.bench.packages import Packages

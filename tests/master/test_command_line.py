@@ -10,10 +10,10 @@ from typing import Any
 import pymw
 import pytest
 from pymw import errors, interfaces
-from pymw.boinc.embedded.project import Project
 from pymw.interfaces.generic import GenericInterface
 from pymw.interfaces.grid_simulator import GridSimulatorInterface
 from pymw.interfaces.multicore import MulticoreInterface
+from pymw_server.embedded.project import Project
 
 ARGUMENTS = ["-i", "multicore", "-n", "3", "-p", "/project", "-c", "/app", "-a", "more", "--own", "5", "rest"]
 NOWHERE = Path("/nowhere")

@@ -15,9 +15,9 @@ import pymw
 import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
-from pymw.results.comparison import results
-from pymw.results.comparison.process import Comparer
 from pymw.tasks import agreement
+from pymw_server.comparison import results
+from pymw_server.comparison.process import Comparer
 from pymw_worker import container, outcome, values
 
 from tests.master.interfaces.tasks import eventually
@@ -180,7 +180,7 @@ def test_the_process_ends_with_a_server_that_is_killed(tmp_path: Path) -> None:
     (tmp_path / "result").write_bytes(result_file(0.3, ""))
     code = (
         "import sys, time, pathlib\n"
-        "from pymw.results.comparison.process import Comparer\ncomparer = Comparer()\n"
+        "from pymw_server.comparison.process import Comparer\ncomparer = Comparer()\n"
         "assert comparer.agree(*2 * [pathlib.Path(sys.argv[1])])\n"
         "print(comparer._process.pid, flush=True); time.sleep(60)"
     )

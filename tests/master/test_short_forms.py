@@ -8,7 +8,7 @@ from typing import Any
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.project import Project
 
 
 def double(x: int) -> int:

@@ -4,8 +4,6 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.stock.setup import cli as setup_cli
 from pymw.cli import main
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.original import mapreduce
@@ -13,6 +11,8 @@ from pymw.runs import run_folder
 from pymw.tasks import task_keys
 from pymw_packager import cli as packager_cli
 from pymw_packager.user_path import user_path
+from pymw_server.embedded.project import Project
+from pymw_server.stock.setup import cli as setup_cli
 
 from tests.master.inline import Inline
 

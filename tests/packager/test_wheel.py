@@ -69,7 +69,7 @@ def test_the_wheel_carries_the_programs_of_every_platform(wheel: Path) -> None:
     assert files
     assert {f"pymw_platforms/{path.relative_to(native).as_posix()}" for path in files} <= names
     packages = {name.split("/")[0] for name in names if ".dist-info" not in name}
-    assert packages == {"pymw", "pymw_packager", "pymw_platforms", "pymw_worker"}
+    assert packages == {"pymw", "pymw_packager", "pymw_platforms", "pymw_server", "pymw_worker"}
 
 
 def test_it_finds_the_built_wasi_runtime(installed: Path, environment: dict[str, str]) -> None:

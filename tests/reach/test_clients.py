@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.records.job_queries import Success
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.records.job_queries import Success
 
 from tests.bench.packages import Packages, value_in
 from tests.bench.soak import SOAKING

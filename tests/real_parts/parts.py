@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.volunteer import Volunteer
+from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.wine import Wine
 

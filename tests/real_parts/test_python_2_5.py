@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.programs.bundles import data_files
 from pymw_packager import client_folder, task_keys
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker import reporting
 
 from tests.bench import old_tasks

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.remote.account_key import VARIABLE
+from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
 from tests.embedded.conftest import certificate, served
@@ -51,7 +51,7 @@ def quick() -> Iterator[None]:
         patch.setattr("pymw.boinc.remote.backend._SOONEST", 0.05)
         patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)
         patch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
-        patch.setattr("pymw.boinc.embedded.http.app.TIDY_SECONDS", 0.2)
+        patch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 0.2)
         yield
 
 

@@ -16,8 +16,6 @@ from unittest import mock
 import pymw
 import pytest
 from pymw import errors
-from pymw.boinc.embedded.rpc.input_uploads import InputFiles
-from pymw.boinc.embedded.rpc.queries import Refusal
 from pymw.boinc.protocol.backend import FinishedJob, Job, Unreachable
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.remote import submission
@@ -26,6 +24,8 @@ from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.rpc.input_uploads import InputFiles
+from pymw_server.embedded.rpc.queries import Refusal
 
 from tests.master.interfaces.tasks import SOON, announce_and_sleep, eventually, same
 from tests.remote.conftest import Site

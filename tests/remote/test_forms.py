@@ -10,8 +10,6 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from pymw.boinc.embedded.http.request_limits import Broken
-from pymw.boinc.embedded.rpc import input_uploads
 from pymw.boinc.protocol import rpc_format
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -20,6 +18,8 @@ from pymw.boinc.remote import replies
 from pymw.boinc.remote.http import Reply
 from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
+from pymw_server.embedded.http.request_limits import Broken
+from pymw_server.embedded.rpc import input_uploads
 
 from tests.remote.uploads import multipart
 

@@ -11,11 +11,11 @@ from urllib.parse import urlencode, urlsplit
 
 import httpx
 import pytest
-from pymw.boinc.embedded.layout import Layout
 from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
+from pymw_server.embedded.layout import Layout
 
 from tests.master.interfaces.tasks import eventually
 from tests.remote.conftest import Site

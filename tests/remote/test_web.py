@@ -9,7 +9,6 @@ from urllib.parse import urlsplit
 
 import pytest
 from pymw import InterfaceError
-from pymw.boinc.embedded.project import Project
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.remote.account_key import VARIABLE, AccountKey
@@ -19,6 +18,7 @@ from pymw.boinc.remote.replies import Rejected
 from pymw.cli import main as commands
 from pymw.errors import KeyFileError, ProjectError
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import served
 from tests.remote.conftest import Site

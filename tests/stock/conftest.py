@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol.project_facts import Facts
-from pymw.boinc.stock.backend import ServerBackend
 from pymw.tasks import task_keys
+from pymw_server.stock.backend import ServerBackend
 
 from tests.bench.mariadb import MariaDB
 from tests.layers.index import as_only_index

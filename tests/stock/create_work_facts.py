@@ -10,10 +10,10 @@ from collections.abc import Sequence
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw.boinc.stock import tools
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.jobs_table import JobsTable
+from pymw_server.stock import tools
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
+from pymw_server.stock.jobs_table import JobsTable
 
 
 class Facts:

@@ -44,7 +44,7 @@ class Assimilator:
             *self._prefix,
             sys.executable,
             "-m",
-            "pymw.boinc.stock.assimilator",
+            "pymw_server.stock.assimilator",
             *self._options,
         ]
         with self._log.open("ab") as log:

@@ -6,8 +6,8 @@ import io
 from collections.abc import Callable
 from pathlib import Path
 
-from pymw.boinc.stock.assimilator.conventions import Level, Log, Stop
-from pymw.boinc.stock.assimilator.expired_files import ExpiredFiles
+from pymw_server.stock.assimilator.conventions import Level, Log, Stop
+from pymw_server.stock.assimilator.expired_files import ExpiredFiles
 
 from tests.stock.stock_project import StockProject
 

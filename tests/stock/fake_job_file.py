@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from pymw.boinc.protocol import job_names
-from pymw.boinc.stock.database import Database
+from pymw_server.stock.database import Database
 
 from tests.stock.stock_project import StockProject
 

@@ -24,8 +24,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw.boinc.protocol.markup import Fields, elements
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import ServerHome
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
 
 from tests.bench.slot import Slot
 from tests.stock.fake_create_work import split

@@ -11,9 +11,9 @@ import sys
 from pathlib import Path
 from xml.sax.saxutils import escape
 
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import DatabaseAccess, ServerHome
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS, WINDOWS
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import DatabaseAccess, ServerHome
+from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS, WINDOWS
 
 from tests.stock import recorded_tools
 
@@ -80,7 +80,7 @@ class FreshProject:
     def start_setup(self, *arguments: object, cwd: Path | None = None) -> subprocess.Popen[str]:
         """Start pymw_setup in the project's folder."""
         return subprocess.Popen(
-            [sys.executable, "-m", "pymw.boinc.stock.setup.cli", *map(str, arguments)],
+            [sys.executable, "-m", "pymw_server.stock.setup.cli", *map(str, arguments)],
             cwd=cwd or self.folder,
             env={**os.environ, "PATH": f"{self._programs}{os.pathsep}{os.environ['PATH']}"},
             stdout=subprocess.PIPE,

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.remote.account_key import VARIABLE
-from pymw.boinc.stock import tools
 from pymw_packager.client_process import dies_with_us
+from pymw_server.stock import tools
 
 from tests.stock import real_server
 from tests.stock.real_server import RealServer

@@ -12,10 +12,10 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pymw_platforms
-from pymw.boinc.embedded.volunteer import Volunteer
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import ServerHome
 from pymw.tasks import task_keys
+from pymw_server.embedded.volunteer import Volunteer
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
 
 from tests.bench.chroot import Chroot
 from tests.embedded.server import wait_for
@@ -132,7 +132,7 @@ class RealServer:
         command = [
             sys.executable,
             "-m",
-            "pymw.boinc.stock.setup.cli",
+            "pymw_server.stock.setup.cli",
             "--project-home",
             str(self.home.folder),
         ]

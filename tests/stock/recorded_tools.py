@@ -17,9 +17,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NoReturn
 
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import ServerHome
 from pymw.errors import ProjectError
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
 
 NAMES = ("xadd", "update_versions", "start", "stop")
 # Prints a signature; to say that it cannot, it uses stderr and exit status 1.

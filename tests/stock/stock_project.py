@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import escape
 
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import DatabaseAccess, ServerHome
-from pymw.boinc.stock.task_folder import TaskFolder
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import DatabaseAccess, ServerHome
+from pymw_server.stock.task_folder import TaskFolder
 from pymw_worker import names
 
 CONFIG = """<boinc>

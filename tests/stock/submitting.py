@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw.boinc.stock.backend import ServerBackend
+from pymw_server.stock.backend import ServerBackend
 
 from tests.stock.stock_project import StockProject
 

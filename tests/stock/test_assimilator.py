@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
-from pymw.boinc.stock.assimilator import cli
-from pymw.boinc.stock.assimilator.finished_workunits import ROUND
-from pymw.boinc.stock.task_folder import BatchFolder
+from pymw_server.stock.assimilator import cli
+from pymw_server.stock.assimilator.finished_workunits import ROUND
+from pymw_server.stock.task_folder import BatchFolder
 
 from tests.stock.stock_project import Attempt, StockProject
 
@@ -315,7 +315,7 @@ def test_many_rounds_follow_each_other(
 
 
 def test_the_query_for_finished_workunits_uses_its_index(stock_project: StockProject) -> None:
-    from pymw.boinc.stock.assimilator import finished_workunits
+    from pymw_server.stock.assimilator import finished_workunits
 
     stock_project.finished({f"{BATCH}_{at}": VALUE for at in range(300)})
     stock_project.database.change("UPDATE workunit SET assimilate_state = 2 WHERE id < 200")

@@ -13,9 +13,9 @@ import pytest
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.project_facts import Facts
-from pymw.boinc.stock.backend import ServerBackend
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
+from pymw_server.stock.backend import ServerBackend
 
 from tests.stock import create_work_facts
 from tests.stock.stock_project import StockProject
@@ -84,7 +84,7 @@ def test_many_jobs_come_through_in_several_statements(project: StockProject, bac
 def test_a_refusal_of_create_work_is_reported_and_leaves_no_file(
     project: StockProject, backend: ServerBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.boinc.stock.tools.escape_command_line", str)
+    monkeypatch.setattr("pymw_server.stock.tools.escape_command_line", str)
     with pytest.raises(ProjectError, match=r"made no workunit pymw_0123456789ab_1: .*SQL syntax"):
         backend.submit([job(backend, command_line="it's")], BATCH)
     assert project.states() == {}

@@ -14,12 +14,12 @@ import pytest
 from pymw.boinc.protocol.backend import FinishedJob, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Facts
-from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.task_folder import TaskFolder, line_of
 from pymw.errors import InterfaceError, ProjectError
 from pymw.interfaces import boinc_backends
 from pymw.interfaces.boinc import BOINCInterface, Manager
+from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.home import ServerHome
+from pymw_server.stock.task_folder import TaskFolder, line_of
 from pymw_worker import outcome, values
 
 from tests.embedded.server import wait_for
@@ -85,7 +85,7 @@ def test_a_forgotten_batch_is_unknown(project: StockProject, backend: ServerBack
 def test_results_that_went_to_another_folder_are_reported(
     project: StockProject, backend: ServerBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.boinc.stock.backend._CHECK", 0.0)
+    monkeypatch.setattr("pymw_server.stock.backend._CHECK", 0.0)
     backend.submit([job(backend, number) for number in range(3)], BATCH)
     backend.poll(0)
     project.database.change("UPDATE workunit SET assimilate_state = 2 WHERE name = %s", (f"{BATCH}_1",))

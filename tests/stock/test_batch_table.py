@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from pymw.boinc.stock.setup import batch_table
 from pymw.errors import ProjectError
+from pymw_server.stock.setup import batch_table
 
 from tests.stock.stock_project import StockProject
 

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.markup import Fields
-from pymw.boinc.stock import tools
 from pymw.errors import ProjectError
+from pymw_server.stock import tools
 
 from tests.stock.fake_create_work import BUFFER, split
 from tests.stock.fake_server import unescaped

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol.statuses import ErrorMask
-from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.system import files
+from pymw_server.stock.task_folder import TaskFolder
 
 from tests.bench.mariadb import MariaDB
 from tests.stock.daemon import Assimilator

@@ -1,9 +1,9 @@
 """The connection to a project's database, on a real MariaDB."""
 
 import pytest
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import DatabaseAccess
 from pymw.errors import ProjectError
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import DatabaseAccess
 
 from tests.bench.mariadb import MariaDB
 from tests.stock.stock_project import StockProject

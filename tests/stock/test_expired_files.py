@@ -7,8 +7,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock.assimilator import expired_files
 from pymw.errors import ProjectError
+from pymw_server.stock.assimilator import expired_files
 
 from tests.bench.mariadb import MariaDB
 from tests.bench.require import require

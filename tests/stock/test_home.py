@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock.home import ServerHome
 from pymw.errors import ProjectError
+from pymw_server.stock.home import ServerHome
 
 GENERATED = """\
 <?xml version="1.0" ?>

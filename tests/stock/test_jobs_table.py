@@ -6,9 +6,9 @@ import threading
 import time
 
 import pytest
-from pymw.boinc.stock import jobs_table
-from pymw.boinc.stock.backend import ServerBackend
 from pymw.errors import ProjectError
+from pymw_server.stock import jobs_table
+from pymw_server.stock.backend import ServerBackend
 
 from tests.bench.mariadb import MariaDB
 from tests.stock.stock_project import StockProject

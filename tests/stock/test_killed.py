@@ -13,8 +13,8 @@ from collections.abc import Callable, Sequence
 import pytest
 from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
-from pymw.boinc.stock import task_folder
-from pymw.boinc.stock.task_folder import BatchFolder
+from pymw_server.stock import task_folder
+from pymw_server.stock.task_folder import BatchFolder
 
 from tests.bench.require import require
 from tests.bench.soak import more, rounds

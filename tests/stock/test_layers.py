@@ -25,15 +25,15 @@ from pymw.boinc.protocol.jobs import Input
 from pymw.boinc.protocol.layer_list import LayerList, ListedLayer
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.protocol.waiting_reasons import SENT, Reason
-from pymw.boinc.stock import applications, computers, feeder, plan_classes, scheduler, variants
-from pymw.boinc.stock.assimilator.conventions import Log
-from pymw.boinc.stock.assimilator.upkeep import Upkeep
-from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.layers import documents
-from pymw.boinc.stock.setup import platform_apps
 from pymw.errors import ProjectError
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.layers.targets import Target
+from pymw_server.stock import applications, computers, feeder, plan_classes, scheduler, variants
+from pymw_server.stock.assimilator.conventions import Log
+from pymw_server.stock.assimilator.upkeep import Upkeep
+from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.layers import documents
+from pymw_server.stock.setup import platform_apps
 
 from tests.embedded.server import wait_for
 from tests.layers.index import as_only_index
@@ -73,7 +73,7 @@ def test_a_task_gets_the_packages_for_its_computer(
     index = as_only_index(tmp_path, monkeypatch)
     for system in ("manylinux2014_x86_64", "win_amd64"):
         index.add("fitter", files={"fitter/__init__.py": f"VERSION = {system!r}"}, tag=f"py3-none-{system}")
-    command = [sys.executable, "-m", "pymw.boinc.stock.assimilator", "--sleep_interval", "0.1"]
+    command = [sys.executable, "-m", "pymw_server.stock.assimilator", "--sleep_interval", "0.1"]
     with (
         closing(FakeServer(home, tmp_path / "volunteers", 1, LINUX)),
         subprocess.Popen([*dies_with_us(), *command, "-p", home.task_dir], cwd=home.folder) as assimilator,
@@ -296,7 +296,7 @@ def test_cancelling_by_url_empties_the_feeder_until_it_has_forgotten(
 ) -> None:
     """The state in which BOINC's web RPCs leave a job depends on the release, and on the batch's end."""
     clock = SimpleNamespace(now=0.0, time=time.time, monotonic=lambda: clock.now)
-    monkeypatch.setattr("pymw.boinc.stock.assimilator.upkeep.time", clock)
+    monkeypatch.setattr("pymw_server.stock.assimilator.upkeep.time", clock)
     trigger, log = project.home.folder / "reread_db", io.StringIO()
     theirs = project.insert("app", name="theirs")
 
@@ -330,7 +330,7 @@ def test_cancelling_by_url_empties_the_feeder_until_it_has_forgotten(
 def test_a_job_behind_cancelled_ones_that_the_feeder_has_read_ahead_gets_a_slot(
     project: StockProject, backend: ServerBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.boinc.stock.assimilator.upkeep._REREAD_SECONDS", 0.0)
+    monkeypatch.setattr("pymw_server.stock.assimilator.upkeep._REREAD_SECONDS", 0.0)
     rows = [{"name": f"pymw_huge_{number}", "appid": project.app} for number in range(200)]
     project.insert_all("workunit", [{**row, "rsc_memory_bound": 1e12} for row in rows])
     look_after(project)

@@ -6,8 +6,8 @@ import random
 from dataclasses import replace
 
 import pytest
-from pymw.boinc.stock.computers import Computer, platforms_of
-from pymw.boinc.stock.layers.choice import HELD, PATIENCE, Chooser, Queue, WaitingJob
+from pymw_server.stock.computers import Computer, platforms_of
+from pymw_server.stock.layers.choice import HELD, PATIENCE, Chooser, Queue, WaitingJob
 
 SLOTS = 50
 LINUX64, LINUX32 = "x86_64-pc-linux-gnu", "i686-pc-linux-gnu"

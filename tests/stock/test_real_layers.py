@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy
 import pymw
 import pytest
-from pymw.boinc.stock import plan_classes
+from pymw_server.stock import plan_classes
 
 from tests.bench.chroot import Chroot
 from tests.docs.blocks import blocks_of

@@ -14,12 +14,12 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock.database import Database
-from pymw.boinc.stock.home import ServerHome
-from pymw.boinc.stock.setup.installation import Installation, read_installation
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw.tasks import task_keys
 from pymw_packager.names import version_text
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
+from pymw_server.stock.setup.installation import Installation, read_installation
+from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
 from tests.stock import real_server
 from tests.stock.fresh_project import QUICK, fingerprint
@@ -38,7 +38,7 @@ class RealProject:
 
     def setup(self, *arguments: object, status: int = 0, cwd: Path | None = None) -> str:
         """Run pymw_setup; what it printed, or if it fails, its sentence."""
-        command = [sys.executable, "-m", "pymw.boinc.stock.setup.cli", *map(str, arguments)]
+        command = [sys.executable, "-m", "pymw_server.stock.setup.cli", *map(str, arguments)]
         done = subprocess.run(
             command, cwd=cwd or self.folder, capture_output=True, text=True, timeout=300, check=False
         )

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock import plan_classes, variants
+from pymw_server.stock import plan_classes, variants
 
 from tests.bench.chroot import Chroot
 from tests.layers.index import as_only_index

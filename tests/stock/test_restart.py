@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock import daemons
+from pymw_server.stock import daemons
 
 from tests.stock.fresh_project import FreshProject
 

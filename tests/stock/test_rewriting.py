@@ -7,9 +7,9 @@ import stat
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock import backups
-from pymw.boinc.stock.setup import project_files
 from pymw.errors import ProjectError
+from pymw_server.stock import backups
+from pymw_server.stock.setup import project_files
 
 
 def test_mode_owner_and_links_stay(tmp_path: Path) -> None:

@@ -7,11 +7,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from pymw.boinc.stock.assimilator import handover
-from pymw.boinc.stock.assimilator.conventions import Log, Stop
-from pymw.boinc.stock.assimilator.daemon import Daemon
-from pymw.boinc.stock.assimilator.finished_workunits import FinishedWorkunits
 from pymw.errors import ProjectError
+from pymw_server.stock.assimilator import handover
+from pymw_server.stock.assimilator.conventions import Log, Stop
+from pymw_server.stock.assimilator.daemon import Daemon
+from pymw_server.stock.assimilator.finished_workunits import FinishedWorkunits
 
 from tests.stock.stock_project import Attempt, StockProject
 

@@ -7,9 +7,9 @@ import io
 import pytest
 from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw.boinc.stock.assimilator.conventions import Level, Log
-from pymw.boinc.stock.assimilator.running_tasks import RunningTasks
-from pymw.boinc.stock.task_folder import MessageFiles
+from pymw_server.stock.assimilator.conventions import Level, Log
+from pymw_server.stock.assimilator.running_tasks import RunningTasks
+from pymw_server.stock.task_folder import MessageFiles
 
 from tests.embedded.test_running_tasks import records
 from tests.stock.stock_project import StockProject

@@ -14,9 +14,6 @@ from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Pythons
-from pymw.boinc.stock import daemons
-from pymw.boinc.stock.backend import ServerBackend
-from pymw.boinc.stock.task_folder import TaskFolder
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc_jobs import Refusals
 from pymw.tasks import task_keys
@@ -24,6 +21,9 @@ from pymw.tasks.options import Options
 from pymw_packager import launcher_config
 from pymw_packager.launcher_config import LauncherConfig
 from pymw_packager.layers.targets import Target
+from pymw_server.stock import daemons
+from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.task_folder import TaskFolder
 from pymw_worker import outcome, values
 
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock.setup import uploads
 from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
+from pymw_server.stock.setup import uploads
 
 from tests.bench.mariadb import MariaDB
 from tests.stock.fresh_project import QUICK, FreshProject

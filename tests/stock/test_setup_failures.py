@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw_packager.cli import main as package
+from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
 from tests.bench.mariadb import MariaDB
 from tests.bench.soak import more

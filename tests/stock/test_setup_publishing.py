@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pymw.boinc.stock.setup import project_files
+from pymw_server.stock.setup import project_files
 
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 from tests.stock.stock_project import StockProject
@@ -77,7 +77,7 @@ def test_a_retired_application_is_offered_again(
 
 def test_the_scripts_of_earlier_releases_still_start() -> None:
     """bin/pymw_assimilator names these modules, and an upgrade of PyMW does not write it again."""
-    for module in ("pymw.server.assimilator", "pymw.boinc.stock.assimilator"):
+    for module in ("pymw.server.assimilator", "pymw_server.stock.assimilator"):
         done = subprocess.run([sys.executable, "-m", module, "--help"], capture_output=True, check=True)
         assert b"TASK_DIR" in done.stdout
 

@@ -10,12 +10,12 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.stock.setup import publishing
-from pymw.boinc.stock.setup.plan import DEFAULT_PLATFORMS
 from pymw_packager import launcher_config, native_programs
 from pymw_packager.progress import Progress
 from pymw_packager.wasi import runtime
 from pymw_platforms import Platform
+from pymw_server.stock.setup import publishing
+from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
 from tests.stock.fresh_project import QUICK, FreshProject
 

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as some
 from pymw.boinc.protocol.backend import FinishedJob, batch_of
-from pymw.boinc.stock.task_folder import BUNDLES, JOURNAL, LOCK, BatchFolder, TaskFolder, line_of
 from pymw.errors import ProjectError
+from pymw_server.stock.task_folder import BUNDLES, JOURNAL, LOCK, BatchFolder, TaskFolder, line_of
 
 ENDED = some.builds(
     FinishedJob,

@@ -11,13 +11,13 @@ import pymw_platforms
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from pymw.boinc.stock import daemons
-from pymw.boinc.stock.assimilator import cli
-from pymw.boinc.stock.daemons import BITWISE, TRIVIAL
-from pymw.boinc.stock.home import ASSIMILATOR, split_command, task_dir, with_task_dir
-from pymw.boinc.stock.setup import project_files
-from pymw.boinc.stock.xml_edit import XmlText
 from pymw.errors import ProjectError
+from pymw_server.stock import daemons
+from pymw_server.stock.assimilator import cli
+from pymw_server.stock.daemons import BITWISE, TRIVIAL
+from pymw_server.stock.home import ASSIMILATOR, split_command, task_dir, with_task_dir
+from pymw_server.stock.setup import project_files
+from pymw_server.stock.xml_edit import XmlText
 
 from tests.stock.config_shapes import EMPTY, MADE, SHAPES
 from tests.stock.fresh_project import DATA

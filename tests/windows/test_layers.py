@@ -7,7 +7,6 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.programs import code_bundle
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey
@@ -17,6 +16,7 @@ from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.wanted import Request
 from pymw_packager.warn_once import WarnOnce
+from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker import bundle, names
 
 from tests.bench.packages import Packages, value_in

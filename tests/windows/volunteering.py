@@ -6,9 +6,9 @@ import html
 import re
 from collections.abc import Callable
 
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
 from pymw_packager.client_folder import Job
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.windows.volunteer import Windows

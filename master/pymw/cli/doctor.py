@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import argparse
 import platform
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -17,7 +16,8 @@ from pymw_packager.errors import MissingToolError, PackagerError
 from pymw_packager.user_path import user_path
 from pymw_packager.version import __version__
 
-from pymw.boinc.stock.setup.findings import Finding, fault, ok
+from pymw.boinc import servers
+from pymw.cli.findings import Finding, fault, ok
 from pymw.errors import ProjectError, PyMWError
 from pymw.terminal import in_a_line, typed
 
@@ -35,7 +35,6 @@ examples:
 
 exit status: 0 no problems, 1 something is missing, 2 the check could not run"""
 
-_MISSING = re.compile(r"No module named '(\w+)")
 _TIMEOUT = 60.0  # seconds for a task that does nothing
 
 
@@ -74,9 +73,9 @@ def _findings(what: str | None) -> Iterator[Finding]:
         return _remote(what)
     folder = user_path(what)
     if (folder / "pymw_project.toml").exists():
-        return _embedded(folder)
+        return _project("embedded", folder)
     if any((each / "config.xml").exists() for each in (folder, folder.absolute().parent)):
-        return _stock(folder)
+        return _project("stock", folder)
     if not folder.is_dir():
         raise ProjectError(
             f"the directory {folder} does not exist: `pymw project create {typed(folder)}` makes a project"
@@ -112,62 +111,19 @@ def _remote(url: str) -> Iterator[Finding]:
     yield ok(f"{url} answers, and takes your tasks")
 
 
-def _embedded(folder: Path) -> Iterator[Finding]:
-    from pymw.boinc.embedded.layout import Layout  # noqa: PLC0415
-    from pymw.boinc.embedded.project import Project, app_versions_in  # noqa: PLC0415
-    from pymw.cli.project_tables import failures  # noqa: PLC0415
-
-    with Project.open(folder) as project:
-        layout, url = Layout(project.folder), project.settings.url
-        computers = project.hosts()
-        remedies = {
-            "stopped": f"pymw project serve {typed(folder)}",
-            "version": project.packaging_command({computer.platform for computer in computers}),
-            "computers": f"boinccmd --project_attach {url} {project.volunteer_key()}",
-            "silence": f"boinccmd --project {url} update",
-        }
-        obstacles = project.obstacles()
-        for obstacle in obstacles:
-            remedy = remedies.get(obstacle.kind, "")
-            text = obstacle.text.removesuffix(f" with `{remedy}`")  # it follows on the next line
-            yield fault(text, remedy) if obstacle.is_fixable else ok(text)
-        if not obstacles:
-            yield ok("the server runs, and computers ask for tasks")
-            for share in project.account().waits:
-                yield fault(share.line, "") if share.reason.is_fixable else ok(share.line)
-        for computer in computers:
-            if problem := failures(computer):
-                module = _MISSING.search(problem)
-                command = project.packaging_command([computer.platform])
-                yield fault(problem, f"{command} {_with_package(module[1])}" if module else "")
-        for sentence in [*project.problems(), *project.weaknesses()]:
-            yield fault(sentence.rstrip("."), "")
-        for version in app_versions_in(layout):
-            yield from _app_version(version)
-
-
-def _with_package(module: str) -> str:
-    """Return the option that puts a module into an app version."""
-    from importlib import metadata  # noqa: PLC0415  slow to import
-
-    package = metadata.packages_distributions().get(module, [module])[0]
-    return f"--package {typed(package)}"
-
-
-def _stock(folder: Path) -> Iterator[Finding]:
-    from pymw.boinc.stock.setup import check, preflight  # noqa: PLC0415
-
-    yield from check.check(preflight.find_project(folder), None)
+def _project(kind: str, folder: Path) -> Iterator[Finding]:
+    yield from servers.find(f"cli.doctor:check_{kind}")(folder)
 
 
 def _app_versions(folder: Path) -> Iterator[Finding]:
     from pymw_packager import check as package  # noqa: PLC0415
 
     for version in package.app_versions(folder):
-        yield from _app_version(version)
+        yield from check_app_version(version)
 
 
-def _app_version(folder: Path) -> Iterator[Finding]:
+def check_app_version(folder: Path) -> Iterator[Finding]:
+    """Check that the app version in this directory is complete."""
     from pymw_packager import check as package  # noqa: PLC0415
 
     name = f"the app version {folder.parent.name} for {folder.name}"

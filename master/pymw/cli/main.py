@@ -10,16 +10,16 @@ from pymw_packager.errors import PackagerError
 
 from pymw.errors import PyMWError
 
-# The modules of this folder, and the commands that each one's `add_to` adds.
+# The modules with commands, and the commands that each one's `add_to` adds.
 _COMMANDS = {
-    "runs": ("runs", "status", "export", "log"),
-    "retry": ("cancel", "retry"),
-    "map_command": ("map",),
-    "project": ("project",),
-    "keys": ("keys",),
-    "account": ("account",),
-    "doctor": ("doctor",),
-    "cache": ("cache",),
+    "pymw.cli.runs": ("runs", "status", "export", "log"),
+    "pymw.cli.retry": ("cancel", "retry"),
+    "pymw.cli.map_command": ("map",),
+    "pymw_server.cli.project": ("project",),
+    "pymw.cli.keys": ("keys",),
+    "pymw.cli.account": ("account",),
+    "pymw.cli.doctor": ("doctor",),
+    "pymw.cli.cache": ("cache",),
 }
 
 DESCRIPTION = """\
@@ -80,7 +80,7 @@ def _parser(first_word: str) -> argparse.ArgumentParser:
     # Importing all commands would take longer than most of them run.
     called = [module for module, names in _COMMANDS.items() if first_word in names]
     for module in called or _COMMANDS:
-        import_module(f"pymw.cli.{module}").add_to(commands)
+        import_module(module).add_to(commands)
     return parser
 
 

@@ -21,12 +21,12 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_worker.arguments import Live
 
 from pymw import results
+from pymw.boinc import servers
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, NotStaged, Unreachable, batch_of
 from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
-from pymw.boinc.stock.manager import Manager
 from pymw.errors import ArgumentError, InterfaceError, PyMWError
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
@@ -44,7 +44,7 @@ from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
-__all__ = ["BOINCInterface", "Manager"]
+__all__ = ["BOINCInterface", "Manager"]  # noqa: F822  __getattr__ finds Manager
 
 _MAX_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
 _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
@@ -612,3 +612,10 @@ class BOINCInterface(Interface):
 def _absolute(path: str | Path) -> str:
     """Return a path that is valid in every folder, or the URL."""
     return str(path) if "://" in str(path) else str(user_path(path).absolute())
+
+
+def __getattr__(name: str) -> Any:
+    """Find the class Manager, which the original PyMW had in this module."""
+    if name == "Manager":
+        return servers.find("stock.manager:Manager")
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,6 +1,6 @@
 """Chooses the backend for a project: embedded, on the stock server, or at a URL."""
 
-# A program needs one backend, and the libraries of the others (httpx, PyMySQL) would double its start time.
+# A program needs one backend, and httpx would slow the start of those that use a directory.
 # ruff: noqa: PLC0415
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ from pathlib import Path
 
 from pymw_packager.user_path import user_path
 
+from pymw.boinc import servers
 from pymw.boinc.protocol.backend import Backend
-from pymw.errors import InterfaceError, ProjectError
+from pymw.errors import InterfaceError
 from pymw.terminal import typed
 
 
@@ -39,20 +40,8 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
         raise InterfaceError(
             f"the directory {folder} does not exist: `pymw project create {typed(folder)}` creates a project"
         )
-    if (folder / "config.xml").exists():
-        if app_dir:
-            raise InterfaceError(
-                f"{folder} is a project of the stock BOINC server: pymw_setup adds application versions to it"
-            )
-        from pymw.boinc.stock.backend import ServerBackend
-        from pymw.boinc.stock.home import ServerHome
-
-        return ServerBackend(ServerHome.open(folder))
-    from pymw.boinc.embedded.backend import EmbeddedBackend
-
-    if app_dir:
-        _add_versions(folder, user_path(app_dir))
-    return EmbeddedBackend(folder)
+    backend: Backend = servers.find("directories:open_backend")(folder, app_dir)
+    return backend
 
 
 def require_closed(home: str, backend: Backend) -> None:
@@ -65,27 +54,10 @@ def require_closed(home: str, backend: Backend) -> None:
         with HttpClient(home) as http:
             is_open = b"<account_creation_disabled" not in http.ask("GET", "get_project_config.php").body
     else:
-        from pymw.boinc.embedded.project import Project
-
-        with Project.open(Path(home)) as project:
-            is_open = project.settings.create_accounts
+        is_open = servers.find("directories:creates_accounts")(Path(home))
     if is_open:
         raise InterfaceError(
             f"trusted=True would let strangers run code on this computer: anybody can create an account on "
             f"{home}. Set create_accounts = false in its pymw_project.toml, restart its server, and remove "
             "the accounts that you do not know (the command accounts of pymw project lists them)"
         )
-
-
-def _add_versions(home: Path, app_dir: Path) -> None:
-    from pymw.boinc.embedded.project import Project
-
-    folders = sorted({path.parent for path in app_dir.rglob("version.xml")})
-    if not folders:
-        raise ProjectError(
-            f"{app_dir} does not contain an app version, which is a directory with a version.xml: build one "
-            "with pymw-package"
-        )
-    with Project.open(home) as project:
-        for folder in folders:
-            project.add_version(folder)

@@ -1,1 +1,1 @@
-"""`python -m pymw.project`, which is the same as `pymw project`. The project is pymw.boinc.embedded."""
+"""`python -m pymw.project`, which is the same as `pymw project`. The project is pymw_server.embedded."""

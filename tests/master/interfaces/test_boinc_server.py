@@ -33,7 +33,15 @@ def served(mariadb: MariaDB, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         project = StockProject(folder, mariadb.create_database())
         install_create_work(project.home)
         Facts("pymw", (), 1, output_files=True).write(project.home.facts)
-        command = [sys.executable, "-m", "pymw.boinc.stock.assimilator", "-d", "3", "--sleep_interval", "0.1"]
+        command = [
+            sys.executable,
+            "-m",
+            "pymw_server.stock.assimilator",
+            "-d",
+            "3",
+            "--sleep_interval",
+            "0.1",
+        ]
         with (folder / "assimilator.log").open("wb") as log:
             assimilator = subprocess.Popen(
                 [*dies_with_us(), *command, "-p", str(project.task_dir)], cwd=project.home.folder, stderr=log
@@ -62,7 +70,7 @@ class TestStockServer(OnProject):
         cls.server = served
         monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
         monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
-        monkeypatch.setattr("pymw.boinc.stock.backend._POLL", 0.05)
+        monkeypatch.setattr("pymw_server.stock.backend._POLL", 0.05)
 
     def make(self, workers: int) -> Interface:
         self.server.active = workers

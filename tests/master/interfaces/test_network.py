@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.project import Project
 from pymw_worker import arguments
 
 from tests.embedded.server import wait_for

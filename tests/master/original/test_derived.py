@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from pymw import errors, interfaces, pymw
-from pymw.boinc.embedded.project import Project
+from pymw_server.embedded.project import Project
 
 from tests.master.interfaces.tasks import SOON, eventually
 from tests.master.original.conftest import Make

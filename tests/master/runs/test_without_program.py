@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.boinc.embedded.project import Project
 from pymw.runs import again, store
+from pymw_server.embedded.project import Project
 
 from tests.master.runs.test_cli import pymw as command
 

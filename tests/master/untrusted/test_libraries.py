@@ -29,11 +29,11 @@ from pymw import UntrustedResult, results
 from pymw.boinc.protocol.backend import Comparison
 from pymw.interfaces import boinc_jobs
 from pymw.results import read_untrusted
-from pymw.results.comparison.values import are_close
 from pymw.results.untrusted import accounting, libraries, stand_ins
 from pymw.tasks import ending
 from pymw.tasks.agreement import Close
 from pymw.tasks.ending import Ending
+from pymw_server.comparison.values import are_close
 from pymw_worker import outcome, values
 
 from tests.bench.soak import only_soaking, rounds

@@ -15,15 +15,15 @@ import httpx
 import pymw
 import pytest
 import segno
-from pymw.boinc.embedded.layout import Layout
-from pymw.boinc.embedded.project import Project
-from pymw.boinc.embedded.records import database
 from pymw.boinc.protocol.statuses import State
 from pymw.cli.main import main
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import launcher_config, task_keys
 from pymw_packager.client_process import free_port
 from pymw_platforms import BROWSER
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
 
 from tests.bench.packages import Packages
 from tests.bench.require import require

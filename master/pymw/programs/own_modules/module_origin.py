@@ -28,7 +28,7 @@ from typing import NamedTuple
 
 from pymw_packager import record_file
 
-_MASTER_PACKAGES = {"pymw", "pymw_packager", "pymw_platforms"}
+_MASTER_PACKAGES = {"pymw", "pymw_packager", "pymw_platforms", "pymw_server"}
 _IN_EVERY_WORKER = {"pymw_worker", "cloudpickle", "__main__", "__mp_main__"}
 # An installer's folder has the version in its name; the one that setuptools leaves among sources has not.
 _METADATA_FOLDER = re.compile(r".+-.+\.(dist|egg)-info")

@@ -1,0 +1,61 @@
+"""The checks of `pymw doctor` for a project's directory."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from importlib import metadata
+from pathlib import Path
+
+from pymw.cli.doctor import check_app_version
+from pymw.cli.findings import Finding, fault, ok
+from pymw.terminal import typed
+
+from pymw_server.cli.project_tables import failures
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project, app_versions_in
+from pymw_server.stock.setup import check, preflight
+
+_MISSING = re.compile(r"No module named '(\w+)")
+
+
+def check_embedded(folder: Path) -> Iterator[Finding]:
+    """Check the embedded project in this directory."""
+    with Project.open(folder) as project:
+        layout, url = Layout(project.folder), project.settings.url
+        computers = project.hosts()
+        remedies = {
+            "stopped": f"pymw project serve {typed(folder)}",
+            "version": project.packaging_command({computer.platform for computer in computers}),
+            "computers": f"boinccmd --project_attach {url} {project.volunteer_key()}",
+            "silence": f"boinccmd --project {url} update",
+        }
+        obstacles = project.obstacles()
+        for obstacle in obstacles:
+            remedy = remedies.get(obstacle.kind, "")
+            text = obstacle.text.removesuffix(f" with `{remedy}`")  # it follows on the next line
+            yield fault(text, remedy) if obstacle.is_fixable else ok(text)
+        if not obstacles:
+            yield ok("the server runs, and computers ask for tasks")
+            for share in project.account().waits:
+                yield fault(share.line, "") if share.reason.is_fixable else ok(share.line)
+        for computer in computers:
+            if problem := failures(computer):
+                module = _MISSING.search(problem)
+                command = project.packaging_command([computer.platform])
+                yield fault(problem, f"{command} {_with_package(module[1])}" if module else "")
+        for sentence in [*project.problems(), *project.weaknesses()]:
+            yield fault(sentence.rstrip("."), "")
+        for version in app_versions_in(layout):
+            yield from check_app_version(version)
+
+
+def _with_package(module: str) -> str:
+    """Return the option that puts a module into an app version."""
+    package = metadata.packages_distributions().get(module, [module])[0]
+    return f"--package {typed(package)}"
+
+
+def check_stock(folder: Path) -> Iterator[Finding]:
+    """Check the stock server's project in this directory."""
+    yield from check.check(preflight.find_project(folder), None)

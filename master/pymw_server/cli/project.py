@@ -1,0 +1,240 @@
+"""The command line of `pymw project`."""
+
+from __future__ import annotations
+
+import argparse
+from functools import partial
+from importlib import import_module
+from typing import Any
+
+from pymw_packager.user_path import user_path
+
+DESCRIPTION = """\
+Runs your own BOINC project from one directory, without a separate database or web server. Volunteers attach
+their BOINC clients to it, and run the tasks of programs that use pymw.Master("boinc", project=DIR)."""
+
+EXAMPLES = """\
+examples:
+  pymw project create lab --url http://192.0.2.7:8080/pymw/
+      Create a project in the directory lab. Clients will reach this computer at that URL.
+  pymw project serve lab
+      Serve the project until Ctrl-C. The first start builds the files that clients download.
+  boinccmd --project_attach http://192.0.2.7:8080/pymw/ KEY
+      On another computer: join the project, with the volunteers' key that `create` has printed.
+  pymw project status lab
+      Show the project's tasks, why they are waiting, and its computers."""
+
+# What `pymw project COMMAND --help` says about each command.
+_DESCRIPTIONS = {
+    "create": """\
+Creates a project with its settings and keys in a new directory, and prints how volunteers attach to it.
+If you pipe the output, the first key in it is the owner's. Don't give that one to volunteers.""",
+    "serve": """\
+Runs the project's server until Ctrl-C or SIGTERM. If the project has no app versions (the files that clients
+download to run tasks), it builds them in the background for 64-bit Linux, Windows and macOS.""",
+    "backup": """\
+Writes the project into one file, even while the server is running.
+The file contains all of the project's keys, so keep it private.""",
+    "restore": "Restores a project into a new directory, from a file that the command backup has written.",
+    "redirect": """\
+After a project has moved, runs a small server at its old URL that sends clients to the new one.""",
+    "status": "Shows the tasks of each function, why tasks are waiting, the computers, and any problems.",
+    "key": """\
+Prints the owner's key, which submits tasks from other computers and opens the owner's web page. Keep it
+secret: volunteers need only the key that --volunteers prints.""",
+    "task-key": """\
+Changes the key with which programs sign tasks, and prints how to build app versions that trust it.""",
+    "add-version": "Adds app versions from outside DIR/apps. The server finds those in DIR/apps by itself.",
+    "cancel": "Cancels jobs, which BOINC calls workunits. Clients stop them at their next request.",
+    "accounts": "Lists the project's accounts, with their numbers, computers and credit.",
+    "ban": """\
+Stops sending tasks to an account or a computer. Its unfinished tasks go to others, and its results stay.""",
+    "remove": """\
+Deletes an account or a computer. A removed computer returns as a new one if its account still exists; to keep
+it out, use `pymw project ban`.""",
+    "systemd": "Prints a systemd unit that starts the project's server with these options at boot.",
+}
+
+
+def add_to(commands: Any) -> None:
+    """Add the command `project` to the subparsers of `pymw`."""
+    project = commands.add_parser(
+        "project",
+        help="create, serve and manage your own BOINC project",
+        description=DESCRIPTION,
+        epilog=EXAMPLES,
+    )
+    actions = project.add_subparsers(metavar="COMMAND", required=True)
+    _add_create(actions)
+    _add_serve(actions)
+    _add_moves(actions)
+    status = _command(actions, "status", "show the tasks, computers and problems", "status")
+    status.add_argument(
+        "--computers", action="store_true", help="list all computers, not only the 20 most recently seen"
+    )
+    status.add_argument("--json", action="store_true", help="print the status as JSON")
+    key = _command(actions, "key", "print the owner's key, or the volunteers' key", "key")
+    which = key.add_mutually_exclusive_group()
+    which.add_argument("--volunteers", action="store_true", help="print the key with which volunteers attach")
+    which.add_argument("--new", action="store_true", help="replace the owner's key, and print the new one")
+    task_key = _command(actions, "task-key", "change the key that signs tasks", "task_key")
+    task_key.add_argument(
+        "--key",
+        metavar="FILE",
+        type=user_path,
+        help="the .pub file of the new key (default: create a new key)",
+    )
+    add = _command(actions, "add-version", "add app versions that pymw-package built", "add_version")
+    add.add_argument(
+        "versions",
+        type=user_path,
+        nargs="+",
+        metavar="FOLDER",
+        help="the directory of an app version, such as apps/pymw/1.00/windows_x86_64",
+    )
+    cancel = _command(actions, "cancel", "cancel jobs", "cancel")
+    cancel.add_argument("names", metavar="NAME", nargs="*", help="the name of a job")
+    cancel.add_argument("--batch", help="cancel all jobs of this batch (the jobs of one program)")
+    _add_accounts(actions)
+    text = "print a systemd unit that starts the server at boot"
+    _add_listening(_command(actions, "systemd", text, "systemd"))
+
+
+def _add_create(actions: Any) -> None:
+    create = _command(actions, "create", "create a project", "create")
+    create.add_argument("--name", help="the name that clients show (default: the directory's name)")
+    create.add_argument(
+        "--url",
+        help="the URL at which clients reach the project (default: http://ADDRESS:8080/pymw/, with this "
+        "computer's IP address)",
+    )
+    create.add_argument("--description", default="", help="what the project is for; its web page shows this")
+    signing = create.add_mutually_exclusive_group()
+    signing.add_argument(
+        "--key",
+        metavar="FILE",
+        type=user_path,
+        help="sign tasks with an existing key: name the .pub file of `pymw keys create` (default: create a "
+        "new key)",
+    )
+    signing.add_argument(
+        "--unsigned",
+        action="store_true",
+        help="don't sign tasks; anyone who controls the server can then run code on volunteers' computers",
+    )
+    create.add_argument(
+        "--no-accounts",
+        action="store_true",
+        help="don't let volunteers create accounts; they can attach only with a key that you give them",
+    )
+
+
+def _add_serve(actions: Any) -> None:
+    server = _command(actions, "serve", "run the server until Ctrl-C", "serve")
+    _add_listening(server)
+    server.add_argument(
+        "--log",
+        metavar="FILE",
+        type=user_path,
+        help="write the log to this file; a new one is started every day, and old ones are kept for 30 days",
+    )
+    browsers = server.add_mutually_exclusive_group()
+    browsers.add_argument(
+        "--browser",
+        action="store_true",
+        help="build the app version for web browsers instead of the usual ones, and print the URL that "
+        "volunteers open",
+    )
+    browsers.add_argument(
+        "--no-browsers",
+        dest="browsers",
+        action="store_false",
+        help="don't let web browsers run tasks",
+    )
+    server.add_argument("--no-build", dest="build", action="store_false", help="don't build app versions")
+    server.add_argument(
+        "--files",
+        action="store_true",
+        help="serve only downloads and uploads, to relieve the main server (see the setting files_url)",
+    )
+
+
+def _add_accounts(actions: Any) -> None:
+    accounts = _command(actions, "accounts", "list the accounts", "accounts")
+    accounts.add_argument("--json", action="store_true", help="print the accounts as JSON")
+    ban = _command(actions, "ban", "stop sending tasks to an account or a computer", "ban")
+    ban.add_argument("--lift", action="store_true", help="lift the ban")
+    remove = _command(actions, "remove", "remove an account or a computer", "remove")
+    for parser in (ban, remove):
+        target = parser.add_mutually_exclusive_group(required=True)
+        target.add_argument(
+            "--account",
+            metavar="WHO",
+            help="the account's e-mail address or number, as `pymw project accounts` lists them",
+        )
+        target.add_argument(
+            "--computer",
+            metavar="N",
+            type=int,
+            help="the computer's number, as `pymw project status` lists it",
+        )
+
+
+def _add_listening(server: argparse.ArgumentParser) -> None:
+    server.add_argument(
+        "--host",
+        help="listen at this IP address (default: the one in the URL; all addresses if the URL has a host "
+        "name, another computer's address or another port)",
+    )
+    server.add_argument("--port", type=int, help="listen on this port (default: the one in the URL)")
+    server.add_argument(
+        "--certificate", metavar="FILE", type=user_path, help="serve https with this certificate chain"
+    )
+    server.add_argument("--key", metavar="FILE", type=user_path, help="the certificate's private key")
+
+
+def _add_moves(actions: Any) -> None:
+    backup = _command(actions, "backup", "write a backup of the project", "backup")
+    backup.add_argument(
+        "file",
+        metavar="FILE",
+        type=user_path,
+        help="the tar archive to write; it is compressed if its name ends with .gz",
+    )
+    restore = actions.add_parser(
+        "restore", help="restore a project from a backup", description=_DESCRIPTIONS["restore"]
+    )
+    restore.add_argument("file", metavar="FILE", type=user_path, help="the backup file")
+    restore.add_argument("folder", metavar="DIR", type=user_path, help="a new directory for the project")
+    restore.add_argument(
+        "--url", help="the URL at which clients will reach the project (default: the same as before)"
+    )
+    restore.add_argument(
+        "--copy",
+        action="store_true",
+        help="make a second project beside the original, without its computers; needs --url",
+    )
+    restore.set_defaults(command=partial(_run, "restore"))
+    redirect = actions.add_parser(
+        "redirect",
+        help="send clients from the project's old URL to its new one",
+        description=_DESCRIPTIONS["redirect"],
+    )
+    redirect.add_argument("old", metavar="OLD_URL", help="the URL that clients attached to")
+    redirect.add_argument("new", metavar="NEW_URL", help="the project's current URL")
+    _add_listening(redirect)
+    redirect.set_defaults(command=partial(_run, "redirect"))
+
+
+def _command(actions: Any, name: str, text: str, function: str) -> argparse.ArgumentParser:
+    parser: argparse.ArgumentParser = actions.add_parser(name, help=text, description=_DESCRIPTIONS[name])
+    parser.add_argument("folder", metavar="DIR", type=user_path, help="the project's directory")
+    parser.set_defaults(command=partial(_run, function))
+    return parser
+
+
+def _run(function: str, options: argparse.Namespace) -> int:
+    # Imported late: the web server takes longer to load than the other commands take to run.
+    module = "project_serve" if function in ("serve", "redirect", "systemd") else "project_commands"
+    status: int = getattr(import_module(f"pymw_server.cli.{module}"), function)(options)
+    return status

@@ -1,0 +1,190 @@
+"""The commands of `pymw project`. Each returns the exit status, and may raise ProjectError."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import json
+import socket
+import sys
+
+from pymw.errors import ProjectError
+from pymw.tasks import task_keys
+from pymw.terminal import typed
+from pymw_packager.command import OK
+from pymw_packager.names import version_text
+
+from pymw_server.embedded import backup as backups
+from pymw_server.embedded.administration import Administration
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+
+_KEPT_DAYS = 365  # in new projects; earlier ones keep everything
+_COMPUTERS = 20  # that `status` shows
+
+
+def create(options: argparse.Namespace) -> int:
+    """Create a project."""
+    url = options.url or f"http://{own_address()}:8080/pymw/"
+    name = options.name or options.folder.absolute().name
+    settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
+    settings |= {"description": options.description, "keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
+    with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
+        print(f"{project.folder}: the project {project.settings.name}")
+        print(f"serve it with: pymw project serve {typed(project.folder)}")
+        print(f"to choose platforms yourself, first package with: {project.packaging_command()}")
+        attach = f"boinccmd --project_attach {project.settings.url}"
+        if not sys.stdout.isatty():
+            # Scripts written for earlier versions read their key from the first line of this form.
+            print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")
+        print(f"start the server first; then volunteers attach with: {attach} {project.volunteer_key()}")
+        print(f"your programs on other computers need your own key: pymw project key {typed(project.folder)}")
+    return OK
+
+
+def key(options: argparse.Namespace) -> int:
+    """Print an account key."""
+    with Project.open(options.folder) as project:
+        if options.volunteers:
+            print(project.volunteer_key())
+        elif options.new:
+            print(project.new_owner_key())
+            print("Restart the server: until then it accepts the old key.", file=sys.stderr)
+        else:
+            print(project.owner_key())
+    return OK
+
+
+def backup(options: argparse.Namespace) -> int:
+    """Write a backup."""
+    with Project.open(options.folder) as project:
+        backups.write(Layout(project.folder), options.file)
+    print(f"{options.file}: a backup of {options.folder}. It contains the project's keys: keep it private")
+    return OK
+
+
+def restore(options: argparse.Namespace) -> int:
+    """Restore a project from a backup."""
+    if options.copy and not options.url:
+        raise ProjectError("a copy beside the first project needs its own URL: give --url")
+    backups.restore(options.file, options.folder.absolute(), options.url or "", is_copy=options.copy)
+    with Project.open(options.folder) as project:
+        print(f"{project.folder}: the project {project.settings.name}, for clients at {project.settings.url}")
+    return OK
+
+
+def status(options: argparse.Namespace) -> int:
+    """Show workunits, results and computers."""
+    with Project.open(options.folder) as project:
+        hosts = project.hosts(-1 if options.computers or options.json else _COMPUTERS)
+        counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
+        layers = project.large_files()
+        problems, account = project.problems(), project.account()
+        if options.json:
+            facts = {
+                "name": project.settings.name,
+                "url": project.settings.url,
+                "counts": dataclasses.asdict(counts),
+                "hosts": [dataclasses.asdict(host) for host in hosts],
+                "layers": layers._asdict(),
+                "weaknesses": weaknesses,
+                "delay": delay,
+                "problems": problems,
+                "functions": [dataclasses.asdict(function) for function in account.functions],
+                "waiting": [{"tasks": share.count, "reason": share.reason.text} for share in account.waits],
+            }
+            print(json.dumps(facts, indent=2))
+        else:
+            from pymw_server.cli import project_tables  # noqa: PLC0415
+
+            project_tables.print_status(project.settings, counts, hosts, delay, account)
+            if layers.files:
+                print(project_tables.layers(layers))
+            for sentence in [*problems, *weaknesses]:
+                print(f"warning: {sentence}")
+    return OK
+
+
+def task_key(options: argparse.Namespace) -> int:
+    """Change the key that signs its tasks, and say what that means for jobs and volunteers."""
+    with Administration.open(options.folder) as project:
+        earlier = project.change_task_key(options.key)
+        layout, counts = Layout(project.folder), project.counts()
+        public = layout.task_key.with_suffix(".pub")
+        print(f"From their next start, programs sign tasks with the key {task_keys.read_public(public).id}.")
+        keys = " ".join(f"--key {typed(path)}" for path in (public, earlier) if path)
+        for version in project.distrusting():
+            runtime = f" --runtime {version.runtime}" if version.runtime else ""
+            print(
+                f"Volunteers with {version.platform} refuse it until you add a new app version. Build it "
+                f"with your options and: pymw-package --platform {version.platform}{runtime} {keys} "
+                f"--app-version {version_text(version.version_num + 1)} --output {typed(layout.apps)}"
+            )
+        if earlier is not None:
+            print(
+                f"If the earlier key was stolen, build with --revoked {typed(earlier)} instead of giving "
+                "that file to --key. Otherwise the new app versions still trust it."
+            )
+        unfinished = counts.workunits - counts.succeeded - counts.failed
+        if earlier is not None and unfinished:
+            print(
+                f"{unfinished} unfinished tasks are signed with the earlier key. Running ones continue; "
+                "waiting ones are refused by app versions that were built without --key "
+                f"{typed(earlier)}."
+            )
+    return OK
+
+
+def add_version(options: argparse.Namespace) -> int:
+    """Add app versions."""
+    with Project.open(options.folder) as project:
+        for folder in options.versions:
+            state = "added" if project.add_version(folder) else "was there already"
+            print(f"{folder}: {state}")
+    return OK
+
+
+def cancel(options: argparse.Namespace) -> int:
+    """Cancel workunits."""
+    if not options.names and options.batch is None:
+        raise ProjectError("name the workunits to cancel, or a --batch")
+    with Project.open(options.folder) as project:
+        print(f"cancelled {project.cancel(options.names, options.batch)} workunits")
+    return OK
+
+
+def accounts(options: argparse.Namespace) -> int:
+    """List the accounts."""
+    with Administration.open(options.folder) as project:
+        every = project.accounts()
+    if options.json:
+        print(json.dumps([dataclasses.asdict(account) for account in every], indent=2))
+    else:
+        from pymw_server.cli import project_tables  # noqa: PLC0415
+
+        project_tables.print_accounts(every)
+    return OK
+
+
+def ban(options: argparse.Namespace) -> int:
+    """Ban an account or a computer, or lift the ban."""
+    with Administration.open(options.folder) as project:
+        project.ban(account=options.account or "", computer=options.computer or 0, lift=options.lift)
+    return OK
+
+
+def remove(options: argparse.Namespace) -> int:
+    """Remove an account or a computer."""
+    with Administration.open(options.folder) as project:
+        project.remove(account=options.account or "", computer=options.computer or 0)
+    return OK
+
+
+def own_address() -> str:
+    """Return this computer's address in its network. Connecting a UDP socket sends no packet."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.connect(("192.0.2.1", 9))
+            return str(probe.getsockname()[0])
+        except OSError:
+            return "127.0.0.1"

@@ -1,0 +1,115 @@
+"""Prints `pymw project status` and `accounts` as tables. It is separate because `rich` is slow to import."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+from pymw.boinc.protocol import waiting_reasons
+from pymw.boinc.protocol.job_names import label_of
+from pymw.cli.tables import print_table
+from pymw.durations import ago
+from pymw.terminal import in_a_line
+
+from pymw_server.embedded.records.bans import AccountSummary
+from pymw_server.embedded.records.functions import FunctionSummary
+from pymw_server.embedded.records.input_files import LargeFiles
+from pymw_server.embedded.records.job_queries import Counts, HostSummary
+from pymw_server.embedded.records.waiting import Account
+from pymw_server.embedded.settings import Settings
+
+_STATES = ("waiting", "running", "done", "failed")
+_FUNCTIONS = 20  # rows
+_COLUMNS = ("computer", "account", "platform", "processors", "client", "tasks", "credit", "errors", "seen")
+_ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", "made", "")
+
+
+def print_status(
+    settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str, account: Account
+) -> None:
+    """Print a project's status; `delay` says why no tasks are being sent."""
+    print(f"{settings.name}  {settings.url}")
+    unfinished = counts.workunits - counts.succeeded - counts.failed
+    print(
+        f"workunits: {unfinished} open, {counts.succeeded} succeeded, {counts.failed} failed; "
+        f"results: {counts.results_unsent} unsent, {counts.results_in_progress} in progress, "
+        f"{counts.results_over} over; app versions: {counts.app_versions}"
+    )
+    _print_functions(account.functions)
+    if delay:
+        print(f"no tasks are given out: {in_a_line(delay)}")
+    for share in account.waits:
+        if share.reason.text != delay:
+            print(f"waiting, {in_a_line(share.line)}")
+    if not hosts:
+        hint = waiting_reasons.no_computer(settings.url)
+        if hint != delay:
+            print(f"{hint[:1].upper()}{hint[1:]}.")
+        return
+    if len(hosts) < counts.hosts:
+        print(f"computers: {counts.hosts}; the most recently seen (--computers lists all):")
+    rows = [
+        [
+            f"{host.id} {host.domain_name}",
+            host.account,
+            host.platform,
+            str(host.ncpus),
+            host.client,
+            str(host.in_progress),
+            f"{host.credit:.2f}",
+            str(host.errors),
+            ago(host.last_rpc, time.time()),
+        ]
+        for host in hosts
+    ]
+    print_table(_COLUMNS, rows)
+    for host in hosts:
+        if problem := failures(host):
+            print(problem)
+
+
+def layers(large: LargeFiles) -> str:
+    """Return the line about the layers on the project's disk."""
+    size = waiting_reasons.size(large.nbytes)
+    return f"layers and large data files: {large.files}, {size}; kept for two weeks after their last job"
+
+
+def _print_functions(functions: Sequence[FunctionSummary]) -> None:
+    rows = []
+    for each in functions[:_FUNCTIONS]:
+        counts = [f"{getattr(each, state):,}" for state in _STATES]
+        rows.append([each.function or "–", label_of(each.batch) or "–", *counts])
+    if rows:
+        print_table(["function", "program", *_STATES], rows, set(_STATES))
+    if len(functions) > len(rows):
+        print(f"and {len(functions) - len(rows)} more functions (--json lists all)")
+
+
+def failures(host: HostSummary) -> str:
+    """Return how often a computer has failed recently, and why; "" if it has not."""
+    if not host.errors or not host.problem:
+        return ""
+    times = "once" if host.errors == 1 else f"{host.errors} times in a row"
+    return in_a_line(f"computer {host.id} has failed {times}: {host.problem}")
+
+
+def print_accounts(accounts: Sequence[AccountSummary]) -> None:
+    """Print the accounts."""
+    rows = [
+        [
+            str(account.id),
+            account.email,
+            account.name,
+            str(account.computers),
+            f"{account.credit:.2f}",
+            "never" if account.last_rpc is None else _day(account.last_rpc),
+            _day(account.created),
+            "banned" if account.is_banned else "",
+        ]
+        for account in accounts
+    ]
+    print_table(_ACCOUNT_COLUMNS, rows)
+
+
+def _day(moment: float) -> str:
+    return time.strftime("%Y-%m-%d", time.localtime(moment))

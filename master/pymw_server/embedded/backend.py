@@ -1,0 +1,196 @@
+"""The embedded project as a backend: another process serves it, and this one shares its folder.
+
+Project cannot be the backend itself: its public `stage`, `submit`, `cancel` and `forget` take other
+arguments.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+from pymw.boinc.protocol import endings
+from pymw.boinc.protocol.backend import Backend, Comparison, FinishedJob, Job
+from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.protocol.task_messages import TaskMessages
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.errors import ProjectError
+from pymw.tasks import task_keys
+from pymw.tasks.counts import FunctionCounts
+from pymw_packager.layers.targets import Target
+from pymw_worker import names
+
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Finished, Project, Success
+
+log = logging.getLogger("pymw.server")
+_LOOK_SECONDS = 60.0  # between checks for lost jobs
+
+
+class EmbeddedBackend(Backend):
+    """A project that `pymw project create` made."""
+
+    learns = True
+    takes_messages = True
+
+    def __init__(self, folder: Path) -> None:
+        """Open it. Raises ProjectError."""
+        self._project = Project.open(folder)
+        self._sequence = self._project.newest()  # `finished_jobs` reports the earlier ones
+        self._was_full = False
+        self._next_look, self._restored = time.monotonic() + _LOOK_SECONDS, 0
+        self._last_messages: dict[str, int] = {}  # by batch
+
+    def task_keys(self) -> tuple[tuple[bytes, ...], Path | None]:
+        secret = Layout(self._project.folder).task_key
+        if self._project.settings.unsigned or not secret.with_suffix(".pub").exists():
+            return (), None
+        return (task_keys.read_public(secret).public,), secret if secret.exists() else None
+
+    def sends_files(self) -> bool:
+        return self._project.sends_files()
+
+    def cards(self) -> tuple[Sequence[str], int | None]:
+        return self._project.gpus(), None
+
+    def pythons(self) -> Sequence[Pythons]:
+        return self._project.pythons()
+
+    def targets(self) -> Sequence[Target]:
+        is_older = Layout(self._project.folder).has_older_server()
+        return [replace(each, takes_layers=False) if is_older else each for each in self._project.targets()]
+
+    def packaging_command(self) -> str:
+        return self._project.replacing_command()
+
+    def stage(self, data: bytes | Path, batch: str) -> str:
+        return self._project.stage(data, "large" if isinstance(data, Path) else "bundle")
+
+    def submit(self, jobs: Sequence[Job], batch: str) -> None:
+        staged = self._project.stage_all([job.arguments for job in jobs], "arguments")
+        self._project.submit(
+            job.workunit(arguments, batch) for job, arguments in zip(jobs, staged, strict=True)
+        )
+
+    def is_full(self) -> bool:
+        """Return whether the project's disk is full, and log when that changes."""
+        try:
+            self._project.require_room()
+        except ProjectError as error:
+            if not self._was_full:
+                log.warning("%s; until then no more tasks are submitted", error)
+            self._was_full = True
+        else:
+            self._was_full = False
+        return self._was_full
+
+    def poll(self, seconds: float) -> list[FinishedJob]:
+        """Return all jobs that have ended since the last call, also those of other programs."""
+        if not self._project.is_there():  # its files are elsewhere, or on a disk that is not mounted
+            time.sleep(seconds)
+            return []
+        if not self._project.wait_for_news(self._sequence, seconds):
+            return []
+        finished = self._project.finished_since(self._sequence)
+        try:
+            _require_readable(finished)
+        except OSError as error:  # too many open files, for example: that is not the results' fault
+            log.warning("results are read later: %s", error)
+            time.sleep(seconds)
+            return []
+        if finished:
+            self._sequence = finished[-1].sequence
+        return [_ended(workunit) for workunit in finished]
+
+    def messages(self, batch: str) -> Iterator[tuple[str, TaskMessages]]:
+        has_more = True
+        while has_more:
+            last = self._last_messages.get(batch, 0)
+            self._last_messages[batch], messages = self._project.messages(last, f"{batch}_")
+            yield from messages
+            has_more = bool(messages)
+
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
+        with suppress(ProjectError):  # a page is not worth a program's tasks
+            return self._project.note_calls(batch, functions)
+        return False
+
+    def comparisons(self, batch: str) -> list[Comparison]:
+        file = self._project.returned
+        return [
+            Comparison(
+                each.job,
+                each.result.name,
+                file(each.result),
+                {other.name: file(other) for other in each.earlier},
+            )
+            for each in self._project.comparisons(batch)
+        ]
+
+    def end_comparison(self, result: str, agrees_with: str) -> None:
+        self._project.end_comparison(result, agrees_with)
+
+    def working(self, names: Sequence[str]) -> dict[str, str]:
+        states = self._project.state_of(names)
+        hosts = {name: ", ".join(map(str, state.hosts)) for name, state in states.items()}
+        return {name: f"computer {numbers}" for name, numbers in hosts.items() if numbers}
+
+    def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
+        return self._project.reasons(names)
+
+    def lost(self, names: Sequence[str]) -> set[str]:
+        """Return the lost jobs. It checks after the project was restored, and otherwise once a minute."""
+        now, restored = time.monotonic(), self._project.restored
+        if not names or (now < self._next_look and restored == self._restored):
+            return set()
+        self._next_look, self._restored = now + _LOOK_SECONDS, restored
+        return self._project.unknown(names)
+
+    def existing_jobs(self, names: Sequence[str]) -> set[str]:
+        cancelled = {workunit.name for workunit in self.finished_jobs(names) if workunit.cancelled}
+        return set(self._project.state_of(names)) - cancelled
+
+    def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
+        return [_ended(workunit) for workunit in self._project.finished(names)]
+
+    def cancel(self, names: Sequence[str]) -> None:
+        self._project.cancel(names)
+
+    def forget(self, batch: str) -> None:
+        self._project.cancel(batch=batch)
+        self._project.forget(batch)
+
+    def status(self) -> dict[str, Any]:
+        return asdict(self._project.counts())
+
+    def close(self) -> None:
+        self._project.close()
+
+
+def _require_readable(finished: Iterable[Finished]) -> None:
+    """Raise OSError if an existing result cannot be opened now."""
+    for workunit in finished:
+        if isinstance(workunit.outcome, Success):
+            for path in workunit.outcome.files.values():
+                with suppress(FileNotFoundError), path.open("rb"):
+                    pass
+
+
+def _ended(finished: Finished) -> FinishedJob:
+    outcome = finished.outcome
+    if isinstance(outcome, Success):
+        files = outcome.files
+        return FinishedJob(
+            finished.name,
+            files.get(names.RESULT),
+            files.get(names.LOG),
+            reason="" if names.RESULT in files else f"the file with the result of {finished.name} is gone",
+            by=endings.facts(outcome.by),
+            files=files.get(names.FILES),
+        )
+    return endings.failed(finished.name, outcome.mask, outcome.attempts)

@@ -1,0 +1,129 @@
+"""Answers upload requests: receives a file, or reports how many of its bytes have arrived."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import sqlite3
+from collections.abc import AsyncIterator
+from functools import partial
+
+from starlette.requests import Request
+from starlette.responses import PlainTextResponse, Response
+
+from pymw_server.embedded.http import request_limits, uploads
+from pymw_server.embedded.http.disk import Disk
+from pymw_server.embedded.http.request_limits import Broken, TooLarge
+from pymw_server.embedded.http.uploads import (
+    LATER,
+    LONGEST_HEAD,
+    NEVER,
+    OK,
+    Upload,
+    UploadHead,
+    UploadRefused,
+    Uploads,
+)
+from pymw_server.embedded.records import removal
+
+log = logging.getLogger("pymw.server")
+
+_DATA = b"<data>\n"
+_BUFFER_BYTES = 262_144  # bytes that are collected before they are written
+_TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
+_UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
+
+
+class UploadHandler:
+    """The upload handler of a project."""
+
+    def __init__(self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk) -> None:
+        self._files = files
+        self._reader = reader
+        self._secret = secret
+        self._disk = disk
+
+    async def answer(self, http: Request) -> Response:
+        """Receive an upload. A refusal also has the status 200: see _drain."""
+        body = request_limits.pieces(http, 2**53)
+        longest = int(http.headers.get("content-length", _UNANNOUNCED_BYTES))
+        try:
+            return PlainTextResponse(await self._answer(body, longest))
+        except UploadRefused as error:
+            with contextlib.suppress(Broken):
+                await _drain(body, longest)
+            log.info("%s: upload refused: %s", request_limits.address_of(http), error)
+            return PlainTextResponse(uploads.reply(error.status, str(error)))
+        except OSError as error:
+            log.error("an upload cannot be written: %s", error)
+            return PlainTextResponse(uploads.reply(LATER, "the server cannot write the file"))
+
+    async def _answer(self, body: AsyncIterator[bytes], longest: int) -> str:
+        head, rest, has_data = await _head(body)
+        name = uploads.size_query(head)
+        if name is not None:
+            return uploads.reply(OK, size=self._files.size(name))
+        upload = self._files.begin(self._announced(head, has_data))
+        try:
+            if upload.is_wanted():
+                await _receive(upload, rest, body, self._disk)
+            else:
+                await _drain(body, longest)
+        finally:
+            upload.end()
+        return uploads.reply(OK)
+
+    def _announced(self, head: bytes, has_data: bool) -> UploadHead:
+        """Return the head of an upload that the project expects. Raises UploadRefused."""
+        announced = uploads.read_head(head, self._secret)
+        if not has_data:
+            raise UploadRefused(NEVER, "Missing <data> tag")
+        if not removal.is_output(self._reader, announced.name):
+            raise UploadRefused(NEVER, "the task of this file is not known any more")
+        return announced
+
+
+async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:
+    """Read up to `<data>`; return the head, the first bytes of the file, and whether the tag was found."""
+    head = b""
+    async for piece in body:
+        start = max(0, len(head) - len(_DATA))
+        head += piece
+        end = head.find(_DATA, start)
+        if end >= 0:
+            return head[:end], head[end + len(_DATA) :], True
+        if len(head) > LONGEST_HEAD:
+            raise UploadRefused(NEVER, "Missing <data> tag")
+    return head, b"", False
+
+
+async def _receive(upload: Upload, rest: bytes, body: AsyncIterator[bytes], disk: Disk) -> None:
+    """Write the body; if the connection breaks, keep what arrived. Raises UploadRefused, Broken, OSError."""
+    buffer, size, total = [rest], len(rest), len(rest)
+    try:
+        async for piece in body:
+            buffer.append(piece)
+            size += len(piece)
+            total += len(piece)
+            if total > upload.head.nbytes - upload.head.offset + _TRAILING_BYTES:
+                raise TooLarge(f"the upload of {upload.head.name} is longer than it said")
+            if size >= _BUFFER_BYTES:
+                data, buffer, size = b"".join(buffer), [], 0
+                await disk.run(partial(upload.write, data))
+    except (TooLarge, Broken):
+        await disk.run(partial(upload.write, b"".join(buffer)))
+        raise
+    await disk.run(partial(upload.finish, b"".join(buffer)))
+
+
+async def _drain(body: AsyncIterator[bytes], longest: int) -> None:
+    """Read and discard the rest of a body. Raises Broken, TooLarge.
+
+    A client reads the answer only after it has sent everything. Without one, or with any HTTP status but 200,
+    it keeps sending the file again for 90 days.
+    """
+    size = 0
+    async for piece in body:
+        size += len(piece)
+        if size > longest:
+            raise TooLarge("an upload that is not taken does not end")

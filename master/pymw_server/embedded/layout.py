@@ -1,0 +1,218 @@
+"""The project's folder, which has all files of a project.
+
+    pymw_project.toml      settings, for the owner to edit
+    project.sqlite         accounts, computers, jobs (with -wal and -shm while it is open)
+    server.lock            held by the one server
+    jobs.lock              held by it too, unless it is from before layers and graphics cards
+    backup.lock            held while a backup is written
+    keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
+                           account keys owner_key and volunteer_key
+    apps/                  app versions, as `pymw-package --output DIR/apps` builds them
+    download/XX/NAME       input files and files of app versions; immutable
+    upload/XX/NAME         uploaded files; NAME.part until they are complete
+
+XX are two digits of the name's MD5, so that no folder grows too large. Only the project's owner has access:
+clients get their files from the server.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import getpass
+import hashlib
+import logging
+import os
+import shutil
+import sqlite3
+import stat
+from collections.abc import Iterable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+
+from pymw.boinc.protocol.backend import DiskFull
+from pymw.boinc.protocol.job_names import is_name
+from pymw.errors import ProjectError
+from pymw.system import files
+from pymw.terminal import typed
+
+_PRIVATE_FOLDER = 0o700
+_OTHERS = 0o077
+_LOCK_SECONDS = 0.5
+
+log = logging.getLogger("pymw.server")
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The folder of a project."""
+
+    folder: Path
+
+    @property
+    def settings(self) -> Path:
+        """The file that makes a folder a project."""
+        return self.folder / "pymw_project.toml"
+
+    @property
+    def database(self) -> Path:
+        """The SQLite database."""
+        return self.folder / "project.sqlite"
+
+    def database_identity(self) -> tuple[int, int] | None:
+        """Return the device and inode of the database, which a restore changes; None if it is missing."""
+        try:
+            status = self.database.stat()
+        except OSError:
+            return None
+        return status.st_dev, status.st_ino
+
+    @property
+    def lock(self) -> Path:
+        """Held by the server."""
+        return self.folder / "server.lock"
+
+    @property
+    def jobs_lock(self) -> Path:
+        """Held by a server that can read jobs with layers and graphics cards."""
+        return self.folder / "jobs.lock"
+
+    @property
+    def backup_lock(self) -> Path:
+        """Held while a backup is written."""
+        return self.folder / "backup.lock"
+
+    @property
+    def apps(self) -> Path:
+        """App versions, as pymw-package builds them."""
+        return self.folder / "apps"
+
+    def key(self, name: str) -> Path:
+        """Return the path of a key, such as `code_sign_private` or `owner_key`."""
+        return self.folder / "keys" / name
+
+    def read_key(self, name: str) -> str:
+        """Return the text of a key. Raises ProjectError."""
+        return files.read_text(self.key(name)).strip()
+
+    def write_key(self, name: str, text: str) -> None:
+        """Write a key that only the project's owner can read. Raises ProjectError."""
+        with files.error_context(self.key(name), "written"):
+            files.write(self.key(name), [text.encode()])
+
+    @property
+    def task_key(self) -> Path:
+        """The key that signs tasks; it may be elsewhere, with only its public half (task.pub) here."""
+        return self.folder / "keys" / "task.pem"
+
+    def download(self, name: str) -> Path:
+        """Return the path of a file for clients."""
+        return self._file("download", name)
+
+    def upload(self, name: str) -> Path:
+        """Return the path of a file from a client."""
+        return self._file("upload", name)
+
+    def make(self) -> None:
+        """Make the folders. Raises OSError."""
+        self.folder.mkdir(mode=_PRIVATE_FOLDER, parents=True, exist_ok=True)
+        self.close_to_others()
+        for name in ("apps", "keys", "download", "upload"):
+            (self.folder / name).mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
+        for kind in ("download", "upload"):
+            for number in range(256):
+                (self.folder / kind / f"{number:02x}").mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
+
+    def is_served(self) -> bool:
+        """Return whether a server holds the lock."""
+        return files.is_locked(self.lock)
+
+    def has_older_server(self) -> bool:
+        """Return whether a server of an earlier PyMW still runs, which our newer jobs would stop."""
+        return self.is_served() and not files.is_locked(self.jobs_lock)
+
+    def is_copied(self) -> bool:
+        """Return whether a backup is being written: until it is complete, no file may be removed."""
+        return files.is_locked(self.backup_lock)
+
+    def require_writable(self) -> None:
+        """Raise ProjectError if nothing can be written, for example after a disk error."""
+        if os.name == "posix" and os.statvfs(self.folder).f_flag & os.ST_RDONLY:
+            raise ProjectError(f"{self.folder} is on a read-only file system: find the cause, and remount it")
+
+    def require_access(self) -> None:
+        """Raise ProjectError if this user cannot serve it, for example because another user restored it."""
+        self.require_writable()
+        self._require(os.R_OK | os.W_OK, [self.folder])
+        for name in ("project.sqlite*", self.lock.name, "download", "upload", "download/??", "upload/??"):
+            self._require(os.R_OK | os.W_OK, self.folder.glob(name))
+        keys = [self.key(name) for name in ("upload_secret", "code_sign_public", "owner_key")]
+        self._require(os.R_OK, [self.settings, self.folder / "keys", *keys])
+
+    def _require(self, rights: int, paths: Iterable[Path]) -> None:
+        for path in paths:
+            if not os.access(path, rights | (os.X_OK if path.is_dir() else 0)) and path.exists():
+                user = getpass.getuser()
+                raise ProjectError(
+                    f"{path} belongs to {_owner(path)}, and {user} has no right to use it: run `sudo chown "
+                    f"-R {user} {typed(self.folder)}`, or serve the project as that user"
+                )
+
+    def require_room(self, nbytes: int, reserve: float) -> None:
+        """Raise DiskFull if a file of this size would leave less than `reserve` megabytes of free disk.
+
+        Without room for the database, the server cannot answer any client.
+        """
+        with files.error_context(self.folder, "written"):
+            free = shutil.disk_usage(self.folder).free
+        if free - nbytes < reserve * 1e6:
+            needed = f"a file needs {nbytes / 1e6:.0f} MB, " if nbytes >= 1e6 else ""
+            raise DiskFull(
+                f"the project's disk has {free / 1e6:.0f} MB left, {needed}and disk_reserve keeps "
+                f"{reserve:g} MB free: remove something there"
+            )
+
+    def close_to_others(self) -> None:
+        """Make the folder and its files private. Earlier versions let other users read them."""
+        if os.name != "posix":
+            return
+        try:
+            for path in (self.folder, self.folder / "keys", *self.folder.glob("*.*")):
+                with contextlib.suppress(FileNotFoundError):  # SQLite removes its logs when it closes
+                    mode = stat.S_IMODE(path.stat().st_mode)
+                    if mode & _OTHERS:
+                        path.chmod(mode & ~_OTHERS)
+        except OSError as error:
+            log.warning(
+                "other users may read %s, which has keys: chmod 700 it (%s)", self.folder, error.strerror
+            )
+
+    def _file(self, kind: str, name: str) -> Path:
+        if not is_name(name):
+            raise ProjectError(f"{name!r} is not a file name")
+        bucket = hashlib.md5(name.encode("latin-1"), usedforsecurity=False).hexdigest()[:2]
+        return self.folder.joinpath(kind, bucket, name)
+
+
+@contextlib.contextmanager
+def held(lock: Path, problem: str) -> Iterator[None]:
+    """Hold a lock while this block runs. Raises ProjectError(problem) if another process holds it.
+
+    It is an SQLite lock: that works on every system, and is released when the process dies.
+    """
+    with files.error_context(lock, "made"):
+        lock.touch(mode=files.PRIVATE)
+    # A timeout, because programs that test the lock hold it for an instant.
+    with closing(sqlite3.connect(lock, timeout=_LOCK_SECONDS, isolation_level=None)) as connection:
+        try:
+            connection.execute("BEGIN EXCLUSIVE")
+        except sqlite3.Error as error:
+            raise ProjectError(problem) from error
+        yield
+
+
+def _owner(path: Path) -> str:
+    try:
+        return f"the user {path.owner()}"
+    except (KeyError, NotImplementedError, OSError):  # one without a name; Windows
+        return "another user"

@@ -1,0 +1,500 @@
+"""A project for the master: stages files, submits workunits, and returns how they ended.
+
+    project = Project.create("lab", name="Our lab", url="http://192.0.2.7:8080/pymw/")
+    bundle = project.stage(code, "bundle")
+    project.submit([Workunit(name="sweep_1", inputs=(Input(bundle, "pymw_bundle", sticky=True), ...))])
+    for finished in project.finished_since(0):
+        ...
+
+The server (`serve`) is another process on the same folder, and need not run.
+"""
+
+from __future__ import annotations
+
+import secrets
+import sqlite3
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
+
+from pymw.boinc.protocol import code_signing, waiting_reasons
+from pymw.boinc.protocol.endings import Attempt
+from pymw.boinc.protocol.jobs import Input, Output, Workunit
+from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.protocol.task_messages import TaskMessages
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.errors import ProjectConflict, ProjectError
+from pymw.system import files
+from pymw.tasks.counts import FunctionCounts, total
+from pymw.terminal import typed
+from pymw_packager.layers.targets import Target
+from pymw_packager.user_path import user_path
+
+from pymw_server.embedded import settings, task_key_files
+from pymw_server.embedded.http.uploads import Uploads
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import (
+    accounts,
+    app_versions,
+    builds,
+    database,
+    functions,
+    input_files,
+    job_queries,
+    messages,
+    packaging,
+    removal,
+    submission,
+    tallies,
+    waiting,
+)
+from pymw_server.embedded.records.input_files import Staged
+from pymw_server.embedded.records.job_queries import (
+    Counts,
+    Failure,
+    Finished,
+    HostSummary,
+    Progress,
+    Success,
+)
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import comparisons
+from pymw_server.embedded.validation.comparisons import PendingComparison, Returned
+
+T = TypeVar("T")
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+__all__ = [
+    "Attempt",
+    "Counts",
+    "Failure",
+    "Finished",
+    "HostSummary",
+    "Input",
+    "Output",
+    "Progress",
+    "Project",
+    "Success",
+    "Workunit",
+]
+
+_POLL_SECONDS = 0.05
+_STORED_AT_ONCE = 16  # files, each of which waits for the disk
+_PER_TRANSACTION = 500  # workunits; the server has to wait for each transaction
+_LONGEST_PAUSE = 0.02  # seconds between two transactions
+_KEYS_IN_CLEAR = (
+    "The database is from an earlier PyMW, and stores account keys as plain text. Restart the server: "
+    "it replaces them with hashes."
+)
+
+
+class Project:
+    """A project's folder. Any thread may use it; close it, or use it in a `with`."""
+
+    def __init__(self, folder: Path) -> None:
+        """Open a project. Raises ProjectError."""
+        self.folder = folder.absolute()
+        self._layout = Layout(self.folder)
+        with files.error_context(self.folder, "opened"):
+            exists = self._layout.settings.is_file()
+        if not exists:
+            raise ProjectError(f"{folder} is not a PyMW project: it has no {self._layout.settings.name}")
+        self._layout.require_writable()
+        self._layout.close_to_others()
+        self.settings: Settings = settings.read(self._layout.settings)
+        self._db = database.connect(self._layout.database)
+        self._identity = self._layout.database_identity()
+        self.restored = 0  # how often the database was replaced since it was opened
+        self._lock = threading.Lock()
+
+    @classmethod
+    def create(cls, folder: Path | str, task_key: Path | None = None, **options: object) -> Self:
+        """Create a project in a new or empty folder, and open it. Raises ProjectError.
+
+        Args:
+            task_key: A public key's file, if tasks are signed elsewhere. None makes a key, unless `unsigned`
+                is set.
+            options: See Settings; name and url are required.
+        """
+        folder = user_path(folder)
+        try:
+            chosen = Settings(**options)  # type: ignore[arg-type]
+        except TypeError as error:
+            raise ProjectError(f"a project cannot be made with these settings: {error}") from error
+        layout = Layout(folder)
+        with files.error_context(folder, "made"):
+            if folder.exists() and any(folder.iterdir()):
+                raise ProjectConflict(f"{folder} is not empty: create a project in a new directory")
+            layout.make()
+            _make_keys(layout)
+            if not chosen.unsigned:
+                task_key_files.make(layout.task_key, task_key)
+            database.create(layout.database)
+            with closing(database.connect(layout.database)) as db, database.transaction(db):
+                layout.write_key("owner_key", accounts.create_owner(db, time.time()))
+                layout.write_key("volunteer_key", accounts.create_volunteers(db, time.time()))
+            # Last: this file makes it a project.
+            files.write(layout.settings, [settings.text(chosen).encode()])
+        return cls(folder)
+
+    @classmethod
+    def open(cls, folder: Path | str) -> Self:
+        """Open a project. Raises ProjectError if the folder is not one."""
+        return cls(user_path(folder))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the database. May be called twice."""
+        with self._lock:
+            self._db.close()
+
+    def owner_key(self) -> str:
+        """Return the owner's secret key, which submits from other computers and opens the owner's page.
+
+        Clients can attach with it, too. Raises ProjectError.
+        """
+        with self._reading() as db:
+            if database.schema_of(db) == 1:
+                return accounts.owner_key_of_version_1(db)
+        return self._layout.read_key("owner_key")
+
+    def new_owner_key(self) -> str:
+        """Replace the owner's key, and return the new one; the server accepts it after a restart.
+
+        Computers that are attached with the old key stay attached. Raises ProjectError.
+        """
+        self._require_hashed_keys()
+        with self._writing() as db:
+            key = accounts.create_owner(db, time.time())
+            self._layout.write_key("owner_key", key)
+        return key
+
+    def volunteer_key(self) -> str:
+        """Return the key with which volunteers attach: a weak one, which computes and can do nothing else.
+
+        Raises ProjectError.
+        """
+        self._require_hashed_keys()
+        return self._layout.read_key("volunteer_key")
+
+    def problems(self) -> list[str]:
+        """Return the problems that stop the project until its owner fixes them."""
+        with self._reading() as db:
+            sentences = waiting.warnings(db, self.settings, time.time())
+        try:
+            self.require_room()
+        except ProjectError as error:
+            sentences.insert(0, f"Volunteers have to keep their results: {error}.")
+        return sentences
+
+    def weaknesses(self) -> list[str]:
+        """Return the ways in which this project is less secure than a new one, each with its remedy."""
+        with self._reading() as db:
+            sentences = [_KEYS_IN_CLEAR] if database.schema_of(db) == 1 else []
+            if attached := accounts.computers_of_owner(db):
+                sentences.append(
+                    f"The owner's key, which also submits and cancels tasks, is on attached computers "
+                    f"({attached}). `pymw project key {typed(self.folder)} --new` makes a new one; the old "
+                    "one can then only compute."
+                )
+        return sentences
+
+    def add_version(self, folder: Path | str) -> bool:
+        """Add the app version in `…/pymw/VERSION/PLATFORM`, as pymw-package builds it, and sign its files.
+
+        Returns False if the project has it already. A running server offers it immediately. Raises
+        ProjectError, also for an app version that trusts no key, unless the project is `unsigned`.
+        """
+        folder = user_path(folder).absolute()
+        if not self.settings.unsigned:
+            app_versions.require_trust(folder)
+        key = code_signing.read_private(files.read_text(self._layout.key("code_sign_private")))
+        prepared = app_versions.prepare(self._layout, folder, key)
+        with self._writing() as db:
+            return app_versions.record(db, prepared, time.time())
+
+    def last_version(self) -> int:
+        """Return the highest number of an app version, added or only built; 99, before 1.00, for none."""
+        with self._reading() as db:
+            return packaging.last_version(db, self._layout)
+
+    def packaging_command(self, platforms: Iterable[str] = ()) -> str:
+        """Return the command that builds app versions for these platforms, or for the most common ones."""
+        with self._reading() as db:
+            return packaging.command(db, self._layout, self.settings, platforms)
+
+    def replacing_command(self) -> str:
+        """Return the command that builds new app versions in place of the current ones."""
+        with self._reading() as db:
+            return packaging.replacing(db, self._layout, self.settings)
+
+    def pythons(self) -> list[Pythons]:
+        """Return the Pythons of the app versions that volunteers get now."""
+        with self._reading() as db:
+            versions = app_versions.all_versions(db)
+        return app_versions.pythons(self._layout, versions)
+
+    def targets(self) -> tuple[Target, ...]:
+        """Describe the app versions that the project's computers get."""
+        with self._reading() as db:
+            return app_versions.targets(db, self._layout)
+
+    def gpus(self) -> tuple[str, ...]:
+        """Return the values of the option gpu that its server and its app versions support."""
+        with self._reading() as db:
+            versions = app_versions.all_versions(db)
+        return ("",) if self._layout.has_older_server() else app_versions.gpus(self._layout, versions)
+
+    def sends_files(self) -> bool:
+        """Return whether volunteers get a worker that supports output files."""
+        with self._reading() as db:
+            versions = app_versions.all_versions(db)
+        return app_versions.send_files(self._layout, versions)
+
+    def stage(self, data: bytes | Path, kind: str) -> str:
+        """Store bytes or a file for clients; return its name, which is `kind` and a hash of the content.
+
+        Equal files are stored once, for at least an hour and while a workunit uses them. Raises ProjectError.
+        """
+        return self.stage_all([data], kind)[0]
+
+    def stage_all(self, files: Iterable[bytes | Path], kind: str) -> list[str]:
+        """Stage many files, which costs less than one by one."""
+        # Half of the reserve: programs have checked the full one, and may finish the submission they began.
+        self._layout.require_room(0, self.settings.disk_reserve / 2)
+        contents = list(files)
+        staged = self._store(contents, kind)
+        with self._writing() as db:
+            input_files.record(db, staged, time.time())
+        for data, file in zip(contents, staged, strict=True):
+            # Another program may just have removed it as unused.
+            if not self._layout.download(file.name).is_file():
+                input_files.store(self._layout, data, kind)
+        return [file.name for file in staged]
+
+    def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
+        store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)
+        try:
+            with ThreadPoolExecutor(_STORED_AT_ONCE) as threads:
+                return list(threads.map(store, contents))
+        except RuntimeError:  # a program that is ending gets no threads any more
+            return list(map(store, contents))
+
+    def require_room(self) -> None:
+        """Raise ProjectError if the project's disk is full, except for its reserve."""
+        self._layout.require_room(0, self.settings.disk_reserve)
+
+    def submit(self, workunits: Iterable[Workunit]) -> int:
+        """Submit workunits; return how many are new. Those that the project has already are ignored.
+
+        They are added in transactions of 500. After an error, submit all again. Raises ProjectError,
+        ProjectConflict.
+        """
+        count, submitted = 0, list(workunits)
+        for workunit in submitted:
+            workunit.check()
+        for start in range(0, len(submitted), _PER_TRANSACTION):
+            with self._writing() as db:
+                count += submission.submit(db, submitted[start : start + _PER_TRANSACTION], time.time())
+        return count
+
+    def finished_since(self, sequence: int, limit: int = 1000) -> list[Finished]:
+        """Return at most `limit` workunits that have ended after this sequence number, in order."""
+        with self._reading() as db:
+            return job_queries.finished_since(db, self._layout, sequence, limit)
+
+    def finished(self, names: Iterable[str]) -> list[Finished]:
+        """Return those of these workunits that have ended."""
+        with self._reading() as db:
+            return job_queries.finished(db, self._layout, names)
+
+    def newest(self) -> int:
+        """Return the sequence number of the workunit that ended last; 0 if none has."""
+        with self._reading() as db:
+            return job_queries.last_sequence(db)
+
+    def wait_for_news(self, sequence: int, seconds: float) -> bool:
+        """Wait at most `seconds` for a workunit to end after this sequence number; return whether one has."""
+        until = time.monotonic() + seconds
+        while self.newest() <= sequence:
+            if (left := until - time.monotonic()) <= 0:
+                return False
+            time.sleep(min(_POLL_SECONDS, left))
+        return True
+
+    def is_there(self) -> bool:
+        """Return whether its folder still exists."""
+        return self._layout.settings.exists()
+
+    def unknown(self, names: Iterable[str]) -> set[str]:
+        """Return those of these workunits that the project does not have."""
+        with self._reading() as db:
+            return job_queries.unknown(db, names)
+
+    def state_of(self, names: Iterable[str]) -> dict[str, Progress]:
+        """Return the progress of these workunits, by name; unknown ones are left out."""
+        with self._reading() as db:
+            return job_queries.progress(db, names)
+
+    def reasons(self, names: Iterable[str]) -> dict[str, Reason]:
+        """Return why these workunits have not ended, by name."""
+        with self._reading() as db:
+            return waiting.of_workunits(db, self.settings, names, time.time(), self._stopped())
+
+    def delay(self) -> str:
+        """Return why no tasks are being sent at all; "" if computers ask and get tasks."""
+        return next((reason.text for reason in self.obstacles()), "")
+
+    def obstacles(self) -> list[Reason]:
+        """Return all reasons why no tasks are being sent, in the order to fix them."""
+        with self._reading() as db:
+            return waiting.obstacles(db, self.settings, time.time(), self._stopped())
+
+    def _stopped(self) -> str:
+        """Return why the project is stopped, in a sentence; "" if a server runs."""
+        if not self._layout.settings.exists():
+            return waiting_reasons.no_folder(self.folder)
+        if not self._layout.is_served():
+            return f"no server runs for the project: start it with `pymw project serve {typed(self.folder)}`"
+        return ""
+
+    def messages(self, last: int, prefix: str) -> tuple[int, list[tuple[str, TaskMessages]]]:
+        """Return the messages of running tasks after a given one; see messages.since."""
+        with self._reading() as db:
+            return messages.since(db, last, prefix)
+
+    def note_calls(self, batch: str, counts: Mapping[str, FunctionCounts]) -> bool:
+        """Record a program's numbers of tasks by function, for people; return whether its batch exists."""
+        sums = total(counts.values())
+        with self._writing() as db:
+            functions.note(db, batch, counts)
+            return tallies.note_calls(db, batch, sums.ended, sums.submitted)
+
+    def account(self) -> waiting.Account:
+        """Return where the project's tasks are: their numbers by function, and why they wait."""
+        with self._reading() as db:
+            return waiting.account(db, self.settings, time.time(), self._stopped())
+
+    def note_builds(self, problems: Mapping[str, str]) -> None:
+        """Record the platforms that the server builds, each with the cause of its failure or ""."""
+        with self._writing() as db:
+            builds.record(db, problems)
+
+    def comparisons(self, batch: str) -> list[PendingComparison]:
+        """Return the results that the program of a batch must compare: some of them, if there are many."""
+        with self._reading() as db:
+            return comparisons.waiting(db, by_program=True, prefix=f"{batch}_")
+
+    def returned(self, result: Returned) -> Path:
+        """Return the file of a result."""
+        return self._layout.upload(result.file)
+
+    def end_comparison(self, result: str, agrees_with: str) -> None:
+        """Record which earlier result this one agrees with; "" for none. Both are names."""
+        with self._writing() as db:
+            comparisons.end(db, result, agrees_with, time.time())
+
+    def cancel(self, names: Iterable[str] = (), batch: str | None = None) -> int:
+        """Cancel workunits by name, or a whole batch; return how many were not over yet.
+
+        They count as finished, as failures. Clients stop at their next request.
+        """
+        cancelled, last, listed = 0, 0, list(names)
+        for start in range(0, len(listed), removal.PORTION):
+            cancelled += self._portion(submission.cancel, listed[start : start + removal.PORTION])
+        while batch is not None and (step := self._portion(submission.cancel_some, batch, last))[0]:
+            last, cancelled = step[0], cancelled + step[1]
+        return cancelled
+
+    def forget(self, batch: str) -> int:
+        """Remove all workunits of a batch and their files, return how many.
+
+        Raises ProjectError if some have not ended.
+        """
+        with self._reading() as db:
+            removal.require_end(db, batch)
+        uploads, forgotten = Uploads(self._layout), 0
+        while (leftovers := self._portion(removal.forget_some, batch)).workunits:
+            leftovers.remove(uploads)
+            forgotten += leftovers.workunits
+        with self._reading() as db:
+            unused = input_files.unused(db, time.time())
+        for start in range(0, len(unused), removal.PORTION):
+            names = unused[start : start + removal.PORTION]
+            self._portion(input_files.drop, self._layout, names, time.time())
+        return forgotten
+
+    def _portion(self, work: Callable[..., T], *arguments: object) -> T:
+        """Do one step of a long operation in a transaction, then pause so that the server can write."""
+        began = time.monotonic()
+        with self._writing() as db:
+            result = work(db, *arguments)
+        time.sleep(min(_LONGEST_PAUSE, time.monotonic() - began))
+        return result
+
+    def counts(self) -> Counts:
+        """Count workunits and results by state."""
+        with self._reading() as db:
+            return job_queries.counts(db)
+
+    def large_files(self) -> input_files.LargeFiles:
+        """Count the layers and large data files that the project keeps."""
+        with self._reading() as db:
+            return input_files.large(db)
+
+    def hosts(self, limit: int = -1) -> list[HostSummary]:
+        """Return at most `limit` computers, or all, most recently seen first."""
+        with self._reading() as db:
+            return job_queries.hosts(db, limit)
+
+    def _require_hashed_keys(self) -> None:
+        with self._reading() as db:
+            if database.schema_of(db) == 1:
+                raise ProjectError(_KEYS_IN_CLEAR)
+
+    @contextmanager
+    def _reading(self) -> Iterator[sqlite3.Connection]:
+        with self._lock, database.error_context("read", self._layout.database):
+            self._follow()
+            yield self._db
+
+    @contextmanager
+    def _writing(self) -> Iterator[sqlite3.Connection]:
+        with self._lock:
+            self._follow()
+            with database.transaction(self._db) as db:
+                yield db
+
+    def _follow(self) -> None:
+        """Reopen the database if the project was restored while a program waits for it."""
+        identity = self._layout.database_identity()
+        # The settings come last. Until then, and while the folder is away, the earlier database answers.
+        if identity in (None, self._identity) or not self._layout.settings.exists():
+            return
+        new = database.connect(self._layout.database)
+        self._db.close()
+        self._db, self._identity = new, identity
+        self.restored += 1
+
+
+def _make_keys(layout: Layout) -> None:
+    key = code_signing.generate()
+    files.write(layout.key("code_sign_private"), [key.text().encode()])
+    files.write(layout.key("code_sign_public"), [key.public.text().encode()])
+    files.write(layout.key("upload_secret"), [secrets.token_hex(32).encode()])
+
+
+def app_versions_in(layout: Layout) -> Sequence[Path]:
+    """Return the folders of app versions in the project's own `apps` folder."""
+    return sorted(path for path in layout.apps.glob("pymw/[!.]*/[!.]*") if path.is_dir())

@@ -1,0 +1,281 @@
+"""Reads app versions that pymw-package built, signs their files, and chooses one for a client."""
+
+from __future__ import annotations
+
+import functools
+import sqlite3
+import time
+import zipfile
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from pymw.boinc.protocol import code_signing
+from pymw.boinc.protocol.code_signing import PrivateKey
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.project_facts import Pythons
+from pymw.errors import ProjectConflict, ProjectError
+from pymw.system import files
+from pymw_packager import hashing, launcher_config, names, task_keys, version_xml
+from pymw_packager.errors import PackagerError
+from pymw_packager.layers import targets as described
+from pymw_platforms import PlatformError
+from pymw_worker.gpu.cards import TITLES
+
+from pymw_server.embedded.layout import Layout
+
+KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the project's
+# An earlier version has written no `platforms`.
+_PLATFORMS = """
+SELECT DISTINCT CASE platforms WHEN '' THEN platform ELSE platforms END AS names FROM host
+WHERE last_rpc > ? LIMIT 100"""
+
+
+@dataclass(frozen=True, slots=True)
+class AppFile:
+    """A file of an app version; signature: of its bytes, with the project's key."""
+
+    name: str
+    nbytes: int
+    sha256: str
+    signature: str
+
+
+@dataclass(frozen=True, slots=True)
+class AppVersion:
+    """An app version. Its first file is the main program; `runtime` is "" for a normal Python."""
+
+    id: int
+    platform: str
+    version_num: int
+    api_version: str
+    files: tuple[AppFile, ...]
+    runtime: str = ""
+
+    @property
+    def plan_class(self) -> str:
+        """The text that clients show after the version: the runtime, or `network` if tasks may use it."""
+        if self.runtime:
+            return self.runtime
+        return "network" if any(file.name.startswith(names.NETWORK_WORKER) for file in self.files) else ""
+
+
+def prepare(layout: Layout, folder: Path, key: PrivateKey) -> AppVersion:
+    """Check, copy and sign the files of the app version in `…/pymw/VERSION/PLATFORM`.
+
+    Files with a signature beside them (NAME.sig) keep it. The result is for `record`. Raises ProjectError.
+    """
+    from pymw_packager import check  # noqa: PLC0415  slow to import, and most programs add no version
+
+    try:
+        version_num = names.version_num(names.normal_version(folder.parent.name))
+        version = version_xml.read(folder / names.VERSION_XML)
+        verdict = check.check(folder)
+    except (PackagerError, PlatformError) as error:
+        raise ProjectError(str(error).rstrip(".")) from error
+    if verdict.faults:
+        raise ProjectError(f"{folder} is not a good app version: {verdict.faults[0].rstrip('.')}")
+    files = tuple(_file(layout, folder / name, key) for name in version.files)
+    # The stored platform includes the runtime (PLATFORM__wasi), so that older servers never hand it out.
+    return AppVersion(0, folder.name, version_num, version.api_version, files)
+
+
+def require_trust(folder: Path) -> None:
+    """Raise ProjectError if the app version in this folder would run unsigned tasks."""
+    try:
+        config = launcher_config.of_app_version(folder)
+    except (PackagerError, PlatformError) as error:
+        raise ProjectError(str(error).rstrip(".")) from error
+    if not config.trust:
+        raise ProjectError(
+            f"the app version in {folder} trusts no task key: a compromised server could run anything on "
+            "volunteers' computers. Remove this directory, and build it again with the project's "
+            "keys/task.pub as --key, or set unsigned = true in pymw_project.toml"
+        )
+
+
+def record(db: sqlite3.Connection, version: AppVersion, now: float) -> bool:
+    """Start to offer an app version; return False if it exists already. Call it in a transaction."""
+    existing = db.execute(
+        "SELECT id FROM app_version WHERE platform = ? AND version_num = ?",
+        (version.platform, version.version_num),
+    ).fetchone()
+    if existing is not None:
+        rows = db.execute("SELECT name, sha256 FROM app_file WHERE app_version = ?", (existing["id"],))
+        if {(row["name"], row["sha256"]) for row in rows} != {
+            (file.name, file.sha256) for file in version.files
+        }:
+            raise ProjectConflict(
+                f"the project has another app version {version.version_num} for {version.platform} already: "
+                "build with a higher --app-version"
+            )
+        return False
+    identity = db.execute(
+        "INSERT INTO app_version (platform, version_num, api_version, created) VALUES (?, ?, ?, ?)",
+        (version.platform, version.version_num, version.api_version, now),
+    ).lastrowid
+    db.executemany(
+        "INSERT INTO app_file VALUES (?, ?, ?, ?, ?, ?)",
+        [
+            (identity, position, file.name, file.nbytes, file.sha256, file.signature)
+            for position, file in enumerate(version.files)
+        ],
+    )
+    db.execute("UPDATE host SET errors = 0 WHERE errors > 0")  # the earlier one may have caused them
+    return True
+
+
+def all_versions(db: sqlite3.Connection) -> list[AppVersion]:
+    """Return all app versions, the newest first."""
+    files: dict[int, list[AppFile]] = {}
+    for row in db.execute("SELECT * FROM app_file ORDER BY app_version, position"):
+        file = AppFile(row["name"], row["nbytes"], row["sha256"], row["signature"])
+        files.setdefault(row["app_version"], []).append(file)
+    rows = db.execute("SELECT * FROM app_version ORDER BY version_num DESC")
+    return [
+        AppVersion(
+            row["id"],
+            names.platform_of(row["platform"]) if names.runtime_of(row["platform"]) else row["platform"],
+            row["version_num"],
+            row["api_version"],
+            tuple(files.get(row["id"], ())),
+            names.runtime_of(row["platform"]),
+        )
+        for row in rows
+    ]
+
+
+def choose(versions: Sequence[AppVersion], platforms: Sequence[str]) -> dict[str, AppVersion]:
+    """Return the newest version for the first platform that has one, for each runtime that has any."""
+    chosen: dict[str, AppVersion] = {}
+    for platform in platforms:
+        for version in versions:
+            if version.platform == platform and version.runtime not in chosen:
+                chosen[version.runtime] = version
+    return chosen
+
+
+def for_workunit(chosen: Mapping[str, AppVersion], workunit: Workunit) -> AppVersion | None:
+    """Return which of a computer's app versions runs a workunit; None if none can."""
+    version = chosen.get(workunit.runtime)
+    return version if version and version.platform in (workunit.platforms or [version.platform]) else None
+
+
+def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
+    """Return the Pythons that run tasks in each platform's newest version.
+
+    Empty if a configuration is unreadable: what volunteers can run is then unknown.
+    """
+    available = set[Pythons]()
+    for version in newest([version for version in versions if not version.runtime]):
+        launcher = version.files[0].name
+        try:
+            available.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
+        except PackagerError:
+            return []
+    return sorted(available)
+
+
+def computers(db: sqlite3.Connection, now: float) -> list[list[str]]:
+    """Return the platforms for which each kind of the project's computers asks, its own first."""
+    return [row["names"].split() for row in db.execute(_PLATFORMS, (now - KNOWN_SECONDS,))]
+
+
+def targets(db: sqlite3.Connection, layout: Layout) -> tuple[described.Target, ...]:
+    """Describe the app versions that the project's computers get; all, while no computer gets any."""
+    versions = [version for version in all_versions(db) if not version.runtime]
+    used = [version for names in computers(db, time.time()) for version in choose(versions, names).values()]
+    paths = {
+        each.platform: [layout.download(file.name) for file in each.files]
+        for each in used or newest(versions)
+    }
+    return tuple(described.read(platform, *paths[platform]) for platform in sorted(paths))
+
+
+def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
+    """Return whether any platform's newest version supports output files; True without versions."""
+    return _any_has(layout, versions, "outputs.")
+
+
+def gpus(layout: Layout, versions: Sequence[AppVersion]) -> tuple[str, ...]:
+    """Return the values of the option gpu that the newest versions support, in the same way."""
+    return ("", *TITLES) if _any_has(layout, versions, "gpu/") else ("",)
+
+
+def can_tidy(layout: Layout, version: AppVersion) -> bool:
+    """Return whether an app version's worker can remove unused layers without running a task."""
+    return _any_has(layout, [version], "supervisor/tidying.")
+
+
+def without_layers(layout: Layout, versions: Sequence[AppVersion]) -> list[str]:
+    """Return the platforms whose newest version with a Python has a worker that knows no layers."""
+    current = newest([version for version in versions if not version.runtime])
+    return sorted(version.platform for version in current if not _any_has(layout, [version], "layers/"))
+
+
+def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
+    files = [file.name for version in newest(versions) for file in version.files]
+    archives = [name for name in files if name.startswith("pymw_worker") and name.endswith(".zip")]
+    return not archives or any(_has(layout.download(name), module) for name in archives)
+
+
+def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -> list[AppVersion]:
+    """Return each platform's newest version that refuses this task key. Raises ProjectError."""
+    affected = []
+    for version in newest(versions):
+        launcher = version.files[0].name
+        try:
+            config = launcher_config.of_launcher(
+                layout.download(launcher), layout.download(names.config_name(launcher))
+            )
+        except PackagerError as error:
+            raise ProjectError(str(error).rstrip(".")) from error
+        trusted = set(config.trust) - {key for key in config.trust if task_keys.id_of(key) in config.revoked}
+        if config.trust and public.hex() not in trusted:
+            affected.append(version)
+    return affected
+
+
+def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
+    """Return each platform's and runtime's newest version. `versions` is ordered as by all_versions."""
+    newest: dict[tuple[str, str], AppVersion] = {}
+    for version in versions:
+        newest.setdefault((version.platform, version.runtime), version)
+    return list(newest.values())
+
+
+@functools.lru_cache(maxsize=100)
+def _has(archive: Path, module: str) -> bool:
+    try:
+        with zipfile.ZipFile(archive) as worker:
+            return any(name.startswith(f"pymw_worker/{module}") for name in worker.namelist())
+    except (OSError, zipfile.BadZipFile):
+        return False
+
+
+@functools.lru_cache(maxsize=100)
+def _pythons(launcher: Path, beside: Path) -> Pythons:
+    """Read a launcher's configuration, once: what clients download never changes under its name."""
+    return Pythons.of(launcher_config.of_launcher(launcher, beside))
+
+
+def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
+    """Copy a file to where clients get it, and sign it."""
+    target = layout.download(source.name)
+    try:
+        size, md5, sha256 = hashing.hashes(source)
+        is_other = target.exists() and hashing.hashes(target).sha256 != sha256
+        # Under a name with this hash, other bytes can only be a damaged copy.
+        if not target.exists() or (is_other and sha256[:16] in source.name):
+            files.write(target, hashing.pieces(source), source.stat().st_mode & 0o700)  # keeps it executable
+        elif is_other:
+            raise ProjectConflict(
+                f"the project has another file {source.name} already, and BOINC never accepts two files "
+                "of one name: build with a higher --app-version"
+            )
+        signature_file = source.with_name(source.name + ".sig")
+        own_signature = signature_file.read_text("ascii") if signature_file.exists() else ""
+        signature = own_signature or code_signing.sign_digest(md5, key)
+    except (OSError, ValueError) as error:
+        raise ProjectError(f"{source} cannot be added to the project: {error}") from error
+    return AppFile(source.name, size, sha256, signature.strip() + "\n")

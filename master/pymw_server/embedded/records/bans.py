@@ -1,0 +1,122 @@
+"""Bans or removes accounts and computers. Their finished work is kept."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.errors import ProjectError
+from pymw.terminal import typed
+
+from pymw_server.embedded.records import accounts, database
+from pymw_server.embedded.validation import transitions
+
+ACCOUNT, COMPUTER = "account", "computer"
+_BANNED = f"""
+SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = ?
+UNION ALL SELECT 1 FROM ban WHERE kind = '{COMPUTER}' AND id = ?"""
+
+
+_ACCOUNTS = f"""
+SELECT account.id, email, name, account.created, account.credit, count(host.id) AS computers,
+    max(host.last_rpc) AS last_rpc, EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = account.id)
+    AS is_banned
+FROM account LEFT JOIN host ON host.account = account.id GROUP BY account.id ORDER BY account.id"""
+
+
+def lift(db: sqlite3.Connection, kind: str, identity: int) -> bool:
+    """Undo a ban; return whether there was one."""
+    return db.execute("DELETE FROM ban WHERE kind = ? AND id = ?", (kind, identity)).rowcount > 0
+
+
+def is_banned(db: sqlite3.Connection, account: int, computer: int) -> bool:
+    """Return whether a computer or its account is banned."""
+    return db.execute(_BANNED, (account, computer)).fetchone() is not None
+
+
+@dataclass(frozen=True, slots=True)
+class AccountSummary:
+    """An account. Times are unix times; `last_rpc` is None if none of its computers has asked yet."""
+
+    id: int
+    email: str
+    name: str
+    created: float
+    credit: float
+    computers: int
+    last_rpc: float | None
+    is_banned: bool
+
+
+def every_account(db: sqlite3.Connection) -> list[AccountSummary]:
+    """Return all accounts, the oldest first."""
+    return [
+        AccountSummary(**{**dict(row), "is_banned": bool(row["is_banned"])}) for row in db.execute(_ACCOUNTS)
+    ]
+
+
+def find(db: sqlite3.Connection, account: str, computer: int) -> tuple[str, int]:
+    """Return the kind and id of the named account, or else of the computer. Raises ProjectError."""
+    return (ACCOUNT, _find_account(db, account)) if account else (COMPUTER, computer)
+
+
+def _find_account(db: sqlite3.Connection, who: str) -> int:
+    """Return the number of an account, which its number or e-mail address names. Raises ProjectError."""
+    row = db.execute("SELECT id, email FROM account WHERE email = ?", (who.strip().lower(),)).fetchone()
+    if row is None and who.isdecimal():
+        row = db.execute("SELECT id, email FROM account WHERE id = ?", (int(who[:18]),)).fetchone()
+    if row is None:
+        raise ProjectError(
+            f"the account {who} does not exist: `pymw project accounts {_typed_folder(db)}` lists them"
+        )
+    if row["email"] in (accounts.OWNER, accounts.VOLUNTEERS):
+        raise ProjectError(
+            f"the account {row['email']} is the project's own: name a --computer, or replace your key with "
+            f"`pymw project key {_typed_folder(db)} --new`"
+        )
+    return int(row["id"])
+
+
+def ban(db: sqlite3.Connection, kind: str, identity: int, now: float) -> None:
+    """Ban an account or a computer; its unfinished tasks go to other computers. Raises ProjectError."""
+    _give_up_tasks(db, _computers(db, kind, identity), now)
+    db.execute("INSERT OR IGNORE INTO ban VALUES (?, ?)", (kind, identity))
+
+
+def remove(db: sqlite3.Connection, kind: str, identity: int, now: float) -> None:
+    """Remove a computer, or an account with its computers; their unfinished tasks go to other computers.
+
+    A computer whose account remains comes back as a new one when it asks again. Raises ProjectError.
+    """
+    computers = _computers(db, kind, identity)
+    _give_up_tasks(db, computers, now)
+    db.executemany("DELETE FROM host WHERE id = ?", [(computer,) for computer in computers])
+    for computer in computers:
+        lift(db, COMPUTER, computer)
+    if kind == ACCOUNT:
+        db.execute("DELETE FROM authenticator WHERE account = ?", (identity,))
+        db.execute("DELETE FROM account WHERE id = ?", (identity,))
+        lift(db, ACCOUNT, identity)
+
+
+def _computers(db: sqlite3.Connection, kind: str, identity: int) -> list[int]:
+    column = "account" if kind == ACCOUNT else "id"
+    computers = [row["id"] for row in db.execute(f"SELECT id FROM host WHERE {column} = ?", (identity,))]
+    if kind == COMPUTER and not computers:
+        raise ProjectError(
+            f"the computer {identity} does not exist: `pymw project status {_typed_folder(db)}` lists them"
+        )
+    return computers
+
+
+def _give_up_tasks(db: sqlite3.Connection, computers: Iterable[int], now: float) -> None:
+    for computer in computers:
+        held = "SELECT id, workunit FROM result WHERE host = ? AND state = ?"
+        for row in db.execute(held, (computer, State.IN_PROGRESS)).fetchall():
+            transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)
+
+
+def _typed_folder(db: sqlite3.Connection) -> str:
+    return typed(database.layout_of(db).folder)

@@ -1,0 +1,228 @@
+"""Volunteers' computers: which one sends a request, and how many tasks it may have."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from dataclasses import dataclass
+
+from pymw.boinc.protocol.statuses import Outcome, State
+
+from pymw_server.embedded.scheduling import cards
+from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.settings import Settings
+
+_TOLERATED_ERRORS = 5  # errors in a row that have no consequence
+_LONGEST_WAIT = 3600.0  # seconds until the next task, after many errors
+
+_DAY = 86_400
+_COUNT_SENT = """
+UPDATE host SET sent_that_day = CASE WHEN day = ? THEN sent_that_day ELSE 0 END + ?, day = ? WHERE id = ?"""
+_LOOKS = ("domain_name", "address", "os", "ncpus", "memory")
+_COLUMNS = (
+    "rpc_seqno, last_rpc, cpid, domain_name, platform, platforms, os, client, ncpus, fpops, memory, address, "
+    "processors, lent_disk, lent_memory, cards"
+)
+# A client that gets a new host id counts its requests from 0 again. If it had one before, it may also take a
+# new CPID (client: cs_scheduler.cpp); until its next request, the stored CPID has this prefix.
+_FIRST_SEQNO = 0
+_REPLACED = "replaced "
+# Tasks that a computer may still report: those in progress, and those that were given up.
+_MOVE = f"""
+UPDATE result SET host = :host WHERE name IN (SELECT value FROM json_each(:names)) AND host != :host
+    AND (state = {State.IN_PROGRESS:d} OR outcome IN ({Outcome.NO_REPLY:d}, {Outcome.CLIENT_DETACHED:d}))
+    AND host IN (SELECT id FROM host WHERE account = :account AND cpid IN (:cpid, :replaced))"""
+_OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
+
+
+class TooManyHosts(Exception):
+    """An account has attached too many new computers in a day."""
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """A computer.
+
+    Attributes:
+        assigned: Whether its host id is new to the client.
+        errors: The number of consecutive failures.
+    """
+
+    id: int
+    account: int
+    assigned: bool
+    ncpus: int
+    fpops: float
+    memory: float
+    credit: float
+    errors: int
+    last_error: float
+
+
+def identify(
+    db: sqlite3.Connection,
+    request: SchedulerRequest,
+    account: int,
+    address: str,
+    now: float,
+    most_new: int = 1_000_000,
+) -> Host:
+    """Return the computer that sends this request, a new one if need be, and record its description.
+
+    Many volunteers may share a key, and host ids are easily guessed. Only a client and the server know its
+    CPID, which depends on its network card and its folder: so it is the same after a reset, and in a copied
+    folder. A sequence number that goes back comes from a copied or restored folder. If it still looks the
+    same, it is the same computer; else it is new. Raises TooManyHosts if the account has `most_new` new
+    computers of the last day already.
+    """
+    row = _claimed(db, request, account, address)
+    if row is not None and row["rpc_seqno"] <= request.rpc_seqno:
+        return _store(db, request, row["id"], account, address, now, assigned=False)
+    cpid, known = request.computer.cpid, None
+    if request.hostid:  # it may have been given a new id in a reply that was lost
+        known = db.execute(
+            "SELECT * FROM host WHERE account = ? AND cpid = ? AND id > ? ORDER BY id DESC LIMIT 1",
+            (account, _REPLACED + cpid, request.hostid),
+        ).fetchone()
+        if known is None and row is not None and _is_alike(row, request, address):
+            known = row
+    elif cpid:  # containers on many computers may have the same
+        known = db.execute(
+            "SELECT * FROM host WHERE account = ? AND cpid IN (?, ?) AND domain_name = ? "
+            "ORDER BY id DESC LIMIT 1",
+            (account, cpid, _REPLACED + cpid, request.computer.domain_name),
+        ).fetchone()
+    if known is not None:
+        return _store(db, request, known["id"], account, address, now, assigned=True)
+    newest = "SELECT created FROM host WHERE account = ? ORDER BY created DESC LIMIT 1 OFFSET ?"
+    last = db.execute(newest, (account, most_new - 1)).fetchone()
+    if last is not None and last["created"] > now - _DAY:
+        raise TooManyHosts
+    return _store(db, request, None, account, address, now, assigned=True)
+
+
+def _claimed(
+    db: sqlite3.Connection, request: SchedulerRequest, account: int, address: str
+) -> sqlite3.Row | None:
+    """Return the computer whose host id the request has; None if another computer sends it."""
+    row: sqlite3.Row | None = db.execute(
+        "SELECT * FROM host WHERE id = ? AND account = ?", (request.hostid, account)
+    ).fetchone()
+    cpid = request.computer.cpid
+    if row is None or row["cpid"] in (cpid, _REPLACED + cpid):
+        return row
+    return row if row["cpid"].startswith(_REPLACED) and _looks_the_same(row, request, address) else None
+
+
+def knows_itself(db: sqlite3.Connection, request: SchedulerRequest, account: int, address: str) -> bool:
+    """Return whether a request really comes from the computer whose host id it has."""
+    row = _claimed(db, request, account, address)
+    return row is not None and row["rpc_seqno"] <= request.rpc_seqno
+
+
+def keep_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> None:
+    """Let a computer keep the tasks that it has or reports and that it got under another host id."""
+    cpid = request.computer.cpid
+    identity = (host.account, cpid, _REPLACED + cpid, host.id)
+    if not cpid or db.execute(_OTHERS, identity).fetchone() is None:
+        return
+    names = {report.name for report in request.reports} | (request.others or set())
+    db.execute(
+        _MOVE,
+        {
+            "host": host.id,
+            "names": json.dumps(sorted(names)),
+            "account": host.account,
+            "cpid": cpid,
+            "replaced": _REPLACED + cpid,
+        },
+    )
+
+
+def _looks_the_same(row: sqlite3.Row, request: SchedulerRequest, address: str) -> bool:
+    """Return whether a request has a known computer's properties, as far as they are not secret."""
+    computer = request.computer
+    looks = computer.domain_name, address, computer.os, computer.ncpus, computer.memory
+    return looks == tuple(row[name] for name in _LOOKS)
+
+
+def _is_alike(row: sqlite3.Row, request: SchedulerRequest, address: str) -> bool:
+    """Return whether a restored folder, and not a copied one, explains a sequence number that goes back."""
+    is_described = bool(request.computer.domain_name and address and request.computer.os)
+    return is_described and not request.multiple_clients and _looks_the_same(row, request, address)
+
+
+def allowance(host: Host, settings: Settings, now: float) -> int:
+    """Return how many tasks a computer may have at once; after many errors in a row, one after a wait."""
+    processors = min(host.ncpus, settings.max_processors)
+    excess = host.errors - _TOLERATED_ERRORS - processors
+    if excess <= 0:
+        return processors * settings.max_in_progress
+    # An error in the future is one that was noted while the clock was wrong.
+    return 0 if 0 <= now - host.last_error < _wait(excess) else 1
+
+
+def _wait(excess: int) -> float:
+    """Return the seconds until the next task, after `excess` errors beyond the tolerated ones."""
+    return float(min(_LONGEST_WAIT, 10.0 * 2 ** min(excess, 20)))
+
+
+def next_try(db: sqlite3.Connection, settings: Settings, since: float) -> float | None:
+    """Return when a computer gets tasks again, if all that have asked since then have made many errors.
+
+    None if one of them gets tasks now, or if none has asked.
+    """
+    tolerated = f"errors - {_TOLERATED_ERRORS} - min(ncpus, ?)"
+    query = f"SELECT last_error, {tolerated} AS excess FROM host WHERE last_rpc > ? ORDER BY excess LIMIT 1"
+    row = db.execute(query, (settings.max_processors, since)).fetchone()
+    return None if row is None or row["excess"] <= 0 else row["last_error"] + _wait(row["excess"])
+
+
+def left_today(db: sqlite3.Connection, host: Host, settings: Settings, now: float) -> int:
+    """Return how many more tasks a computer gets on this day (UTC)."""
+    row = db.execute("SELECT quota, day, sent_that_day FROM host WHERE id = ?", (host.id,)).fetchone()
+    sent = row["sent_that_day"] if row["day"] == now // _DAY else 0
+    quota = min(row["quota"], settings.daily_quota) * min(host.ncpus, settings.max_processors)
+    return max(0, int(quota) - sent)
+
+
+def count_sent(db: sqlite3.Connection, host: int, tasks: int, now: float) -> None:
+    """Count the tasks that were sent to a computer today."""
+    today = int(now // _DAY)
+    db.execute(_COUNT_SENT, (today, tasks, today, host))
+
+
+def raise_quota(db: sqlite3.Connection, host: int, successes: int, settings: Settings) -> None:
+    """Double a computer's quota for each success; errors halve it (transitions.count_errors)."""
+    most = settings.daily_quota
+    update = "UPDATE host SET quota = min(quota * ?, ?) WHERE id = ? AND quota < ?"
+    db.execute(update, (2.0 ** min(successes, 30), most, host, most))
+
+
+def _store(
+    db: sqlite3.Connection,
+    request: SchedulerRequest,
+    host: int | None,
+    account: int,
+    address: str,
+    now: float,
+    assigned: bool,
+) -> Host:
+    """Record the description of a known computer, or of a new one if `host` is None."""
+    computer = request.computer
+    seqno = _FIRST_SEQNO if assigned else request.rpc_seqno
+    cpid = f"{_REPLACED}{computer.cpid}" if assigned and request.hostid else computer.cpid
+    platform = request.platforms[0] if request.platforms else ""
+    values = (
+        *(seqno, now, cpid, computer.domain_name, platform, " ".join(request.platforms)),
+        *(computer.os, request.client, computer.ncpus, computer.fpops, computer.memory, address),
+        *(computer.processors, computer.lent_disk, computer.lent_memory, cards.to_text(computer.cards)),
+    )
+    marks = ",".join("?" * len(values))
+    if host is None:
+        insert = f"INSERT INTO host (account, created, {_COLUMNS}) VALUES (?, ?, {marks})"
+        host = db.execute(insert, (account, now, *values)).lastrowid
+    else:
+        db.execute(f"UPDATE host SET ({_COLUMNS}) = ({marks}) WHERE id = ?", (*values, host))
+    query = "SELECT id, account, ncpus, fpops, memory, credit, errors, last_error FROM host WHERE id = ?"
+    return Host(assigned=assigned, **db.execute(query, (host,)).fetchone())

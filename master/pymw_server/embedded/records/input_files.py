@@ -1,0 +1,108 @@
+"""Input files. Their names depend on their content: equal files are stored once, and names stay unique."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from pymw.boinc.protocol import jobs
+from pymw.errors import ProjectError
+from pymw.system import files
+from pymw_packager import hashing
+
+from pymw_server.embedded.layout import Layout
+
+_DIGITS = 32  # of the SHA-256
+# Seconds for which an input stays after it was staged, without a workunit that uses it: a master may be about
+# to submit one.
+GRACE = 3600.0
+# Layers and large data files stay for the next program: clients delete what the project no longer has.
+_IS_LARGE = "name GLOB 'large_*'"
+_UNUSED = f"""created + ({_IS_LARGE}) * {jobs.STICKY_SECONDS} < ?
+AND NOT EXISTS (SELECT 1 FROM input_use WHERE file = name)"""
+
+
+@dataclass(frozen=True, slots=True)
+class Staged:
+    """An input file: its name, its size in bytes and its MD5, which clients check."""
+
+    name: str
+    nbytes: int
+    md5: str
+
+
+class LargeFiles(NamedTuple):
+    """The number and the bytes of a project's layers and large data files."""
+
+    files: int
+    nbytes: int
+
+
+def store(layout: Layout, data: bytes | Path, kind: str, reserve: float = 0) -> Staged:
+    """Put a file where clients can get it, under a name that begins with `kind`; replace a damaged copy.
+
+    Raises ProjectError; DiskFull if less than `reserve` megabytes would stay free.
+    """
+    if not re.fullmatch(r"[a-z][a-z_]{0,31}", kind):
+        raise ProjectError(f"{kind!r} is not a kind of file: it has at most 32 lower-case letters and _")
+    with files.error_context(layout.folder, "staged"):
+        nbytes, md5, sha256 = hashing.hashes(data)
+        staged = Staged(f"{kind}_{sha256[:_DIGITS]}", nbytes, md5)
+        if not is_intact(layout, staged):
+            layout.require_room(nbytes, reserve)
+            files.write(layout.download(staged.name), hashing.pieces(data))
+    return staged
+
+
+def is_intact(layout: Layout, staged: Staged) -> bool:
+    """Return whether the project has a file with the content that clients expect. Raises OSError."""
+    try:
+        actual = hashing.hashes(layout.download(staged.name))
+    except FileNotFoundError:
+        return False
+    return (actual.nbytes, actual.md5) == (staged.nbytes, staged.md5)
+
+
+def large(db: sqlite3.Connection) -> LargeFiles:
+    """Count the layers and large data files that the project keeps."""
+    count, nbytes = db.execute(f"SELECT count(*), total(nbytes) FROM input_file WHERE {_IS_LARGE}").fetchone()
+    return LargeFiles(count, int(nbytes))
+
+
+def record(db: sqlite3.Connection, staged: Sequence[Staged], now: float) -> None:
+    """Record that these files are staged. Call it in a transaction."""
+    db.executemany(
+        "INSERT INTO input_file (name, nbytes, md5, created) VALUES (?, ?, ?, ?)"
+        " ON CONFLICT (name) DO UPDATE SET created = excluded.created",
+        [(file.name, file.nbytes, file.md5, now) for file in staged],
+    )
+
+
+def release(db: sqlite3.Connection, workunits: str, now: float) -> None:
+    """Record the last use of the inputs of these workunits, a JSON list. Call it in a transaction."""
+    used = "SELECT file FROM input_use WHERE workunit IN (SELECT value FROM json_each(?))"
+    db.execute(f"UPDATE input_file SET created = ? WHERE name IN ({used}) AND +{_IS_LARGE}", (now, workunits))
+
+
+def unused(db: sqlite3.Connection, now: float) -> list[str]:
+    """Return inputs that no workunit uses any more. It reads all, and needs no transaction."""
+    rows = db.execute(f"SELECT name FROM input_file WHERE {_UNUSED}", (now - GRACE,))
+    return [row["name"] for row in rows]
+
+
+def drop(db: sqlite3.Connection, layout: Layout, names: Sequence[str], now: float) -> None:
+    """Remove those of these inputs that are still unused, with their files. Raises OSError.
+
+    Call it in a transaction. Project.stage_all stores a file again if this has just removed it.
+    """
+    if layout.is_copied():  # a backup has the jobs that use them
+        return
+    query = f"SELECT name FROM input_file WHERE name = ? AND {_UNUSED}"
+    dropped = [name for name in names if db.execute(query, (name, now - GRACE)).fetchone() is not None]
+    db.executemany("DELETE FROM input_file WHERE name = ?", [(name,) for name in dropped])
+    for name in dropped:
+        layout.download(name).unlink(missing_ok=True)

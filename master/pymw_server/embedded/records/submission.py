@@ -1,0 +1,110 @@
+"""Adds workunits of a master, cancels and removes them."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+import time
+from collections.abc import Iterable, Sequence
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.backend import NotStaged
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.statuses import ErrorMask, State
+from pymw.errors import ProjectConflict
+
+from pymw_server.embedded.records import input_files
+from pymw_server.embedded.scheduling import homogeneous
+from pymw_server.embedded.validation import transitions
+
+_INSERT = """
+INSERT INTO workunit (name, batch, content, job, created, target_nresults, min_quorum, max_error_results,
+    max_total_results, delay_bound, memory_bound, function, calls)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+ON CONFLICT (name) DO NOTHING"""
+_PORTION = "SELECT id FROM workunit WHERE batch = ? AND id > ? ORDER BY id LIMIT 200"
+_IN = "IN (SELECT value FROM json_each(?))"
+_SENT = f"""
+SELECT result.name, result.nonce, workunit.job FROM result JOIN workunit ON workunit.id = result.workunit
+WHERE result.workunit {_IN} AND result.state != ?"""
+
+
+def submit(db: sqlite3.Connection, workunits: Iterable[Workunit], now: float) -> int:
+    """Add workunits; return how many are new. Those that exist with the same content are ignored.
+
+    Raises ProjectError if an input was not staged, ProjectConflict if a name is another workunit's.
+    """
+    staged = set[str]()
+    return sum(_submit(db, workunit, staged, now) for workunit in workunits)
+
+
+def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: float) -> int:
+    digest = workunit.digest()
+    row = (
+        *(workunit.name, workunit.batch, digest, workunit.text(), now),
+        *(workunit.target_nresults, workunit.min_quorum, workunit.max_error_results),
+        *(workunit.max_total_results, workunit.delay_bound, workunit.memory_bound),
+        *(workunit.function, workunit.calls),
+    )
+    inserted = db.execute(_INSERT, row)
+    if not inserted.rowcount:
+        existing = db.execute("SELECT content FROM workunit WHERE name = ?", (workunit.name,)).fetchone()
+        if existing["content"] != digest:
+            raise ProjectConflict(f"there is another workunit of the name {workunit.name} already")
+        return 0
+    for name in {input_file.file for input_file in workunit.inputs} - staged:
+        if db.execute("SELECT 1 FROM input_file WHERE name = ?", (name,)).fetchone() is None:
+            raise NotStaged(f"the workunit {workunit.name} needs the file {name}: stage it first")
+        staged.add(name)
+    layers = [(file.disk, file.file, file.disk) for file in workunit.inputs if file.disk]
+    db.executemany("UPDATE input_file SET disk = ? WHERE name = ? AND disk != ?", layers)
+    identity = inserted.lastrowid
+    assert identity is not None
+    db.executemany(
+        "INSERT OR IGNORE INTO input_use (file, workunit) VALUES (?, ?)",
+        [(input_file.file, identity) for input_file in workunit.inputs],
+    )
+    if workunit.alike:
+        homogeneous.add(db, identity, workunit.alike)
+    transitions.make_results(
+        db, identity, workunit.name, 0, workunit.target_nresults, workunit.target_nresults, now
+    )
+    return 1
+
+
+def cancel(db: sqlite3.Connection, names: Iterable[str]) -> int:
+    """Cancel workunits that are not over; returns how many. Clients stop at their next request."""
+    rows = db.execute(f"SELECT id FROM workunit WHERE name {_IN}", (json.dumps(list(names)),))
+    return transitions.fail(db, [row["id"] for row in rows], ErrorMask.CANCELLED)
+
+
+def cancel_some(db: sqlite3.Connection, batch: str, after: int) -> tuple[int, int]:
+    """Cancel a batch's next workunits after an id; return the last id, and how many were unfinished.
+
+    Call it until it returns (0, 0), each time in a new transaction, so that clients are answered in between.
+    """
+    rows = db.execute(_PORTION, (batch, after)).fetchall()
+    if not rows:
+        return 0, 0
+    return rows[-1]["id"], transitions.fail(db, [row["id"] for row in rows], ErrorMask.CANCELLED)
+
+
+def output_files(db: sqlite3.Connection, workunits: Sequence[int]) -> list[str]:
+    """Return the names of all files that clients may have uploaded for these workunits."""
+    return [
+        jobs.output_name(row["name"], row["nonce"], position)
+        for row in db.execute(_SENT, (json.dumps(workunits), State.UNSENT)).fetchall()
+        for position in range(len(jobs.read(row["job"]).outputs))
+    ]
+
+
+def forget(db: sqlite3.Connection, workunits: Sequence[int]) -> None:
+    """Remove everything about these workunits."""
+    these = json.dumps(workunits)
+    input_files.release(db, these, time.time())
+    db.execute(
+        f"DELETE FROM comparison WHERE result IN (SELECT id FROM result WHERE workunit {_IN})", (these,)
+    )
+    for table in ("finished", "input_use", "alike", "message", "result"):
+        db.execute(f"DELETE FROM {table} WHERE workunit {_IN}", (these,))
+    db.execute(f"DELETE FROM workunit WHERE id {_IN}", (these,))

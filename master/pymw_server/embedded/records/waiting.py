@@ -1,0 +1,214 @@
+"""Finds out where workunits are, and why they wait."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import sqlite3
+from collections.abc import Iterable, Sequence
+from functools import partial
+
+from pymw.boinc.protocol import jobs, waiting_reasons
+from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
+from pymw.boinc.protocol.statuses import Outcome, State, Validity
+from pymw.boinc.protocol.waiting_reasons import DAY, Census, Holder, JobFacts, Reason, Share, Situation, Stage
+from pymw_packager import names
+
+from pymw_server.embedded.records import (
+    app_versions,
+    builds,
+    database,
+    functions,
+    hosts,
+    messages,
+    packaging,
+    problems,
+)
+from pymw_server.embedded.records.functions import FunctionSummary
+from pymw_server.embedded.scheduling import pauses, workload
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import deadlines
+
+_ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
+
+_WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
+_RESULTS = """
+SELECT result.*, host.last_rpc, (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
+    (SELECT reason FROM postponement WHERE result = result.id) AS postponed
+FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ? ORDER BY result.id"""
+
+_SAMPLE = 50  # workunits of each group whose reasons are looked up
+_OPEN = "SELECT name, calls FROM workunit WHERE canonical IS NULL AND error_mask = 0"
+_HELD = f"""{_OPEN} AND id IN (
+    SELECT workunit FROM result WHERE state = {State.IN_PROGRESS:d} AND NOT ({functions.IS_RUNNING}))"""
+# Retries are sent first, and so are the oldest jobs: the sample takes both ends of the queue.
+_UNSENT = f"""{_OPEN} AND id IN (
+    SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
+        WHERE state = {State.UNSENT:d} ORDER BY retry, id LIMIT {_SAMPLE})
+    UNION SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
+        WHERE state = {State.UNSENT:d} ORDER BY retry DESC, id DESC LIMIT {_SAMPLE}))
+AND NOT EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.IN_PROGRESS:d})"""
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Account:
+    """Where the tasks of a project are.
+
+    Attributes:
+        functions: Their numbers, for each function of each program.
+        waits: Why those that wait do so.
+    """
+
+    functions: Sequence[FunctionSummary]
+    waits: Sequence[Share]
+
+    def count(self, state: str) -> int:
+        """Return how many tasks are "waiting", "running", "done" or "failed"."""
+        return sum(getattr(function, state) for function in self.functions)
+
+
+def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Account:
+    """Return where the project's tasks are. `stopped` is why the server does not run, or ""."""
+    since = math.inf if stopped else active_since(settings, now)
+    summaries = functions.summaries(db, since)
+    unexplained = sum(function.waiting for function in summaries)
+    census = Census()
+    held = db.execute(_HELD, {"since": since}).fetchall()
+    held_calls = min(unexplained, sum(row["calls"] for row in held))
+    # The calls that are still in a program wait for the same as the jobs that no computer has.
+    groups = (
+        (waiting_reasons.spread(held, _SAMPLE), held_calls),
+        (db.execute(_UNSENT).fetchall(), unexplained - held_calls),
+    )
+    for rows, total in groups:
+        calls = {row["name"]: row["calls"] for row in rows}
+        reasons = of_workunits(db, settings, calls, now, stopped)
+        census.add(
+            [(reason, calls[name]) for name, reason in reasons.items() if not reason.is_running], total
+        )
+    return Account(summaries, census.shares())
+
+
+def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:
+    """Return the problems that the owner should fix, a sentence or two each."""
+    layout = database.layout_of(db)
+    failed = [waiting_reasons.failed_build(build) for build in builds.unfinished(db) if build.problem]
+    sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
+    return [*problems.notices(db, now), *sentences, *packaging.too_old(db, layout, settings)]
+
+
+def active_since(settings: Settings, now: float) -> float:
+    """Return the unix time before which a computer's last request counts as too long ago."""
+    return now - pauses.silence(settings.next_rpc_delay)
+
+
+def of_project(db: sqlite3.Connection, settings: Settings, now: float) -> Reason | None:
+    """Return why a running server sends no tasks at all; None if it does."""
+    return next(iter(obstacles(db, settings, now)), None)
+
+
+def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> list[Reason]:
+    """Return all reasons why no tasks are being sent, in the order to fix them.
+
+    Args:
+        stopped: Why the server does not run; "" if it does.
+    """
+    return list(waiting_reasons.obstacles(_situation(db, settings, now, stopped), now))
+
+
+def of_workunits(
+    db: sqlite3.Connection, settings: Settings, names: Iterable[str], now: float, stopped: str = ""
+) -> dict[str, Reason]:
+    """Return why workunits have not ended, by name; those that have are left out."""
+    situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
+    for name in names:
+        row = db.execute(f"{_WORKUNIT} AND canonical IS NULL AND error_mask = 0", (name,)).fetchone()
+        if row is not None:
+            for_runtime = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
+            reasons[name] = waiting_reasons.of_job(for_runtime, _job(db, settings, row, now), now)
+        elif stopped or db.execute(_WORKUNIT, (name,)).fetchone() is None:
+            reasons[name] = waiting_reasons.of_job(situation, None, now)
+    return reasons
+
+
+def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: str) -> Situation:
+    return Situation(
+        stopped,
+        versions=_platforms(db),
+        computers=app_versions.computers(db, now),
+        last_request=db.execute("SELECT max(last_rpc) FROM host").fetchone()[0],
+        silence=pauses.silence(settings.next_rpc_delay),
+        next_try=hosts.next_try(db, settings, now - DAY),
+        url=settings.url,
+        builds=() if stopped else builds.unfinished(db),
+        packaging=partial(packaging.command, db, database.layout_of(db), settings),
+    )
+
+
+def _platforms(db: sqlite3.Connection, runtime: str | None = None) -> list[str]:
+    """Return the platforms that have app versions with this runtime, or with any."""
+    platforms = [row["platform"] for row in db.execute("SELECT DISTINCT platform FROM app_version")]
+    return [names.platform_of(each) for each in platforms if runtime in (None, names.runtime_of(each))]
+
+
+def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> Situation:
+    """Return the situation of jobs with this runtime; "" for a Python."""
+    versions = _platforms(db, runtime)
+    if runtime:  # the server only builds app versions with a Python
+        situation = dataclasses.replace(situation, builds=(), runtime=runtime if situation.builds else "")
+    if len(versions) == len(situation.versions):
+        return situation
+    return dataclasses.replace(situation, versions=versions, runtime=runtime or waiting_reasons.NATIVE)
+
+
+def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now: float) -> JobFacts:
+    rows = db.execute(_RESULTS, (workunit["id"],)).fetchall()
+    successes = sum(row["outcome"] == Outcome.SUCCESS and row["validity"] != Validity.INVALID for row in rows)
+    holders = [
+        Holder(
+            row["host"],
+            row["deadline"],
+            row["last_rpc"] or row["sent"],
+            messages.suspended_since(db, row["id"]),
+            Stage(row["stage"]),
+            row["progress"] or 0.0,
+            row["postponed"] or "",
+        )
+        for row in rows
+        if row["state"] == State.IN_PROGRESS
+    ]
+    time_limit = workunit["delay_bound"] if successes else settings.retry_patience
+    unsent = [row["created"] + time_limit for row in rows if row["state"] == State.UNSENT]
+    return JobFacts(
+        holders,
+        successes,
+        workunit["min_quorum"],
+        errors=sum(row["outcome"] in _ERRORS for row in rows),
+        is_untried=not deadlines.is_tried_by_all(db, workunit["id"], now),
+        until=max(unsent, default=None),
+        wrong_clocks=_wrong_clocks(rows),
+        problem=next(
+            (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
+        ),
+        unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
+    )
+
+
+def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
+    """Return what a workunit needs and no known computer has; "" if one has it."""
+    if workunit.platforms and (computers := app_versions.computers(db, now)):
+        versions = app_versions.all_versions(db)
+        if not any(
+            app_versions.for_workunit(app_versions.choose(versions, each), workunit) for each in computers
+        ):
+            return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
+    return workload.unmet(db, workunit, now - app_versions.KNOWN_SECONDS)
+
+
+def _wrong_clocks(results: Sequence[sqlite3.Row]) -> list[int]:
+    """Return the computers that reported a missed deadline before that deadline."""
+    return [
+        row["host"]
+        for row in results
+        if row["exit_status"] == UNSTARTED_LATE and row["received"] < row["deadline"]
+    ]

@@ -1,0 +1,250 @@
+"""The URLs at which the owner's programs on other computers submit, ask, and fetch outputs.
+
+They are those of the stock server, so that one client program serves for both. A request without the owner's
+key is refused before anything else of it is read or kept.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import html
+import logging
+import sqlite3
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from functools import partial
+from urllib.parse import parse_qs
+
+from pymw.boinc.protocol import jobs, markup
+from pymw.boinc.protocol.markup import BadRequest, Fields
+from pymw.boinc.protocol.project_facts import ANY_CORES, Facts
+from pymw.boinc.protocol.statuses import State
+from pymw.tasks import task_keys
+from pymw.tasks.agreement import ALIKE, CLOSE, FUNCTION
+from pymw_packager.names import APP, WASI
+from starlette.requests import Request
+from starlette.responses import FileResponse, HTMLResponse, Response
+from starlette.routing import Route
+
+from pymw_server.embedded.http import request_limits
+from pymw_server.embedded.http.disk import Disk
+from pymw_server.embedded.http.request_limits import address_of
+from pymw_server.embedded.http.uploads import Uploads
+from pymw_server.embedded.http.writer import Writer
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import app_versions, input_files
+from pymw_server.embedded.records.removal import PORTION, Leftovers
+from pymw_server.embedded.rpc import commands, input_uploads, queries
+from pymw_server.embedded.rpc.input_uploads import InputFiles, Part
+from pymw_server.embedded.rpc.queries import Query, Refusal
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.web import owner
+from pymw_server.embedded.web.owner import Reader
+
+log = logging.getLogger("pymw.server")
+
+_REQUEST_BYTES = 10_000_000  # bytes of a request, without files
+_UPLOAD = 2**53
+_HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
+
+
+class RemoteHandler:
+    """Answers the RPCs by which the owner's programs submit jobs and fetch results."""
+
+    def __init__(
+        self, layout: Layout, settings: Settings, writer: Writer, uploads: Uploads, disk: Disk, read: Reader
+    ) -> None:
+        """Load the owner's key. Raises ProjectError.
+
+        Args:
+            read: Runs a function with a database connection, in a thread.
+        """
+        self._layout = layout
+        self._settings = settings
+        self._writer = writer
+        self._uploads = uploads
+        self._disk = disk
+        self._read = read
+        self._files = InputFiles(layout, settings.disk_reserve, writer, disk)
+        self._key = layout.read_key("owner_key")
+        self._queries: dict[str, Query] = {
+            **queries.QUERIES,
+            "query_reasons": partial(queries.query_reasons, settings),
+            "query_packaging": partial(queries.query_packaging, settings),
+        }
+
+    def routes(self) -> list[Route]:
+        """Return the routes of the RPCs."""
+        path = self._settings.path
+        return [
+            Route(f"{path}submit_rpc_handler.php", self._rpc, methods=["POST"]),
+            Route(f"{path}job_file.php", self._job_file, methods=["POST"]),
+            Route(f"{path}get_output.php", self._output, methods=["GET"]),
+            Route(f"{path}server_status.php", self._status, methods=["GET"]),
+            Route(f"{path}pymw.json", self._facts, methods=["GET"]),
+        ]
+
+    async def tidy(self, now: float) -> None:
+        """Remove expired batches. Raises ProjectError."""
+        removed = False
+        while leftovers := await self._writer.run(partial(commands.expire, now=now)):
+            await self._remove(leftovers)
+            removed = True
+        if removed:
+            await self.drop_inputs()
+
+    async def forget(self, batch: str) -> None:
+        """Remove a batch that has ended. Raises ProjectError."""
+        work = partial(commands.remove_some, batch=batch)
+        while (leftovers := await self._writer.run(work)).workunits:
+            await self._remove(leftovers)
+        await self.drop_inputs()
+
+    async def _remove(self, leftovers: Leftovers) -> None:
+        if leftovers.outputs:
+            await self._disk.run(lambda: leftovers.remove(self._uploads))
+
+    async def drop_inputs(self) -> None:
+        """Remove input files that no job uses any more."""
+        unused = await self._read(lambda db: input_files.unused(db, time.time()))
+        for start in range(0, len(unused), PORTION):
+            names = unused[start : start + PORTION]
+            drop = partial(input_files.drop, layout=self._layout, names=names, now=time.time())
+            await self._writer.run(drop)
+
+    async def _rpc(self, http: Request) -> Response:
+        command, request = await _form(http)
+        return await self._answered(command, lambda: self._carry_out(http, command, request))
+
+    async def _carry_out(self, http: Request, command: str, request: str) -> str:
+        if command == "ping":
+            return markup.element("success", 1)
+        self._check(http, request)
+        if (query := self._queries.get(command)) is not None:
+            return await self._read(lambda db: query(db, self._layout, request))
+        work = await asyncio.to_thread(commands.prepared, command, request)
+        text = ""
+        while not text:
+            text, leftovers = await self._writer.run(lambda db: work(db, time.time()))
+            await self._remove(leftovers)
+        if command == "retire_batch":
+            await self.drop_inputs()
+        if command != "note_calls":  # which comes every few seconds
+            log.info("%s: %s, by the owner's key", address_of(http), command)
+        return text
+
+    async def _job_file(self, http: Request) -> Response:
+        boundary = input_uploads.boundary_of(http.headers.get("content-type", ""))
+        if not boundary:
+            command, request = await _form(http)
+            return await self._answered(command, lambda: self._query_files(http, command, request))
+        parts = input_uploads.parts(request_limits.pieces(http, _UPLOAD), boundary)
+        return await self._answered("upload_files", lambda: self._upload_files(http, parts))
+
+    async def _query_files(self, http: Request, command: str, request: str) -> str:
+        self._check(http, request)
+        if command != "query_files":
+            raise Refusal("no such action")
+        return await self._files.query(request)
+
+    async def _upload_files(self, http: Request, parts: AsyncIterator[Part]) -> str:
+        async for part in parts:
+            command, request = _split(await _text(part))
+            if part.name != "request" or command != "upload_files":
+                raise BadRequest("the first part is the request, to upload_files")
+            self._check(http, request)
+            return await self._files.upload(request, parts)
+        raise BadRequest("an empty form")
+
+    async def _answered(self, command: str, work: Callable[[], Awaitable[str]]) -> Response:
+        try:
+            text = await work()
+        except (Refusal, BadRequest) as error:
+            log.info("%s is refused: %s", command, error)
+            number = markup.element("error_num", -1)
+            text = markup.block("error", number, markup.element("error_msg", error))
+        body = markup.block(command, text) if command else text
+        return Response((_HEAD + body).encode(), media_type="text/xml")
+
+    def _check(self, http: Request, request: str) -> None:
+        key = Fields(request).get("authenticator", "").strip()
+        if not owner.same_secret(key, self._key):
+            log.warning("%s submits without the owner's key", address_of(http))
+            raise Refusal("bad authenticator" if key else "no authenticator")
+
+    async def _output(self, http: Request) -> Response:
+        query = http.query_params
+        name, number_text = query.get("result_name", ""), query.get("file_num", "")
+        number = int(number_text) if number_text.isdecimal() and len(number_text) < 4 else 0
+        proof = hashlib.md5((self._key + name).encode("utf-8", "replace"), usedforsecurity=False).hexdigest()
+        if query.get("cmd") != "result_file":
+            return HTMLResponse("bad command\n")
+        if not owner.same_secret(query.get("auth_str", ""), proof):
+            return HTMLResponse("ERROR: bad authenticator")
+        file = await self._read(lambda db: _output_name(db, name, number))
+        if not file or not (path := self._layout.upload(file)).is_file():
+            return HTMLResponse(f"ERROR: no such file of {html.escape(name)}")
+        return FileResponse(path, media_type="application/octet-stream", filename=file)
+
+    async def _status(self, http: Request) -> Response:
+        return Response(_HEAD + await self._read(queries.server_status), media_type="text/xml")
+
+    async def _facts(self, http: Request) -> Response:
+        return Response(await self._read(self._facts_text), media_type="application/json")
+
+    def _facts_text(self, db: sqlite3.Connection) -> str:
+        public = self._layout.task_key.with_suffix(".pub")
+        keys = () if self._settings.unsigned else (task_keys.read_public(public).public.hex(),)
+        versions = app_versions.all_versions(db)
+        return Facts(
+            APP,
+            keys,
+            1,
+            (CLOSE, ALIKE, FUNCTION),
+            tuple(app_versions.pythons(self._layout, versions)),
+            messages=True,
+            output_files=app_versions.send_files(self._layout, versions),
+            cores=ANY_CORES,
+            runtimes=("", WASI),
+            gpus=app_versions.gpus(self._layout, versions),
+            targets=app_versions.targets(db, self._layout),
+        ).text()
+
+
+def _output_name(db: sqlite3.Connection, result: str, number: int) -> str:
+    """Return the name of a finished result's output file; "" if it has none."""
+    row = db.execute(
+        "SELECT result.*, workunit.job FROM result JOIN workunit ON workunit.id = result.workunit"
+        " WHERE result.name = ? AND result.state = ?",
+        (result, State.OVER),
+    ).fetchone()
+    if row is None or number >= len(jobs.read(row["job"]).outputs):
+        return ""
+    return jobs.output_name(row["name"], row["nonce"], number)
+
+
+async def _form(http: Request) -> tuple[str, str]:
+    body = await request_limits.body(http, _REQUEST_BYTES)
+    return await asyncio.to_thread(_read_form, body)
+
+
+def _read_form(body: bytes) -> tuple[str, str]:
+    try:
+        return _split(parse_qs(body.decode("ascii", "replace"), max_num_fields=5).get("request", [""])[0])
+    except ValueError:
+        return "", ""
+
+
+def _split(text: str) -> tuple[str, str]:
+    """Return the name and the content of a request's root element; two empty strings if it has none."""
+    return next(markup.elements(text.strip()), ("", ""))
+
+
+async def _text(part: Part) -> str:
+    data = bytearray()
+    async for piece in part.content:
+        data += piece
+        if len(data) > _REQUEST_BYTES:
+            raise request_limits.TooLarge("a request is too large")
+    return data.decode("utf-8", "replace")

@@ -1,0 +1,182 @@
+"""Input files that the owner uploads in a form, which is read while it arrives, a piece at a time.
+
+Each file gets its name when it is complete, and never changes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import html
+import re
+import sqlite3
+import time
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements
+from pymw.system import files
+from pymw.system.files import NewFile
+from pymw_packager import hashing
+
+from pymw_server.embedded.http.disk import Disk
+from pymw_server.embedded.http.request_limits import Broken, TooLarge
+from pymw_server.embedded.http.writer import Writer
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import input_files
+from pymw_server.embedded.records.input_files import Staged
+from pymw_server.embedded.rpc.queries import Refusal
+
+_LONGEST_HEAD = 4096  # bytes of the head of a part
+_BOUNDARY = re.compile(
+    r'multipart/form-data;.*\bboundary="?([A-Za-z0-9\'()+_,./:=?-]{1,70})"?\s*(?:;|$)', re.I
+)
+_NAME = re.compile(r'content-disposition:\s*form-data;(?:[^\r\n]*;)?\s*name="([^"\r\n]*)"', re.I)
+
+_FILE_BYTES = 1 << 31  # bytes of a file
+
+
+@dataclass(frozen=True)
+class Part:
+    """A field of a form. Read its content before asking for the next part."""
+
+    name: str
+    content: AsyncIterator[bytes]
+
+
+def boundary_of(content_type: str) -> str:
+    """Return the boundary between the parts of a form; "" if it is not a form with files."""
+    match = _BOUNDARY.match(content_type)
+    return match[1] if match else ""
+
+
+async def parts(pieces: AsyncIterator[bytes], boundary: str) -> AsyncIterator[Part]:
+    """Yield the parts of a form. Raises BadRequest, Broken."""
+    source = _Source(pieces, f"\r\n--{boundary}".encode())
+    async for _ in source.until_boundary():  # the text before the first part has no meaning
+        pass
+    while not (head := await source.head()).startswith("--"):
+        match = _NAME.search(head)
+        if match is None:
+            raise BadRequest("a part of the form has no name")
+        content = source.until_boundary()
+        yield Part(match[1], content)
+        async for _ in content:
+            pass
+
+
+class _Source:
+    def __init__(self, pieces: AsyncIterator[bytes], delimiter: bytes) -> None:
+        self._pieces = pieces
+        self._delimiter = delimiter
+        self._buffer = b"\r\n"  # every boundary except the first follows the end of a line
+
+    async def until_boundary(self) -> AsyncIterator[bytes]:
+        """Yield the bytes up to the next boundary, and consume the boundary."""
+        keep = len(self._delimiter) - 1
+        while (end := self._buffer.find(self._delimiter)) < 0:
+            if len(self._buffer) > keep:
+                piece, self._buffer = self._buffer[:-keep], self._buffer[-keep:]
+                yield piece
+            await self._read()
+        piece, self._buffer = self._buffer[:end], self._buffer[end + len(self._delimiter) :]
+        if piece:
+            yield piece
+
+    async def head(self) -> str:
+        """Return the headers of the next part; "--" after the last."""
+        while not self._buffer.startswith(b"--") and b"\r\n\r\n" not in self._buffer:
+            if len(self._buffer) > _LONGEST_HEAD:
+                raise BadRequest("the head of a part of the form is too long")
+            await self._read()
+        if self._buffer.startswith(b"--"):
+            return "--"
+        head, _, self._buffer = self._buffer.partition(b"\r\n\r\n")
+        return head.decode("latin-1")
+
+    async def _read(self) -> None:
+        try:
+            self._buffer += await self._pieces.__anext__()
+        except StopAsyncIteration:
+            raise Broken("the form has no end") from None
+
+
+class InputFiles:
+    """Receives the input files that programs upload."""
+
+    def __init__(self, layout: Layout, reserve: float, writer: Writer, disk: Disk) -> None:
+        """Store files only while `reserve` megabytes of the disk stay free."""
+        self._layout = layout
+        self._reserve = reserve
+        self._writer = writer
+        self._disk = disk
+
+    async def query(self, request: str) -> str:
+        """Return the files that are missing, and keep the others for longer. Raises Refusal."""
+        names = _names(request)
+        absent = await self._writer.run(lambda db: self._keep(db, names))
+        return block("absent_files", *(element("file", number) for number in absent))
+
+    async def upload(self, request: str, parts: AsyncIterator[Part]) -> str:
+        """Store these files; after an error, the complete ones stay.
+
+        Raises Refusal, BadRequest, Broken, TooLarge, ProjectError if the disk is full.
+        """
+        self._layout.require_room(0, self._reserve)
+        names, number = _names(request), 0
+        async for part in parts:
+            if number < len(names):
+                staged = await self._take(names[number], part.content)
+                await self._writer.run(partial(input_files.record, staged=[staged], now=time.time()))
+            number += 1
+        if number != len(names):
+            raise Refusal(f"# of uploaded files ({number}) doesn't agree with request ({len(names)})")
+        return "<success/>\n"
+
+    def _keep(self, db: sqlite3.Connection, names: Sequence[str]) -> list[int]:
+        absent = []
+        for number, name in enumerate(names):
+            renewed = db.execute("UPDATE input_file SET created = ? WHERE name = ?", (time.time(), name))
+            if not renewed.rowcount or not self._layout.download(name).is_file():
+                absent.append(number)
+        return absent
+
+    async def _take(self, name: str, pieces: AsyncIterator[bytes]) -> Staged:
+        path, md5, nbytes = self._layout.download(name), hashlib.md5(usedforsecurity=False), 0
+        new = await self._disk.run(lambda: files.NewFile(path))
+        try:
+            async for piece in pieces:
+                md5.update(piece)
+                nbytes += len(piece)
+                if nbytes > _FILE_BYTES:
+                    raise TooLarge(f"an input file is larger than {_FILE_BYTES} bytes")
+                await self._disk.run(partial(self._write, new, piece))
+            staged = Staged(name, nbytes, md5.hexdigest())
+            await self._disk.run(lambda: _keep(new, path, staged))
+        finally:
+            new.discard()
+        return staged
+
+    def _write(self, new: NewFile, piece: bytes) -> None:
+        """Write a piece of a file, whose whole size is unknown. Raises DiskFull, OSError."""
+        self._layout.require_room(len(piece), self._reserve / 2)
+        new.file.write(piece)
+
+
+def _keep(new: NewFile, path: Path, staged: Staged) -> None:
+    """Give an upload its final name, unless that name has other content. Raises Refusal, OSError."""
+    if path.is_file():
+        existing = hashing.hashes(path)
+        if (existing.nbytes, existing.md5) != (staged.nbytes, staged.md5):
+            raise Refusal(f"file immutability violation for {staged.name}")
+        return
+    new.keep()
+
+
+def _names(request: str) -> list[str]:
+    texts = [name for tag, name in elements(request) if tag == "phys_name"]
+    names = [Fields(element("name", text)).name() for text in texts]
+    if not all(names):
+        raise Refusal(f"bad filename {html.escape(texts[names.index('')][:100])}")
+    return names

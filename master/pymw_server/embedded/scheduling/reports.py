@@ -1,0 +1,213 @@
+"""Processes reported results: checks their outputs, records how they ended, and settles their workunits."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import logging
+import sqlite3
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from pymw.boinc.protocol import endings, jobs
+from pymw.boinc.protocol.exit_statuses import (
+    ABORTED_BY_PROJECT,
+    DOWNLOAD_FAILED,
+    OVERDUE,
+    UNSTARTED_LATE,
+    Fault,
+    fault_of,
+)
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
+from pymw_worker.boinc.exit_codes import true_status
+
+from pymw_server.embedded.http.uploads import Digest, Uploads
+from pymw_server.embedded.records import damaged_inputs, hosts, messages
+from pymw_server.embedded.scheduling import learning, volunteer_disk
+from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import causes, comparisons, transitions
+from pymw_server.embedded.validation.causes import Cause
+
+log = logging.getLogger("pymw.server")
+
+FILES_UPLOADED = 5  # a result's state in the client: all of its outputs are at the server
+_LOST = (Outcome.NO_REPLY, Outcome.CLIENT_DETACHED)
+_LATE = (UNSTARTED_LATE, OVERDUE)  # exit statuses
+
+_FIND = """
+SELECT result.name, result.id, result.workunit, result.state, result.outcome, result.nonce, result.sent,
+    result.deadline, result.host, result.app_version, workunit.job, workunit.error_mask
+FROM json_each(:names) CROSS JOIN result ON result.name = value
+JOIN workunit ON workunit.id = result.workunit
+WHERE result.host = :host OR result.account = (SELECT account FROM host WHERE id = :host)"""
+_END = f"""
+UPDATE result SET state = {State.OVER:d}, outcome = ?, fault = ?, digest = ?, host = ?, received = ?,
+    exit_status = ?, cpu = ?, elapsed = ?, stderr = ?, problem = ? WHERE id = ?"""
+
+
+def digests(uploads: Uploads, reports: Iterable[ReportedResult]) -> dict[str, Digest]:
+    """Return the digests of these reports' files that have arrived. Reads files, which takes time."""
+    digests = dict[str, Digest]()
+    for report in reports:
+        for name in report.files:
+            if name.startswith(report.name + "_r") and (digest := uploads.digest(name)):
+                digests[name] = digest
+    return digests
+
+
+def take(
+    db: sqlite3.Connection,
+    request: SchedulerRequest,
+    host: int,
+    digests: Mapping[str, Digest],
+    now: float,
+    settings: Settings,
+) -> None:
+    """Record the results that a computer reports, except repeated ones. Call it in a transaction.
+
+    Successes raise the computer's quota. Its identity may have changed since it got a task. The names of the
+    outputs then prove that it had the task, because no other computer knows them. A failed task has no
+    outputs, so its report is ignored in that case.
+    """
+    reports = request.reports[request.taken :]
+    names = json.dumps([report.name for report in reports])
+    outputs = {name for report in reports for name in report.files}
+    rows = {
+        row["name"]: row
+        for row in db.execute(_FIND, {"names": names, "host": host}).fetchall()
+        if row["host"] == host or jobs.output_name(row["name"], row["nonce"], 0) in outputs
+    }
+    unknown = len({report.name for report in reports if not volunteer_disk.is_tidying(report.name)}) - len(
+        rows
+    )
+    if unknown:
+        log.info("ignored: host %d reports tasks that it was not given (%d)", host, unknown)
+    successes = 0
+    for report in reports:
+        row = rows.pop(report.name, None)
+        if row is not None and (row["state"] == State.IN_PROGRESS or row["outcome"] in _LOST):
+            successes += _take(db, row, host, report, digests, request.authenticator, now)
+    if successes:
+        hosts.raise_quota(db, host, successes, settings)
+
+
+def _take(
+    db: sqlite3.Connection,
+    row: sqlite3.Row,
+    host: int,
+    report: ReportedResult,
+    digests: Mapping[str, Digest],
+    key: str,
+    now: float,
+) -> bool:
+    """Record a reported result; return whether it is a success."""
+    report = replace(report, exit_status=true_status(report.exit_status, report.stderr))
+    outcome, digest = Outcome.CLIENT_ERROR, None
+    fault = _fault(report.exit_status, row["deadline"], now)
+    if report.exit_status == 0 and report.state == FILES_UPLOADED:
+        workunit = jobs.read(row["job"])
+        digest = _verified(row["nonce"], workunit, report, digests)
+        outcome, fault = Outcome.VALIDATE_ERROR, Fault.HOST
+        if digest is not None:
+            outcome, fault = Outcome.SUCCESS, Fault.NONE
+            _learn(db, row, workunit, host, report, digests, now)
+    stderr = report.stderr.replace(key, "(key)") if key else report.stderr
+    if digest is None:
+        problem = _cause_of_failure(report.exit_status, fault, stderr)
+    else:
+        problem = _problem_in_output(row, report, digests)
+    facts = (report.exit_status, report.cpu, report.elapsed, stderr, problem)
+    values = (outcome, fault, digest, host, now, *facts, row["id"])
+    db.execute(_END, values)
+    if digest is not None:
+        messages.forget(db, row["id"])
+    elif _note_cause(db, row, host, report) == Cause.DAMAGED:
+        fault = Fault.UNFIT  # the file may have been damaged here
+    is_open = row["error_mask"] == ErrorMask.NONE
+    if digest is not None and is_open and _may_differ(row["nonce"], workunit, report, digests):
+        comparisons.wait(db, row["id"], row["workunit"], digest, workunit.by_program)
+    if fault == Fault.HOST and is_open and report.exit_status != ABORTED_BY_PROJECT:
+        transitions.count_errors(db, [host], now)
+    if fault == Fault.UNFIT:  # one faulty program must not use up the computer's tasks for the day
+        hosts.count_sent(db, host, -1, now)
+    transitions.settle(db, row["workunit"], now)
+    return digest is not None
+
+
+def _fault(exit_status: int, deadline: float, now: float) -> Fault:
+    if exit_status in _LATE and now >= deadline:  # as after a night in which the computer was closed
+        return Fault.VOLUNTEER
+    return fault_of(exit_status)
+
+
+def _cause_of_failure(exit_status: int, fault: Fault, stderr: str) -> str:
+    """Return why a result has failed; "" if a volunteer or the project has only stopped it."""
+    if fault == Fault.VOLUNTEER or exit_status == ABORTED_BY_PROJECT:
+        return ""
+    return endings.cause(exit_status, stderr)
+
+
+def _problem_in_output(row: sqlite3.Row, report: ReportedResult, digests: Mapping[str, Digest]) -> str:
+    """Return the problem that a successful result's first file names, such as an exception; "" for none."""
+    returned = digests.get(jobs.output_name(report.name, row["nonce"], 0))
+    return returned.problem if returned else ""
+
+
+def _note_cause(db: sqlite3.Connection, row: sqlite3.Row, host: int, report: ReportedResult) -> Cause:
+    """Record why a result has failed, and have the files replaced that it found damaged."""
+    cause = causes.of(db, row, report.exit_status, report.stderr)
+    db.execute("UPDATE result SET cause = ? WHERE id = ?", (cause.value, row["id"]))
+    if cause == Cause.DAMAGED:
+        volunteer_disk.note_damage(db, host, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))
+    if report.exit_status == DOWNLOAD_FAILED:
+        damaged_inputs.suspect(db, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))
+    return cause
+
+
+def _learn(
+    db: sqlite3.Connection,
+    row: sqlite3.Row,
+    workunit: Workunit,
+    host: int,
+    report: ReportedResult,
+    digests: Mapping[str, Digest],
+    now: float,
+) -> None:
+    """Update the estimates of a function from a successful result."""
+    outputs = (
+        digests.get(jobs.output_name(report.name, row["nonce"], position))
+        for position in range(len(workunit.outputs))
+    )
+    arrived = [digest for digest in outputs if digest is not None]
+    memory = max(digest.memory for digest in arrived)
+    learning.note(db, workunit, host, min(report.elapsed, now - row["sent"]), memory, arrived[0].nbytes, now)
+
+
+def _may_differ(
+    nonce: int, workunit: Workunit, report: ReportedResult, digests: Mapping[str, Digest]
+) -> bool:
+    """Return whether a result may agree with unequal ones. Results with several outputs must be equal."""
+    first = digests.get(jobs.output_name(report.name, nonce, 0))
+    states_agreement = first is not None and first.has_agreement
+    has_one_output = sum(output.validated for output in workunit.outputs) == 1
+    return has_one_output and (workunit.by_program or states_agreement)
+
+
+def _verified(
+    nonce: int, workunit: Workunit, report: ReportedResult, digests: Mapping[str, Digest]
+) -> bytes | None:
+    """Return the digest of all validated outputs; None if one is missing or is not what was reported."""
+    combined = hashlib.sha256()
+    for position, output in enumerate(workunit.outputs):
+        name = jobs.output_name(report.name, nonce, position)
+        reported, actual = report.files.get(name), digests.get(name)
+        if not reported or not actual or reported != UploadedFile(actual.nbytes, actual.md5, refused=False):
+            if not output.optional:
+                log.info("%s: the output %s is missing, or not what was reported", report.name, name)
+                return None
+            actual = None
+        if output.validated:
+            combined.update(actual.sha256 if actual else b"\0" * 32)
+    return combined.digest()

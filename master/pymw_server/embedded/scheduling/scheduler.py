@@ -1,0 +1,438 @@
+"""The scheduler: answers a client's request, in one transaction unless it has many reports.
+
+    server     http/        reads the request (request.py), and hashes the uploads that it reports
+                 │
+               Scheduler    in the server's writer, one request at a time:
+                 │          takes reports (reports.py) ─► settles their workunits (validation/)
+                 │          chooses work (work_choice.py), sets the pause (pauses.py), replies (replies.py)
+              database ◄─── programs and `pymw project`, in other processes, submit and cancel jobs
+
+Only the database is shared. What a Scheduler keeps in memory (positions in the queue, app versions)
+is a hint that a restart or a rollback may drop. Each request may come twice, late, or after its reply was
+lost. So the scheduler compares the tasks that a client has with those that it was given: missing ones are
+sent again, useless ones are aborted.
+
+What must never happen:
+
+* A reply leaves before its transaction is committed: the client would delete results that we then lose.
+* A computer gets two results of one workunit: it could confirm its own error.
+* Two threads use one Scheduler, or it waits for the network: every other client would wait, too.
+* We take a client's turns from its other projects (pauses.py).
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import sqlite3
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.markup import block, element, escape
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
+from pymw_platforms import BROWSER
+
+from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.records import (
+    accounts,
+    app_versions,
+    bans,
+    hosts,
+    messages,
+    problems,
+    stages,
+    tallies,
+)
+from pymw_server.embedded.records.accounts import Account
+from pymw_server.embedded.records.app_versions import AppVersion
+from pymw_server.embedded.records.hosts import Host, TooManyHosts
+from pymw_server.embedded.records.input_files import Staged
+from pymw_server.embedded.scheduling import learning, pauses, replies, reports, volunteer_disk
+from pymw_server.embedded.scheduling.learning import Estimates
+from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
+from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
+from pymw_server.embedded.scheduling.work_choice import Assignment, ResultQueue, SilentHosts, WorkRequest
+from pymw_server.embedded.scheduling.workload import Task, Workload, share_of, width
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import transitions
+
+log = logging.getLogger("pymw.server")
+
+REFUSED_SECONDS = 3600  # until a client with a wrong key asks again by itself
+BANNED_SECONDS = 86_400
+NO_APPLICATION_SECONDS = 600  # until a client asks again whose platform has no application
+_UNKNOWN_KEY = (
+    "Computers send requests with an unknown account key, most recently from {address}. If their "
+    "accounts were removed, or are newer than a restored backup, their volunteers must remove the project "
+    "and add it again."
+)
+_MAX_TASKS = 5000  # of a client, that are looked up in a request
+
+# Also those that another computer has: see reports.take.
+_HELD = f"""
+SELECT result.name, result.state, workunit.error_mask, workunit.canonical
+FROM json_each(?) CROSS JOIN result ON result.name = value JOIN workunit ON workunit.id = result.workunit
+WHERE result.host = ? OR (result.account = ? AND result.state = {State.IN_PROGRESS:d})"""
+_REMOVED = """
+SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM input_file WHERE name = value)"""
+_IN_PROGRESS = f"""
+SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, result.card, workunit.job,
+    workunit.error_mask, workunit.canonical
+FROM result JOIN workunit ON workunit.id = result.workunit
+WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
+
+
+class Scheduler:
+    """Answers clients. One thread at a time may use it."""
+
+    def __init__(
+        self,
+        settings: Settings,
+        code_sign_key: str,
+        secret: bytes,
+        forget: Callable[[str], None],
+        browsers: bool = True,
+        can_tidy: Callable[[AppVersion], bool] = lambda version: False,
+    ) -> None:
+        """Create a scheduler.
+
+        Args:
+            settings: of the project.
+            code_sign_key: text of the public key.
+            secret: certifies uploads.
+            forget: removes an uploaded file, if it exists.
+            browsers: whether they get tasks.
+            can_tidy: whether an app version knows tidying tasks (volunteer_disk.py).
+        """
+        self._browsers = browsers
+        self._can_tidy = can_tidy
+        self.settings = settings
+        self._code_sign_key = code_sign_key
+        self._secret = secret
+        self._forget = forget
+        self._urls = ProjectUrls(settings.url, settings.files_url)
+        self._queue = ResultQueue(settings.one_result_per_account)
+        self._silent_hosts = SilentHosts(settings)
+        self._versions: Sequence[AppVersion] = ()
+        self._newest = 0
+        self._last_work = 0.0  # unix time at which the project last had unfinished results
+
+    def start_again(self) -> None:
+        """Forget the positions in the queue, because a transaction was rolled back."""
+        self._queue = ResultQueue(self.settings.one_result_per_account)
+
+    def answer(
+        self,
+        db: sqlite3.Connection,
+        request: SchedulerRequest,
+        digests: Mapping[str, Digest],
+        address: str,
+        now: float,
+    ) -> str:
+        """Return the reply to a request, given reports.digests of its reports. Call it in a transaction."""
+        account = accounts.authenticate(db, request.authenticator)
+        if account is None:
+            log.warning("%s sent an unknown account key", address)
+            problems.put_notice(db, "account", _UNKNOWN_KEY.format(address=address), now)
+            return self.refusal("Invalid or missing account key: please remove this project and add it again")
+        try:
+            host = hosts.identify(db, request, account.id, address, now, self.settings.daily_new_computers)
+        except TooManyHosts:
+            log.warning("account %d exceeds daily_new_computers of pymw_project.toml", account.id)
+            return self.refusal("This account has attached too many computers today: try again tomorrow")
+        if bans.is_banned(db, account.id, host.id):
+            return self.refusal("The project no longer accepts results from this computer", BANNED_SECONDS)
+        try:
+            return self._answer(db, request, account, host, digests, now)
+        except BaseException:
+            self._queue.start_again(host.id)
+            raise
+
+    def take_reports(
+        self,
+        db: sqlite3.Connection,
+        request: SchedulerRequest,
+        digests: Mapping[str, Digest],
+        address: str,
+        now: float,
+    ) -> bool:
+        """Take reports before their request is answered, so that one with many does not keep others waiting.
+
+        Returns False if the computer is not known: then `answer` takes them. Call it in a transaction.
+        """
+        account = accounts.authenticate(db, request.authenticator)
+        if account is None or not hosts.knows_itself(db, request, account.id, address):
+            return False
+        if bans.is_banned(db, account.id, request.hostid):
+            return False
+        reports.take(db, request, request.hostid, digests, now, self.settings)
+        return True
+
+    def refusal(self, text: str, seconds: float = REFUSED_SECONDS) -> str:
+        """Return the reply to a client that gets nothing for `seconds`."""
+        notice = message(text, "notice") + element("request_delay", f"{seconds:.0f}")
+        return block("scheduler_reply", self._head(), notice)
+
+    def _head(self) -> str:
+        name = element("project_name", escape(self.settings.name))
+        return element("scheduler_version", replies.VERSION) + "<dont_use_dcf/>\n" + name
+
+    def _answer(
+        self,
+        db: sqlite3.Connection,
+        request: SchedulerRequest,
+        account: Account,
+        host: Host,
+        digests: Mapping[str, Digest],
+        now: float,
+    ) -> str:
+        pause = self._pause(db, request, now)
+        parts = [self._head(), element("next_rpc_delay", f"{pause.maximum:g}")]
+        if pause.minimum:  # the last one counts, so a longer one may follow
+            parts.append(element("request_delay", f"{pause.minimum:g}"))
+        parts.append(_client_identity(account, host))
+        hosts.keep_tasks(db, request, host)
+        messages.take(db, host.id, request.messages, now)
+        reports.take(db, request, host.id, digests, now, self.settings)
+        # Unknown and late ones too: a client reports a task until it is acknowledged.
+        parts.append(named("result_ack", [report.name for report in request.reports]))
+        if request.trickles:
+            parts.append("<message_ack/>\n")
+        if not request.code_sign_key:
+            parts.append(block("code_sign_key", self._code_sign_key))
+        parts += [_useless_tasks(db, request, host), _unused_files(db, request.files)]
+        if request.code_sign_key and request.code_sign_key != self._code_sign_key.strip():
+            parts.append(
+                message("The project's key has changed: please remove it and add it again", "notice")
+            )
+        else:
+            parts.append(self._work(db, request, host, pause.minimum, now))
+        stages.note(db, host.id, _as_client(request), now)
+        return block("scheduler_reply", *parts)
+
+    def _pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
+        tally = tallies.tally(db)
+        if tally.unsent or tally.in_progress or not 0 < self._last_work <= now:
+            self._last_work = now
+        return pauses.pause(self.settings.next_rpc_delay, request.has_other_projects, now - self._last_work)
+
+    def _work(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float
+    ) -> str:
+        """Return the reply's tasks for a client that must wait `pause` seconds before it asks again."""
+        versions = app_versions.choose(self._all_versions(db), request.platforms)
+        if not versions:
+            if not request.wants_work or not self._versions:
+                return ""
+            platform = request.platforms[0] if request.platforms else "unknown"
+            notice = message(f"This project has no application for computers of type {platform}", "notice")
+            return notice + element("request_delay", NO_APPLICATION_SECONDS)
+        python = versions.get("")
+        disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
+        assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
+        disk.note_sent([assignment.workunit for assignment in assigned], now)
+        if not assigned and (tidying := disk.tidying_task()):
+            assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
+        parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]
+        if assigned:
+            parts.append(replies.work(assigned, host.fpops, _staged(db, assigned), self._secret, self._urls))
+        return "".join(parts)
+
+    def _assign(
+        self,
+        db: sqlite3.Connection,
+        request: SchedulerRequest,
+        host: Host,
+        versions: Mapping[str, AppVersion],
+        disk: VolunteerDisk,
+        pause: float,
+        now: float,
+    ) -> tuple[list[Assignment], str]:
+        """Return the lost and new results that a client gets, and the messages for its log."""
+        rows = db.execute(_IN_PROGRESS, (host.id,)).fetchall()
+        estimates = Estimates(db, host)
+        resent = self._resend_lost(db, request, rows, versions, estimates, now)
+        log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
+        if not request.wants_work:
+            return resent, log_lines
+        assigned, notes = list(resent), set[str]()
+        # Cards come first: the limits of a reply and of a day are for all tasks together.
+        for cards in (*request.computer.cards, None):
+            asked, card = cards or request, cards.type if cards else ""
+            held = [row for row in rows if row["card"] == card]
+            allowance = hosts.allowance(
+                replace(host, ncpus=cards.number) if cards else host, self.settings, now
+            )
+            limit = min(allowance - len(held), self.settings.max_results_per_rpc - len(assigned))
+            if limit <= 0 or not (asked.seconds or asked.instances):
+                continue
+            if not (limit := min(limit, hosts.left_today(db, host, self.settings, now))):
+                notes.add("This computer has reached its daily limit of tasks")
+                continue
+            processors = cards.number if cards else request.computer.processors
+            workload = _workload(request, processors, held, resent, host, estimates, now)
+            share = share_of(db, host, workload, self.settings.next_rpc_delay, pause, now)
+            wanted = WorkRequest(
+                request=request,
+                host=host,
+                versions=versions,
+                limit=limit,
+                workload=workload,
+                share=share,
+                estimates=estimates,
+                disk=disk,
+                cards=cards,
+            )
+            assigned += (new := self._take(db, wanted, not held, now))
+            if not new and workload.lacking:
+                notes.add(workload.lacking)
+        log_lines += "".join(map(message, sorted(notes)))
+        return assigned, log_lines
+
+    def _take(
+        self, db: sqlite3.Connection, wanted: WorkRequest, is_idle: bool, now: float
+    ) -> list[Assignment]:
+        """Assign queued results; if there are none and it is idle, copies of those on silent computers."""
+        new, most = self._queue.take(db, wanted, now), min(wanted.limit, wanted.workload.processors)
+        if (
+            is_idle
+            and not new
+            and (extra := self._silent_hosts.replace(db, wanted.host, most, now, bool(wanted.cards)))
+        ):
+            new = self._queue.take(db, wanted, now)
+            self._silent_hosts.withdraw(db, extra)
+        if new:
+            hosts.count_sent(db, wanted.host.id, len(new), now)
+        return new
+
+    def _resend_lost(
+        self,
+        db: sqlite3.Connection,
+        request: SchedulerRequest,
+        rows: Sequence[sqlite3.Row],
+        versions: Mapping[str, AppVersion],
+        estimates: Estimates,
+        now: float,
+    ) -> list[Assignment]:
+        """Send tasks again that the client should have: a reply was lost, or its folder is new.
+
+        A volunteer who wants no new tasks may have removed them: then they go to others. A task for a
+        graphics card waits until the client asks for work for that card, and goes to others if the card is
+        gone.
+        """
+        lost = _lost(request, rows)[: self.settings.max_results_per_rpc]
+        resent, cards = list[Assignment](), {each.type: each for each in request.computer.cards}
+        for row in lost:
+            over = row["error_mask"] != ErrorMask.NONE or row["canonical"] is not None
+            card = cards.get(row["card"])
+            lacks_card = row["card"] and not (card and card.fit(jobs.read(row["job"])))
+            if over or lacks_card or request.no_new_tasks:
+                transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)
+                continue
+            if card and not card.want_work:
+                continue
+            workunit = estimates.apply(jobs.read(row["job"]))
+            version = app_versions.for_workunit(versions, workunit)
+            if version is None:  # it has another platform now
+                continue
+            # A client that was reset may have uploaded outputs, and computes others now. Uploaded files never
+            # change, so the new ones get other names.
+            for position in range(len(workunit.outputs)):
+                self._forget(jobs.output_name(row["name"], row["nonce"], position))
+            deadline, nonce = now + workunit.delay_bound, jobs.new_nonce()
+            db.execute("UPDATE result SET deadline = ?, nonce = ? WHERE id = ?", (deadline, nonce, row["id"]))
+            resent.append(
+                Assignment(row["name"], nonce, deadline, workunit.on(version.platform), version, row["card"])
+            )
+        return resent
+
+    def _all_versions(self, db: sqlite3.Connection) -> Sequence[AppVersion]:
+        newest = db.execute("SELECT max(id) FROM app_version").fetchone()[0] or 0
+        if newest != self._newest:
+            versions = app_versions.all_versions(db)
+            self._versions = [each for each in versions if self._browsers or each.platform != BROWSER]
+            self._newest = newest
+            self.start_again()  # computers have skipped tasks that they had no version for
+        return self._versions
+
+
+def _lost(request: SchedulerRequest, in_progress: Sequence[sqlite3.Row]) -> list[sqlite3.Row]:
+    """Return the results that a client lacks; none if it lists no tasks, except in its first request."""
+    if request.others is None and request.hostid:
+        return []
+    has = (request.others or set()) | {report.name for report in request.reports}
+    return [row for row in in_progress if row["name"] not in has]
+
+
+def _workload(
+    request: SchedulerRequest,
+    processors: int,
+    rows: Sequence[sqlite3.Row],
+    resent: Sequence[Assignment],
+    host: Host,
+    estimates: Estimates,
+    now: float,
+) -> Workload:
+    """Return the workload of processors or cards from rows of _IN_PROGRESS; `resent` has new deadlines."""
+    deadlines = {assignment.name: assignment.deadline for assignment in resent}
+    needed = [row for row in rows if row["error_mask"] == ErrorMask.NONE and row["canonical"] is None]
+    tasks, unknown = [], 0
+    for row in needed:
+        workunit = estimates.apply(jobs.read(row["job"]))
+        unknown += learning.is_unknown(workunit)
+        deadline = deadlines.get(row["name"], row["deadline"]) - now
+        tasks.append(Task(deadline, workunit.seconds_on(host.fpops), width(workunit)))
+    workload = Workload(processors, tasks, request.computer.on_fraction)
+    workload.unknown = unknown
+    return workload
+
+
+def _as_client(request: SchedulerRequest) -> stages.Client:
+    places = {cards.type: cards.number for cards in request.computer.cards}
+    places[""] = request.computer.processors
+    return stages.Client(places, set(request.files), request.downloads, request.has_other_projects)
+
+
+def _client_identity(account: Account, host: Host) -> str:
+    """Return the elements about account and host. A known host id is left out: it would reset the client."""
+    return "".join(
+        [
+            element("userid", account.id),
+            element("user_name", escape(account.name)),
+            element("user_total_credit", f"{account.credit:.6f}"),
+            element("hostid", host.id) if host.assigned else "",
+            element("host_total_credit", f"{host.credit:.6f}"),
+        ]
+    )
+
+
+def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
+    """Return the elements that abort the client's tasks which are no longer needed."""
+    held = sorted(filter(None, request.others or ()))[:_MAX_TASKS]
+    names = [name for name in held if not volunteer_disk.is_tidying(name)]
+    values = (json.dumps(names), host.id, host.account)
+    rows = {row["name"]: row for row in db.execute(_HELD, values)} if names else {}
+    useless, unneeded = list[str](), list[str]()
+    for name in names:
+        row = rows.get(name)
+        if row is None or row["error_mask"] != ErrorMask.NONE:
+            useless.append(name)
+        elif row["canonical"] is not None or row["state"] == State.OVER:
+            unneeded.append(name)
+    return named("result_abort", useless) + named("result_abort_if_not_started", unneeded)
+
+
+def _unused_files(db: sqlite3.Connection, names: Sequence[str]) -> str:
+    """Return the elements that make the client delete input files which the project has removed."""
+    removed = db.execute(_REMOVED, (json.dumps(names[:_MAX_TASKS]),))
+    return "".join(element("delete_file_info", row["value"]) for row in removed)
+
+
+def _staged(db: sqlite3.Connection, assigned: Sequence[Assignment]) -> dict[str, Staged]:
+    files = dict[str, Staged]()
+    for name in {file.file for assignment in assigned for file in assignment.workunit.inputs}:
+        row = db.execute("SELECT nbytes, md5 FROM input_file WHERE name = ?", (name,)).fetchone()
+        files[name] = Staged(name, row["nbytes"], row["md5"])
+    return files

@@ -1,0 +1,77 @@
+"""What a failed attempt says about the next one.
+
+    def task():
+        import tabulat      # a typo
+
+Every computer with the same app version would fail in the same way, so they are not asked. A computer whose
+disk was full, or whose copy of a file was damaged, may well succeed later, so it is asked again.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from enum import Enum
+
+from pymw.boinc.protocol import endings
+from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED
+from pymw.boinc.protocol.jobs import Workunit
+from pymw_worker.boinc import exit_codes
+from pymw_worker.errors import Unloadable
+
+
+class Cause(Enum):
+    """The values of the column result.cause."""
+
+    OTHER = ""  # the attempt says something only about its computer
+    PLATFORM = "platform"  # the app version lacks a module
+    BUSY = "busy"  # the computer has postponed the task several times, and has given it back
+    DAMAGED = "damaged"  # the computer's copy of an input was damaged, or did not arrive
+
+
+# Older app versions call a damaged file untrusted, so only the message tells.
+_DAMAGE = re.compile(
+    r"is not the one that the (code bundle names|arguments name)|code bundle is (damaged|truncated)"
+)
+# A module that exists but does not load may only lack a library of this one computer.
+_ABSENT = "No module named"
+_HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
+_WAS_DAMAGED = f"SELECT 1 FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
+_LACKING = f"""
+SELECT app_version FROM result WHERE workunit = :workunit AND cause = '{Cause.PLATFORM.value}'
+GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE id = :workunit)"""
+
+
+def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: str) -> Cause:
+    """Return why an attempt has failed, given its row with `workunit`, `host` and `app_version`."""
+    is_unloadable = exit_status == exit_codes.INIT_FAILURE
+    kind = endings.unloadable_kind(stderr) if is_unloadable else None
+    is_damaged = kind == Unloadable.DAMAGED or (is_unloadable and _DAMAGE.search(stderr))
+    if exit_status == DOWNLOAD_FAILED or is_damaged:
+        # If a new copy is damaged too, the computer is at fault.
+        is_repeated = db.execute(_WAS_DAMAGED, (result["workunit"], result["host"])).fetchone()
+        return Cause.OTHER if is_repeated else Cause.DAMAGED
+    if kind == Unloadable.BUSY:
+        return Cause.BUSY
+    if kind == Unloadable.MODULE and _ABSENT in stderr:
+        # Without a Python in the app version, tasks use the volunteers' own packages, which differ.
+        has_python = db.execute(_HAS_PYTHON, (result["app_version"],)).fetchone()
+        return Cause.PLATFORM if has_python else Cause.OTHER
+    return Cause.OTHER
+
+
+def failing_versions(db: sqlite3.Connection, workunit: int) -> set[int]:
+    """Return the ids of the app versions in which a workunit would fail again.
+
+    As many computers must have said so as must agree on a result: a single one may lie.
+    """
+    return {row["app_version"] for row in db.execute(_LACKING, {"workunit": workunit})}
+
+
+def damaged_inputs(workunit: Workunit, stderr: str) -> list[str]:
+    """Return the inputs that an attempt with Cause.DAMAGED complains about.
+
+    Messages name a layer or a download by its file. Otherwise it is the code bundle or a data file.
+    """
+    named = [each.file for each in workunit.inputs if each.file in stderr]
+    return named or [each.file for each in workunit.inputs if each.sticky and not each.is_layer]

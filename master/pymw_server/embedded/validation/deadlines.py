@@ -1,0 +1,147 @@
+"""Gives up results whose deadline has passed, and retries that no computer takes.
+
+It also defines which results count as a computer's one attempt at a workunit. A task that it gave
+back unstarted does not count forever: an app version that refused the task may be replaced, and a wrong clock
+of the server or the computer may be corrected. Neither does one that it was too busy for, or whose files it
+had to download again (causes.py).
+"""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from pymw_worker.boinc import exit_codes
+
+from pymw_server.embedded.records import app_versions
+from pymw_server.embedded.scheduling import cards, pauses
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.validation import causes, transitions
+from pymw_server.embedded.validation.causes import Cause
+
+CLOCK_SECONDS = 3600  # after which a task that seemed late may go to the same computer again
+BUSY_SECONDS = 3600  # the same for a task that the computer has given back for lack of memory or disk space
+
+_IS_REPLACED = """EXISTS (
+    SELECT 1 FROM app_version AS used JOIN app_version AS newer USING (platform)
+    WHERE used.id = result.app_version AND newer.version_num > used.version_num)"""
+# Conditions for rows of `result`; :now is the time. Whether it is its computer's one attempt:
+COUNT = f"""NOT (
+    (exit_status IS {exit_codes.INIT_FAILURE} AND {_IS_REPLACED})
+    OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS})
+    OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}'))"""
+# Whether it keeps its computer from getting the workunit now:
+BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"
+
+_PER_TRANSACTION = 200  # in one transaction
+_DAY = 86_400.0
+_OVERDUE = f"""
+SELECT id, workunit FROM result
+WHERE state = {State.IN_PROGRESS:d} AND deadline < ? LIMIT {_PER_TRANSACTION}"""
+_UNTAKEN = f"""
+SELECT DISTINCT workunit FROM (
+    SELECT result.workunit, result.created + workunit.delay_bound AS until, workunit.delay_bound AS bound
+    FROM result JOIN workunit ON workunit.id = result.workunit
+    WHERE result.state = {State.UNSENT:d} AND result.retry = 1 LIMIT 10000
+) WHERE until < ? AND bound < ? LIMIT {_PER_TRANSACTION}"""
+# In random order, so that those which others may still take do not hide the rest.
+_RETRIES = f"""
+SELECT workunit FROM (SELECT workunit, created FROM result
+    WHERE state = {State.UNSENT:d} AND retry = 1 LIMIT 10000)
+WHERE created < ? ORDER BY random() LIMIT {_PER_TRANSACTION}"""
+# The same for workunits that a computer was unfit for, and that none has done.
+_UNFIT = f"""
+SELECT workunit FROM (
+    SELECT workunit FROM result WHERE state = {State.UNSENT:d} AND retry = 1 LIMIT 10000) AS waiting
+WHERE (SELECT max(fault = {Fault.UNFIT:d}) > max(outcome = {Outcome.SUCCESS:d})
+    FROM result WHERE workunit = waiting.workunit)
+ORDER BY random() LIMIT {_PER_TRANSACTION}"""
+# Replicas of workunits that were sent: as old as these are, they are at the head of the queue.
+_REPLICAS = f"""
+SELECT DISTINCT workunit FROM (
+    SELECT result.workunit, result.created + workunit.delay_bound AS until, workunit.delay_bound AS bound
+    FROM result JOIN workunit ON workunit.id = result.workunit
+    WHERE result.state = {State.UNSENT:d} AND result.retry = 0 ORDER BY result.id LIMIT 10000
+) AS waiting WHERE until < ? AND bound < ? AND EXISTS (
+    SELECT 1 FROM result WHERE result.workunit = waiting.workunit AND host IS NOT NULL) LIMIT
+    {_PER_TRANSACTION}"""
+_NOT_TRIED = f"""
+SELECT id, CASE platforms WHEN '' THEN platform ELSE platforms END AS platforms
+FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
+    SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})"""
+_IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
+_IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workunit = ? LIMIT 1"
+# Whether a computer has only been busy. It may be switched off for the night, and succeed tomorrow.
+_WAS_BUSY = f"""
+SELECT 1 FROM result WHERE workunit = ? AND host IS NOT NULL
+GROUP BY host HAVING min(cause = '{Cause.BUSY.value}') LIMIT 1"""
+# The validity of one of its successes: they are inconclusive if there are enough, and too few agree.
+_SUCCEEDED = f"SELECT validity FROM result WHERE workunit = ? AND outcome = {Outcome.SUCCESS:d} LIMIT 1"
+
+
+def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) -> bool:
+    """Give up overdue results, and workunits that no computer takes; return whether there may be more.
+
+    Call it in a transaction. Clients could report only during the last `uptime` seconds, so nothing counts as
+    late for longer than that.
+    """
+    # Just after the start, no computer has had the time to show that it is active.
+    active = pauses.silence(settings.next_rpc_delay)
+    for row in db.execute(_UNFIT).fetchall():
+        _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, active if uptime > active else _DAY)
+    if uptime < settings.deadline_grace:
+        return False
+    overdue = db.execute(_OVERDUE, (now - settings.deadline_grace,)).fetchall()
+    for row in overdue:
+        transitions.give_up(db, row, Outcome.NO_REPLY, now)
+    untaken = db.execute(_UNTAKEN, (now, uptime)).fetchall()
+    transitions.fail(db, [row["workunit"] for row in untaken], ErrorMask.COULDNT_SEND)
+    if uptime > settings.retry_patience:
+        for row in db.execute(_RETRIES, (now - settings.retry_patience,)).fetchall():
+            success = db.execute(_SUCCEEDED, (row["workunit"],)).fetchone()
+            if success is None:
+                _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now)
+            elif success["validity"] == Validity.INCONCLUSIVE:
+                _give_up(db, row["workunit"], ErrorMask.TOO_MANY_SUCCESSES, now)
+    for row in db.execute(_REPLICAS, (now, uptime)).fetchall():
+        _give_up(db, row["workunit"], ErrorMask.COULDNT_SEND, now)
+    return len(overdue) == _PER_TRANSACTION or len(untaken) == _PER_TRANSACTION
+
+
+def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: float = _DAY) -> bool:
+    """Return whether all computers that have asked in the last `recent` seconds have had a workunit.
+
+    Only computers count that could get it: with an app version in which it has not failed for good, and with
+    a graphics card if it needs one.
+    """
+    job = jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
+    with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None
+    if job.gpu and not with_card:
+        return False
+    versions = app_versions.all_versions(db)
+    failing = causes.failing_versions(db, workunit)
+    for host in db.execute(_NOT_TRIED, {"workunit": workunit, "now": now, "recent": recent}):
+        if with_card is not None and host["id"] not in with_card:
+            continue
+        chosen = app_versions.choose(versions, host["platforms"].split())
+        version = app_versions.for_workunit(chosen, job)
+        if version is not None and version.id not in failing:
+            return False
+    return True
+
+
+def adjust(db: sqlite3.Connection, seconds: float) -> None:
+    """Move the deadlines of all results in progress by the `seconds` that the system's time has jumped."""
+    db.execute(f"UPDATE result SET deadline = deadline + ? WHERE state = {State.IN_PROGRESS:d}", (seconds,))
+
+
+def _give_up(
+    db: sqlite3.Connection, workunit: int, mask: ErrorMask, now: float, recent: float = _DAY
+) -> None:
+    """Fail a workunit that every recently seen computer has already had."""
+    queries = _IN_PROGRESS, _IS_COMPARED, _WAS_BUSY
+    undecided = (db.execute(query, (workunit,)).fetchone() for query in queries)
+    if is_tried_by_all(db, workunit, now, recent) and not any(undecided):
+        transitions.fail(db, [workunit], mask)

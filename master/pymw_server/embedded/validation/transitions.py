@@ -1,0 +1,317 @@
+"""The life of a workunit: what to do after each report and deadline, and its credit.
+
+    results made ──sent──► in progress ──┬─ success ─► enough that agree ─► canonical result
+                                         ├─ error ───► another result elsewhere, or too many: failed
+                                         └─ no reply ► another result elsewhere
+
+`decide` is BOINC's transitioner and validator as one function, without any database. It looks at a workunit
+and all its results and returns the next steps. It is called after each event and is idempotent, so repeated
+and late events do no harm. The other functions carry out its decisions in the database: call each of them in
+a transaction.
+"""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.exit_statuses import Fault
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+
+from pymw_server.embedded.records.schema import LEAST_QUOTA
+
+PER_OPERATION = 200 / (86_400 * 1e9)
+LIMIT = 1e6  # for one result
+# Up to this many computers that were unfit for a workunit do not count towards its max_total_results. Without
+# a limit, a program that loads nowhere would visit every computer of a large project.
+UNFIT_EXCUSED = 100
+_CLAIMS = """
+SELECT result.id, result.host, result.account, result.credit, result.elapsed, host.fpops,
+    result.received - result.sent AS away
+FROM result JOIN host ON host.id = result.host WHERE result.id IN ({})"""
+_WORKUNIT = """
+SELECT name, target_nresults, min_quorum, max_error_results, max_total_results, error_mask, canonical
+FROM workunit WHERE id = ?"""
+_RESULTS = """
+SELECT id, state, outcome, validity, fault, digest, id IN (SELECT result FROM comparison) AS is_compared
+FROM result WHERE workunit = ? ORDER BY id"""
+_THESE = "IN (SELECT value FROM json_each(?))"
+_OPEN = f"SELECT id FROM workunit WHERE id {_THESE} AND error_mask = 0 AND canonical IS NULL"
+_NOT_NEEDED = f"""
+UPDATE result SET state = {State.OVER:d}, outcome = {Outcome.DIDNT_NEED:d}
+WHERE workunit {_THESE} AND state = {State.UNSENT:d}"""
+_NEW = """
+INSERT INTO result (workunit, name, retry, created, state, nonce) VALUES (?, ?, ?, ?, ?, ?)"""
+
+
+@dataclass(frozen=True, slots=True)
+class ResultFacts:
+    """The facts about a result that `decide` needs.
+
+    Attributes:
+        id: Higher for later results.
+        digest: The hash of its validated outputs, equal for results that agree; None without outputs.
+    """
+
+    id: int
+    state: State
+    outcome: Outcome = Outcome.NONE
+    validity: Validity = Validity.INIT
+    fault: Fault = Fault.NONE
+    digest: bytes | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class WorkunitFacts:
+    """The facts about a workunit that `decide` needs. The limits are those of jobs.Workunit.
+
+    Attributes:
+        canonical: The id of the canonical result.
+        error_mask: Why it has failed.
+    """
+
+    target_nresults: int = 1
+    min_quorum: int = 1
+    max_error_results: int = 2
+    max_total_results: int = 10
+    error_mask: ErrorMask = ErrorMask.NONE
+    canonical: int | None = None
+
+    @property
+    def over(self) -> bool:
+        """Whether it has succeeded or failed."""
+        return self.canonical is not None or self.error_mask != ErrorMask.NONE
+
+
+@dataclass(slots=True)
+class Decision:
+    """The next steps for a workunit.
+
+    Attributes:
+        create: The number of new results.
+        error_mask: Why it fails now.
+        canonical: The id of the result with which it succeeds now.
+        validity: New verdicts, by result.
+        not_needed: Unsent results to drop.
+    """
+
+    create: int = 0
+    error_mask: ErrorMask = ErrorMask.NONE
+    canonical: int | None = None
+    validity: dict[int, Validity] = field(default_factory=dict)
+    not_needed: list[int] = field(default_factory=list)
+
+    def judged(self, validity: Validity) -> list[int]:
+        """Return the results that have got this validity."""
+        return [each for each, known in self.validity.items() if known == validity]
+
+
+def decide(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> Decision:
+    """Return the next steps for a workunit."""
+    if workunit.over:
+        return _after_the_end(workunit, results)
+    decision = Decision()
+    successes = [each for each in results if _counts(each)]
+    agreeing = _largest_group(successes)
+    if len(agreeing) >= workunit.min_quorum:
+        decision.canonical = agreeing[0].id
+    elif sum(each.fault == Fault.TASK for each in results) > workunit.max_error_results:
+        decision.error_mask = ErrorMask.TOO_MANY_ERRORS
+    else:
+        _ask_for_more(workunit, results, len(successes), len(agreeing), decision)
+    if decision.canonical is not None or decision.error_mask:
+        ended = WorkunitFacts(error_mask=decision.error_mask, canonical=decision.canonical)
+        after = _after_the_end(ended, results)
+        decision.validity, decision.not_needed = after.validity, after.not_needed
+    elif len(successes) >= workunit.min_quorum:
+        unsure = [each.id for each in successes if each.validity != Validity.INCONCLUSIVE]
+        decision.validity = dict.fromkeys(unsure, Validity.INCONCLUSIVE)
+    return decision
+
+
+def _ask_for_more(
+    workunit: WorkunitFacts, results: Sequence[ResultFacts], successes: int, agreeing: int, decision: Decision
+) -> None:
+    """Make enough results to complete the quorum; if that would be too many, the workunit has failed."""
+    pending = sum(each.state != State.OVER for each in results)
+    wanted = workunit.target_nresults - successes
+    if successes >= workunit.min_quorum:  # they do not agree: more of the same kind may decide it
+        wanted = workunit.min_quorum - agreeing
+    needed = max(0, wanted - pending)
+    excused = min(UNFIT_EXCUSED, sum(each.fault == Fault.UNFIT for each in results))
+    allowed = workunit.max_total_results + excused - len(results)
+    if needed > 0 and allowed <= 0:
+        # Those under way, or late, may still complete it.
+        if pending + agreeing < workunit.min_quorum or pending == 0:
+            decision.error_mask = ErrorMask.TOO_MANY_TOTAL
+            if successes >= workunit.min_quorum:
+                decision.error_mask |= ErrorMask.TOO_MANY_SUCCESSES
+        return
+    decision.create = min(needed, allowed)
+
+
+def _after_the_end(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> Decision:
+    """Return the last steps after its end: judge the results that have come, drop those not sent."""
+    decision = Decision()
+    digests = {each.id: each.digest for each in results}
+    for each in results:
+        if each.state == State.UNSENT:
+            decision.not_needed.append(each.id)
+        elif _counts(each) and workunit.canonical is None:
+            decision.validity[each.id] = Validity.NO_CHECK
+        elif _counts(each) and workunit.canonical is not None:
+            same = each.digest == digests.get(workunit.canonical)
+            decision.validity[each.id] = Validity.VALID if same else Validity.INVALID
+    return decision
+
+
+def _counts(result: ResultFacts) -> bool:
+    """Return whether a result is a success without a final verdict."""
+    undecided = result.validity in (Validity.INIT, Validity.INCONCLUSIVE)
+    return result.outcome == Outcome.SUCCESS and undecided
+
+
+def _largest_group(successes: Sequence[ResultFacts]) -> list[ResultFacts]:
+    """Return the largest group of results that agree; of equally large ones, the earliest."""
+    if not successes:
+        return []
+    sizes = Counter(each.digest for each in successes)
+    most, _ = sizes.most_common(1)[0]  # of equals, the first met
+    return [each for each in successes if each.digest == most]
+
+
+# Credit: 200 for a day of a processor that does 1e9 floating-point operations a second.
+#
+# A result claims its run time times the speed that its computer measured. The run time is at most the time
+# since the result was sent. Results that agree all get the lowest of their claims.
+
+
+def grant(db: sqlite3.Connection, valid: Sequence[int], canonical: int) -> None:
+    """Give credit to results that have become valid."""
+    if not valid:
+        return
+    results = {*valid, canonical}
+    rows = db.execute(_CLAIMS.format(",".join("?" * len(results))), tuple(results)).fetchall()
+    # Late results get what the canonical result has got already.
+    amount = min([LIMIT, *(row["credit"] or _claim(row) for row in rows)])
+    for row in rows:
+        if row["id"] not in valid or row["credit"] > 0:
+            continue
+        db.execute("UPDATE result SET credit = ? WHERE id = ?", (amount, row["id"]))
+        db.execute("UPDATE host SET credit = credit + ? WHERE id = ?", (amount, row["host"]))
+        db.execute("UPDATE account SET credit = credit + ? WHERE id = ?", (amount, row["account"]))
+
+
+def _claim(row: sqlite3.Row) -> float:
+    seconds = max(0.0, min(row["elapsed"], row["away"]))
+    return float(seconds * row["fpops"] * PER_OPERATION)
+
+
+def settle(db: sqlite3.Connection, workunit: int, now: float) -> None:
+    """Take a workunit's next steps after something happened to it. Doing it twice is harmless."""
+    row = db.execute(_WORKUNIT, (workunit,)).fetchone()
+    results = [_facts(row) for row in db.execute(_RESULTS, (workunit,))]
+    facts = WorkunitFacts(
+        target_nresults=row["target_nresults"],
+        min_quorum=row["min_quorum"],
+        max_error_results=row["max_error_results"],
+        max_total_results=row["max_total_results"],
+        error_mask=ErrorMask(row["error_mask"]),
+        canonical=row["canonical"],
+    )
+    decision = decide(facts, results)
+    _judge(db, decision, now)
+    if decision.create:
+        make_results(db, workunit, row["name"], len(results), decision.create, row["target_nresults"], now)
+    if decision.canonical is not None:
+        db.execute("UPDATE workunit SET canonical = ? WHERE id = ?", (decision.canonical, workunit))
+        if any(result.fault in (Fault.TASK, Fault.UNFIT) for result in results):
+            _count_task_errors(db, workunit, now)
+    elif decision.error_mask:
+        db.execute("UPDATE workunit SET error_mask = ? WHERE id = ?", (int(decision.error_mask), workunit))
+    if decision.canonical is not None or decision.error_mask:
+        db.execute("INSERT OR IGNORE INTO finished (workunit) VALUES (?)", (workunit,))
+    canonical = decision.canonical if decision.canonical is not None else facts.canonical
+    if canonical is not None:
+        grant(db, decision.judged(Validity.VALID), canonical)
+
+
+def give_up(db: sqlite3.Connection, result: sqlite3.Row, outcome: Outcome, now: float) -> None:
+    """End a result in progress that will not be reported, given its `id` and `workunit`."""
+    db.execute("UPDATE result SET state = ?, outcome = ? WHERE id = ?", (State.OVER, outcome, result["id"]))
+    settle(db, result["workunit"], now)
+
+
+def make_results(
+    db: sqlite3.Connection, workunit: int, name: str, first: int, count: int, target: int, now: float
+) -> None:
+    """Create `count` unsent results, numbered from `first`. Those beyond `target` count as retries."""
+    rows = [
+        (workunit, f"{name}_{number}", number >= target, now, State.UNSENT, jobs.new_nonce())
+        for number in range(first, first + count)
+    ]
+    db.executemany(_NEW, rows)
+
+
+def fail(db: sqlite3.Connection, workunits: Iterable[int], mask: ErrorMask) -> int:
+    """Fail those of the workunits that have not ended; return how many. Clients abort what they have."""
+    open_ = [row["id"] for row in db.execute(_OPEN, (json.dumps(list(workunits)),))]
+    these = json.dumps(open_)
+    if open_:
+        db.execute(f"UPDATE workunit SET error_mask = ? WHERE id {_THESE}", (int(mask), these))
+        db.execute(_NOT_NEEDED, (these,))
+        db.execute("INSERT OR IGNORE INTO finished (workunit) SELECT value FROM json_each(?)", (these,))
+    return len(open_)
+
+
+def _facts(row: sqlite3.Row) -> ResultFacts:
+    if row["is_compared"]:  # it is not known yet whether it is valid
+        return ResultFacts(row["id"], State.IN_PROGRESS)
+    return ResultFacts(
+        row["id"],
+        State(row["state"]),
+        Outcome(row["outcome"]),
+        Validity(row["validity"]),
+        Fault(row["fault"]),
+        row["digest"],
+    )
+
+
+def _judge(db: sqlite3.Connection, decision: Decision, now: float) -> None:
+    for result, validity in decision.validity.items():
+        db.execute("UPDATE result SET validity = ? WHERE id = ?", (validity, result))
+    for result in decision.not_needed:
+        db.execute(
+            "UPDATE result SET state = ?, outcome = ? WHERE id = ?", (State.OVER, Outcome.DIDNT_NEED, result)
+        )
+    # Only valid results make up for errors: a computer that invents results reports successes too.
+    for result in decision.judged(Validity.VALID):
+        db.execute(
+            "UPDATE host SET errors = 0 WHERE id = (SELECT host FROM result WHERE id = ?) AND errors > 0",
+            (result,),
+        )
+    if invalid := decision.judged(Validity.INVALID):
+        marks = ",".join("?" * len(invalid))
+        hosts = db.execute(f"SELECT host FROM result WHERE id IN ({marks})", invalid).fetchall()
+        count_errors(db, [row["host"] for row in hosts], now)
+
+
+def _count_task_errors(db: sqlite3.Connection, workunit: int, now: float) -> None:
+    """Count the failures of a task against their computers, now that another computer has done it."""
+    rows = db.execute(
+        "SELECT host FROM result WHERE workunit = ? AND fault IN (?, ?)", (workunit, Fault.TASK, Fault.UNFIT)
+    ).fetchall()
+    count_errors(db, [row["host"] for row in rows], now)
+
+
+def count_errors(db: sqlite3.Connection, hosts: Iterable[int], now: float) -> None:
+    """Count an error for each of these computers, and halve their quotas."""
+    db.executemany(
+        "UPDATE host SET errors = errors + 1, last_error = ?, "
+        f"quota = max(quota / 2, {LEAST_QUOTA}) WHERE id = ?",
+        [(now, host) for host in hosts],
+    )

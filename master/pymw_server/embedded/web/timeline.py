@@ -1,0 +1,208 @@
+"""The timeline of computers against time: a bar for each task, in a lane for each processor.
+
+Gaps are idle processors, and a long bar at the right edge is a straggler.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import statistics
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.durations import duration
+
+from pymw_server.embedded.records.functions import IS_RUNNING
+from pymw_server.embedded.web import display
+
+WIDTH = 1000  # of the drawing, in its own units
+COLOURS = 5  # style.css has the classes f0 to f4 for functions
+_COMPUTERS = 40  # the most recently seen ones
+_BARS_OF_COMPUTER = 120  # finished tasks; with more, the timeline covers a shorter time
+_MOST_LANES = 64
+_LANE, _LOWEST, _HIGHEST = 7, 14, 96  # pixels: of a lane, and of a row
+_SHORTEST, _LONGEST = 60.0, 7 * 86_400.0  # seconds that the timeline covers
+_THINNEST = 1.0  # units, so that the shortest task is visible
+# A straggler has run this many times as long as its function's median, and for this many seconds.
+_STRAGGLER_FACTOR, _STRAGGLER_SECONDS = 3, 30.0
+
+_HOSTS = f"""
+SELECT host.id, host.last_rpc, max(1, host.processors) AS processors, host.domain_name,
+    account.name AS account_name,
+    (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS held
+FROM host INDEXED BY host_seen LEFT JOIN account ON account.id = host.account
+WHERE last_rpc >= ? ORDER BY last_rpc DESC LIMIT {_COMPUTERS}"""
+_RESULTS = """
+SELECT result.workunit, result.sent, result.started, result.received, result.elapsed, result.outcome,
+    result.problem, workunit.name, workunit.function, workunit.calls
+FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.host = :host AND"""
+_FINISHED = f"""{_RESULTS} result.received >= :first AND (result.elapsed > 0 OR result.problem != '')
+ORDER BY result.received DESC LIMIT {_BARS_OF_COMPUTER}"""
+_RUNNING = f"{_RESULTS} {IS_RUNNING} LIMIT {_BARS_OF_COMPUTER}"
+
+
+@dataclass(slots=True)
+class Attempt:
+    """The time that a computer has spent on a job; `start` and `end` are unix times."""
+
+    row: sqlite3.Row
+    start: float
+    end: float
+    lane: int = 0
+    is_straggler: bool = False
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the computer is still at it."""
+        return self.row["received"] is None
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it has ended with an error or an exception."""
+        return bool(self.row["problem"])
+
+    @property
+    def description(self) -> str:
+        """The text that appears under the pointer."""
+        name, seconds = display.task(self.row), duration(self.end - self.start)
+        if self.is_running:
+            return f"{name}: running for {seconds}"
+        if self.has_failed:
+            return f"{name}: failed after {seconds}: {display.line(self.row['problem'], 120)}"
+        return f"{name}: {seconds}"
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """A computer's row.
+
+    Attributes:
+        name: The computer's own, or else that of its account.
+        held: The number of jobs that it has, running or not.
+        silence: The seconds since its last request, if it no longer counts as active; otherwise 0.
+    """
+
+    computer: int
+    name: str
+    lanes: int
+    attempts: Sequence[Attempt]
+    held: int
+    silence: float
+
+    @property
+    def height(self) -> int:
+        """Its height in pixels."""
+        return min(_HIGHEST, max(_LOWEST, self.lanes * _LANE))
+
+    @property
+    def state(self) -> str:
+        """What the computer is doing now, in a few words."""
+        if self.silence:
+            return f"silent for {duration(self.silence)}"
+        running = sum(attempt.is_running for attempt in self.attempts)
+        counts = ((running, "running"), (self.held - running, "waiting"))
+        return ", ".join(f"{count} {word}" for count, word in counts if count > 0) or "idle"
+
+
+@dataclass(frozen=True, slots=True)
+class Timeline:
+    """The rows, and the unix times of the left and the right edge.
+
+    Attributes:
+        functions: The names of those that have bars; the position decides the colour.
+    """
+
+    rows: Sequence[Row]
+    start: float
+    end: float
+    functions: Sequence[str]
+
+    @property
+    def has_more(self) -> bool:
+        """Whether there may be more computers than rows."""
+        return len(self.rows) == _COMPUTERS
+
+    def x(self, moment: float) -> float:
+        """Return the position of a unix time in the drawing."""
+        return round(WIDTH * max(0.0, moment - self.start) / (self.end - self.start), 1)
+
+    def width(self, attempt: Attempt) -> float:
+        """Return the width of an attempt's bar."""
+        return max(_THINNEST, round(self.x(attempt.end) - self.x(attempt.start), 1))
+
+    def colour(self, function: str) -> str:
+        """Return the CSS class of a function."""
+        position = self.functions.index(function) if function in self.functions else len(self.functions)
+        return f"f{position % COLOURS}"
+
+    def style(self, attempt: Attempt) -> str:
+        """Return the CSS classes of an attempt's bar."""
+        if attempt.has_failed:
+            return "bad"
+        if attempt.is_straggler:
+            return "slow"
+        colour = self.colour(attempt.row["function"])
+        return f"{colour} open" if attempt.is_running else colour
+
+
+def read(db: sqlite3.Connection, began: float, active_since: float, now: float) -> Timeline:
+    """Return the timeline from the unix time `began` on, or as much of its end as can be drawn.
+
+    Args:
+        active_since: Computers whose last request is earlier count as silent.
+    """
+    start = min(max(began, now - _LONGEST), now - _SHORTEST)
+    rows = []
+    for host in db.execute(_HOSTS, (min(start, now - 86_400.0),)).fetchall():
+        values = {"host": host["id"], "first": start, "since": active_since}
+        finished = db.execute(_FINISHED, values).fetchall()
+        if len(finished) == _BARS_OF_COMPUTER:  # its earlier tasks would look like idle time
+            start = min(finished[-1]["received"], now - _SHORTEST)
+        running = db.execute(_RUNNING, values).fetchall()
+        lanes = min(_MOST_LANES, max(host["processors"], len(running)))
+        attempts = _in_lanes([*running, *finished], lanes, now)
+        silence = now - host["last_rpc"] if host["last_rpc"] < active_since else 0.0
+        name = host["domain_name"] or host["account_name"] or ""
+        rows.append(Row(host["id"], name, lanes, attempts, host["held"], silence))
+    every = [attempt for row in rows for attempt in row.attempts]
+    _mark_stragglers(every)
+    functions = sorted({attempt.row["function"] for attempt in every if attempt.end >= start})
+    return Timeline(sorted(rows, key=lambda row: row.computer), start, now, functions)
+
+
+def _in_lanes(results: Sequence[sqlite3.Row], lanes: int, now: float) -> list[Attempt]:
+    """Place results, which are sorted with the latest end first, so that they don't overlap.
+
+    A client reports several results at once, some time after their ends. So a bar moves to the left until it
+    fits before those that are placed already.
+    """
+    free_until = [now] * lanes
+    attempts = []
+    for row in results:
+        if row["received"] is None:
+            end, seconds = now, now - (row["started"] or row["sent"])
+        else:
+            end, seconds = row["received"], min(row["elapsed"], row["received"] - row["sent"])
+        lane = max(range(lanes), key=free_until.__getitem__)
+        if free_until[lane] - seconds >= row["sent"]:  # it cannot have begun before the computer had it
+            end = min(end, free_until[lane])
+        free_until[lane] = min(free_until[lane], end - seconds)
+        attempts.append(Attempt(row, end - seconds, end, lane))
+    return attempts
+
+
+def _mark_stragglers(attempts: Sequence[Attempt]) -> None:
+    seconds_per_call = defaultdict(list)
+    for attempt in attempts:
+        if attempt.row["outcome"] == Outcome.SUCCESS and not attempt.has_failed:
+            seconds = (attempt.end - attempt.start) / attempt.row["calls"]
+            seconds_per_call[attempt.row["function"]].append(seconds)
+    medians = {function: statistics.median(seconds) for function, seconds in seconds_per_call.items()}
+    for attempt in attempts:
+        if attempt.is_running and attempt.row["function"] in medians:
+            usual = medians[attempt.row["function"]] * attempt.row["calls"]
+            attempt.is_straggler = attempt.end - attempt.start > max(
+                _STRAGGLER_FACTOR * usual, _STRAGGLER_SECONDS
+            )

@@ -1,0 +1,58 @@
+"""Turns canonical results that are really failures into errors, so that other computers try.
+
+App versions report a failure as a success, because clients back off after errors, and state their true exit
+status in stderr (pymw_worker/boinc/exit_codes.py). BOINC's validators accept such a result. This puts its
+workunit back into the state that an error would have left, from which BOINC's transitioner continues.
+"""
+
+from __future__ import annotations
+
+from pymw.boinc.protocol.exit_statuses import Fault, fault_of
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, Validity
+from pymw_worker.boinc.exit_codes import INIT_FAILURE, STATED, STATED_WITHIN, true_status
+
+from pymw_server.stock.database import Database
+from pymw_server.stock.jobs_table import SILENCE
+
+# A condition for workunits `w`.
+CONDITION = f"""EXISTS (SELECT 1 FROM result c WHERE c.id = w.canonical_resultid
+    AND LOCATE(CONCAT(CHAR(10), '{STATED}'), RIGHT(c.stderr_out, {STATED_WITHIN})))"""
+
+_RESULTS = f"""
+    SELECT id, RIGHT(stderr_out, {STATED_WITHIN}) FROM result
+    WHERE workunitid = %s AND outcome IN ({Outcome.SUCCESS:d}, {Outcome.CLIENT_ERROR:d})"""
+_FAIL = f"""
+    UPDATE result SET outcome = {Outcome.CLIENT_ERROR:d}, validate_state = {Validity.INVALID:d},
+    exit_status = %s WHERE id = %s"""
+# Equal failures may have outvoted a true success.
+_UNJUDGE = f"""
+    UPDATE result SET validate_state = {Validity.INIT:d}
+    WHERE workunitid = %s AND outcome = {Outcome.SUCCESS:d}"""
+_UNTRIED = f"""
+    SELECT 1 FROM host h WHERE h.rpc_time > UNIX_TIMESTAMP() - {SILENCE} AND NOT EXISTS (
+        SELECT 1 FROM result r WHERE r.workunitid = %s AND r.hostid = h.id AND r.outcome > {Outcome.SUCCESS:d}
+    ) LIMIT 1"""
+_REOPEN = """
+    UPDATE workunit SET canonical_resultid = 0, canonical_credit = 0, assimilate_state = 0,
+    error_mask = error_mask | %s, max_error_results = max_error_results + %s,
+    transition_time = UNIX_TIMESTAMP() WHERE id = %s"""
+
+
+def undo(database: Database, workunit: int, canonical: int) -> None:
+    """Record the failure of a workunit's canonical result. Raises ProjectError.
+
+    A computer that is unfit for the task does not count against it; the task fails when all active computers
+    have tried it. The workunit changes last, so an interrupted call is repeated.
+    """
+    statuses = {
+        result: true_status(0, (stderr or b"").decode("latin-1"))
+        for result, stderr in database.rows(_RESULTS, (workunit,))
+    }
+    statuses[canonical] = statuses.get(canonical) or INIT_FAILURE
+    for result, status in statuses.items():
+        if status:
+            database.change(_FAIL, (status, result))
+    database.change(_UNJUDGE, (workunit,))
+    is_unfit = fault_of(statuses[canonical]) == Fault.UNFIT
+    is_hopeless = is_unfit and not database.rows(_UNTRIED, (workunit,))
+    database.change(_REOPEN, (int(ErrorMask.TOO_MANY_ERRORS) if is_hopeless else 0, int(is_unfit), workunit))

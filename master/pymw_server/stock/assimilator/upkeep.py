@@ -1,0 +1,151 @@
+"""The daemon's work besides results: it binds jobs to platforms, frees the feeder, and publishes a status."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from pymw.boinc.protocol import project_status
+from pymw.boinc.protocol.project_status import Status
+from pymw.boinc.protocol.statuses import ErrorMask
+from pymw.errors import ProjectError
+from pymw.system import files
+
+from pymw_server.stock import applications, feeder, scheduler, variants
+from pymw_server.stock.assimilator.conventions import Log
+from pymw_server.stock.assimilator.finished_workunits import FinishedWorkunit
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
+from pymw_server.stock.layers.binding import Binding
+
+_REST = 10  # a chore rests for this many times as long as it took, which limits its load on large projects
+_LONGEST_REST = 60.0  # seconds
+_PROBE_SECONDS = 30.0  # between two requests to the scheduler: each leaves lines in its log
+_REREAD_SECONDS = 5.0  # at least, between two times that the feeder is emptied
+_WITHDRAWN = ErrorMask.CANCELLED | ErrorMask.TOO_MANY_SUCCESSES  # the ends that may leave unsent results
+# BOINC's web RPCs cancel a job without the transitioner, so that it may never become ready for assimilation:
+# it keeps assimilate_state 0, and release 1.4 sets 2 when the batch is retired. A project may have millions
+# of jobs in that last state, so only those from an id onwards are read.
+_WITHDRAWN_JOBS = f"""
+SELECT id FROM workunit FORCE INDEX (wu_assim)
+WHERE appid IN %s AND (assimilate_state IN (0, 1) OR assimilate_state = 2 AND id >= %s)
+AND error_mask & {_WITHDRAWN:d}"""
+# The lowest id of a job that can still be cancelled; if there is none, that of the next job.
+_OLDEST_OPEN_JOB = """
+SELECT COALESCE(MIN(id), (SELECT MAX(id) + 1 FROM workunit), 0) FROM workunit FORCE INDEX (wu_assim)
+WHERE appid IN %s AND assimilate_state = 0 AND error_mask = 0"""
+
+
+@dataclass
+class _Chore:
+    """Work that is repeated: its name in the log, the seconds between two turns, and the next one's time."""
+
+    name: str
+    run: Callable[[], None]
+    period: float
+    due: float = 0.0
+
+
+class Upkeep:
+    """The chores of one daemon. A failure is logged, and delays neither results nor other chores."""
+
+    def __init__(self, home: ServerHome, log: Log, is_first: bool) -> None:
+        """Connect. Among several daemons, all but the first only free the feeder. Raises ProjectError."""
+        self._home = home
+        self._log = log
+        self._database = Database(home.database)
+        self._binding = Binding(home, self._database)
+        self._withdrawn = set[int]()
+        self._oldest_open: int | None = None  # at the last look for cancelled jobs
+        self._is_feeder_outdated = False
+        self._rereads = 0  # that the feeder still needs
+        self._health = scheduler.Health()
+        self._next_probe = 0.0
+        self._chores = [_Chore("Freeing the feeder", self._free_feeder, 0.0)]
+        self._next_reread = 0.0
+        if is_first:
+            self._chores[:0] = [
+                _Chore("Removing variants", self._remove_variants, 2.0),
+                _Chore("Counting computers", self._binding.count_computers, 3.0),
+                _Chore("Choosing platforms", self._bind, 0.0),
+                _Chore("Looking for cancelled jobs", self._find_withdrawn, 2.0),
+                _Chore("Publishing the status", self._publish, 3.0),
+            ]
+
+    def note_finished(self, workunits: Iterable[FinishedWorkunit]) -> None:
+        """Take note of workunits that are about to be assimilated."""
+        withdrawn = {workunit.id for workunit in workunits if workunit.error_mask & _WITHDRAWN}
+        self._is_feeder_outdated |= not withdrawn <= self._withdrawn
+
+    def work(self) -> None:
+        """Do the chores that are due. Raises ProjectError if the database is away."""
+        for chore in self._chores:
+            started = time.monotonic()
+            if started < chore.due:
+                continue
+            try:
+                chore.run()
+            except ProjectError as error:
+                self._database.rows("SELECT 1")  # an outage is reported once, by the daemon
+                self._log.fault(chore.name, f"{chore.name} failed: {error}; trying again")
+            else:
+                self._log.recovered(chore.name)
+            rest = min(_REST * (time.monotonic() - started), _LONGEST_REST)
+            chore.due = started + max(chore.period, rest)
+
+    def close(self) -> None:
+        """Close the connection to the database. The next chore opens it again."""
+        self._database.close()
+
+    def _remove_variants(self) -> None:
+        self._is_feeder_outdated |= variants.retire(self._home, self._database, is_binding=True)
+
+    def _bind(self) -> None:
+        # The other half is for other applications, and for PyMW's jobs without layers.
+        self._is_feeder_outdated |= self._binding.bind(max(1, self._home.feeder_slots // 2))
+
+    def _find_withdrawn(self) -> None:
+        ours = [id_ for name, id_ in applications.ids(self._database).items() if applications.is_ours(name)]
+        if not ours:
+            return
+        ((oldest_open,),) = self._database.rows(_OLDEST_OPEN_JOB, (ours,))
+        first_id = oldest_open if self._oldest_open is None else self._oldest_open
+        withdrawn = {workunit for (workunit,) in self._database.rows(_WITHDRAWN_JOBS, (ours, first_id))}
+        self._is_feeder_outdated |= not withdrawn <= self._withdrawn
+        self._withdrawn = withdrawn
+        self._oldest_open = oldest_open
+
+    def _free_feeder(self) -> None:
+        """Empty the feeder, which otherwise keeps a cancelled or moved job until a computer fits it."""
+        if self._is_feeder_outdated:
+            self._rereads = applications.rereads_to_forget(self._home)
+            self._is_feeder_outdated = False
+        if not self._rereads or time.monotonic() < self._next_reread:
+            return
+        if applications.is_feeder_told(self._home):
+            return
+        if not applications.fit_the_feeder(self._database):
+            raise ProjectError("the feeder would exit for lack of room: see `pymw_setup --check`")
+        with files.error_context(self._home.folder, "written"):
+            applications.tell_feeder(self._home)
+        self._rereads -= 1
+        self._next_reread = time.monotonic() + _REREAD_SECONDS
+
+    def _publish(self) -> None:
+        if time.monotonic() >= self._next_probe:
+            self._health = scheduler.probe(self._home)
+            # An error is checked again soon: it may only mean that the feeder was still starting.
+            self._next_probe = time.monotonic() + (0.0 if self._health.error else _PROBE_SECONDS)
+        jam = feeder.jam(self._home, self._database)
+        lost = feeder.lost_classes(self._home, self._database)
+        status = Status(
+            time=time.time(),
+            platforms=self._binding.platforms,
+            problem=self._health.error or jam.problem,
+            stuck=jam.stuck | self._binding.stuck,
+            note=feeder.describe(lost),
+        )
+        path = self._home.facts.with_name(project_status.FILE)
+        with files.error_context(path, "written"):
+            files.write(path, [status.data()], files.PUBLIC, sync=False)

@@ -1,0 +1,229 @@
+"""Checks all preconditions before the first change, so that a setup fails before it begins."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import xml.etree.ElementTree as ET
+from importlib.util import find_spec
+from pathlib import Path
+
+from pymw.boinc.protocol import job_names
+from pymw.boinc.protocol.backend import batch_of
+from pymw.boinc.protocol.layer_list import LAYERS_APP, ON
+from pymw.errors import ProjectError
+from pymw.terminal import typed
+from pymw_packager.names import APP, version_num
+
+from pymw_server.stock import applications, plan_classes, tools
+from pymw_server.stock.applications import MOST_APPS, MOST_VERSIONS
+from pymw_server.stock.database import Database
+from pymw_server.stock.home import ServerHome
+from pymw_server.stock.setup.installation import Installation
+from pymw_server.stock.setup.plan import SIGNING_KEY, Plan
+from pymw_server.stock.task_folder import TaskFolder
+
+MODULE = "pymw.stock.assimilator"  # old_paths.py: scripts of projects name it, whatever moves
+_TOOLS = ("start", "stop", "xadd", "update_versions", "sign_executable")
+_SIGNATURE = re.compile(r"[0-9a-f\s]{64,}\.\s*")
+_WAITING = """
+SELECT name FROM workunit WHERE appid IN (SELECT id FROM app WHERE name IN %s)
+AND assimilate_state = 0 AND error_mask = 0 LIMIT 1"""
+_PLAN_CLASSES = """
+SELECT DISTINCT plan_class FROM app_version JOIN app ON app.id = appid
+WHERE app_version.deprecated = 0 AND app.deprecated = 0"""
+_NEEDED = ("bin", "apps", "html/user", "html/inc")
+
+
+def find_project(path: Path | None) -> ServerHome:
+    """Open a project by its folder or its bin/. Raises ProjectError.
+
+    Args:
+        path: None for the current folder.
+    """
+    start = (path or Path.cwd()).absolute()
+    folder = start
+    if not (folder / "config.xml").exists() and folder.name == "bin":
+        folder = folder.parent
+    if not (folder / "config.xml").exists():
+        raise ProjectError(
+            f"{start} is not a project of the BOINC server, nor its bin/: config.xml is missing; run "
+            "pymw_setup there, or name the project's directory with --project-home"
+        )
+    return ServerHome.open(folder)
+
+
+def check_folder(home: ServerHome) -> None:
+    """Check that a project is complete, and that this user can change it. Raises ProjectError."""
+    folder = home.folder
+    needed = [folder / name for name in _NEEDED] + [home.download_dir]
+    missing = [path for path in needed if not path.is_dir()]
+    files = [folder / "project.xml", *(folder / "bin" / tool for tool in _TOOLS)]
+    missing += [path for path in files if not path.is_file()]
+    if missing:
+        raise ProjectError(
+            f"{folder} is not a complete BOINC project: it lacks {missing[0].relative_to(folder)}"
+            if missing[0].is_relative_to(folder)
+            else f"the directory {missing[0]}, which {folder}/config.xml names, does not exist"
+        )
+    _check_entries(folder)
+    _check_owner(folder)
+    for path in [folder, *(folder / name for name in _NEEDED[:-1]), home.download_dir]:
+        if not os.access(path, os.W_OK | os.X_OK):
+            raise ProjectError(f"you cannot write into {path}: run this as the project's user")
+    if not shutil.which("php"):
+        raise ProjectError("`php` was not found in PATH, and programs in bin/ need it: install it")
+
+
+def _check_entries(folder: Path) -> None:
+    """Check the entries of config.xml that update_versions reads and for which it has no defaults."""
+    config = ET.fromstring((folder / "config.xml").read_bytes())
+    for entry in ("download_url", "download_dir", "key_dir"):
+        if not (config.findtext(f"config/{entry}") or "").strip():
+            raise ProjectError(f"{folder}/config.xml has no <{entry}>: add it, like make_project")
+
+
+def _check_owner(folder: Path) -> None:
+    """Check that this user owns the files to change. Another user could not keep their owner."""
+    for name in ("config.xml", "project.xml"):
+        path = (folder / name).resolve()
+        owner = path.stat().st_uid
+        if owner != os.geteuid():
+            try:
+                user = path.owner()
+            except KeyError:
+                user = f"#{owner}"
+            raise ProjectError(f"{path} belongs to {user}: run pymw_setup as that user (sudo -u {user})")
+        if not os.access(path, os.R_OK):
+            raise ProjectError(f"you cannot read {path}: run chmod u+r on it")
+
+
+def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
+    """Check that a plan can be carried out. Raises ProjectError."""
+    _check_task_dir(plan.task_dir)
+    check_waiting_programs(home, plan.task_dir)
+    if find_spec(MODULE) is None:
+        raise ProjectError(f"this installation of PyMW lacks {MODULE}: install PyMW again")
+    if plan.mode == "folder":
+        return
+    if os.access(home.key_dir / SIGNING_KEY, os.R_OK):
+        _check_signing(home)
+    elif not _is_signed(home, state, plan):
+        runtime = f"--runtime {plan.runtime} " if plan.runtime else ""
+        platforms = " ".join(f"--platform {platform.name}" for platform in plan.platforms)
+        output = typed(home.folder / "apps")
+        build = f"pymw-package {runtime}{platforms} --app-version {plan.version} --output {output}"
+        raise ProjectError(
+            f"{home.key_dir} has no {SIGNING_KEY} for update_versions to sign with: bring it for this "
+            f"call, or build with `{build}`, "
+            "sign each file with bin/sign_executable into FILE.sig, and run pymw_setup again"
+        )
+
+
+def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None:
+    """Check that a new plan_class_spec.xml does not invalidate other plan classes. Raises ProjectError."""
+    path = home.folder / plan_classes.NAME
+    needed = next(filter(None, plan.plan_classes), "")
+    if not needed or path.exists():
+        return
+    classes = {str(name) for (name,) in database.rows(_PLAN_CLASSES)}
+    if others := sorted(name for name in classes if not job_names.is_plan_class(name)):
+        raise ProjectError(
+            f"the project has app versions with the plan class {others[0]}, which BOINC knows only while "
+            f"there is no {path}, and {needed} needs that file: first write it with "
+            f"{', '.join(others)}, as BOINC's sched/plan_class_spec.xml.sample shows"
+        )
+
+
+def check_room(database: Database, plan: Plan) -> None:
+    """Check that the feeder has room for PyMW's own applications and versions. Raises ProjectError.
+
+    Those for layers take what is left.
+    """
+    if plan.mode == "folder":
+        return
+    apps = [name for name in applications.offered(database) if not applications.is_ours(name)]
+    versions = [name for name in applications.offered_versions(database) if not applications.is_ours(name)]
+    new_versions = len(plan.platforms) * len(plan.plan_classes)
+    if len(apps) + len(plan.apps) > MOST_APPS or len(versions) + new_versions > MOST_VERSIONS:
+        raise ProjectError(
+            f"the project has {len(apps)} other applications with {len(versions)} versions, PyMW needs "
+            f"{len(plan.apps)} with {new_versions}, and the feeder exits with more than {MOST_APPS} or "
+            f"{MOST_VERSIONS}: first deprecate those that the project no longer needs"
+        )
+
+
+def check_tasks(home: ServerHome, database: Database, state: Installation, plan: Plan) -> None:
+    """Check that the new app versions can run the tasks that BOINC already has. Raises ProjectError."""
+    changes = {APP: plan.runtime != state.runtime, job_names.CARD_APP: plan.gpu != state.gpu}
+    changed = [app for app, is_changed in changes.items() if is_changed]
+    # Held jobs may be for graphics cards or not; doubt counts.
+    for_layers = filter(applications.is_for_layers, applications.ids(database))
+    changed += [name for name in for_layers if name.partition(ON)[0] in changed]
+    changed += [LAYERS_APP] if changes[APP] or (changed and state.gpu) else []
+    if changed and (waiting := database.rows(_WAITING, (changed,))):
+        name = str(waiting[0][0])
+        remove = f'pymw.interfaces.boinc.Manager("{home.folder}").delete_batch("{batch_of(name)}")'
+        raise ProjectError(
+            f"tasks such as {name} have not ended, and cannot run in the new versions: let them end, or "
+            f"remove them with {remove}"
+        )
+
+
+def _check_task_dir(task_dir: Path) -> None:
+    folder = task_dir
+    while not folder.exists():
+        folder = folder.parent
+    if not folder.is_dir() or not os.access(folder, os.W_OK | os.X_OK):
+        raise ProjectError(
+            f"you cannot write into {folder}, where {task_dir} would be created: choose another directory, "
+            "or run chmod on it"
+        )
+
+
+def check_waiting_programs(home: ServerHome, task_dir: Path) -> None:
+    """Check that no program is waiting for results in the old folder, where they would no longer arrive."""
+    try:
+        old = home.task_dir
+    except ProjectError:
+        return  # it does not have one yet
+    if old == task_dir:
+        return
+    try:
+        TaskFolder(old).check()
+    except ProjectError as error:
+        raise ProjectError(
+            f"{error}, and programs may wait for results there: mount it; or if it is lost, first make it "
+            f"again with `{home.setup_command()}`"
+        ) from error
+    if batches := TaskFolder(old).batches():
+        raise ProjectError(
+            f"programs wait for results in {old} (such as those of {batches[0]}), which would "
+            "not come there any more: let them end, or remove what killed ones have left with "
+            f'pymw.interfaces.boinc.Manager("{home.folder}").delete_batch("{batches[0]}")'
+        )
+
+
+def _check_signing(home: ServerHome) -> None:
+    """Check that update_versions can sign. With a damaged key, it adds versions that clients reject."""
+    _, output = tools.run(
+        home.folder, "sign_executable", str(home.folder / "project.xml"), str(home.key_dir / SIGNING_KEY)
+    )
+    if not _SIGNATURE.fullmatch(output):
+        raise ProjectError(
+            f"bin/sign_executable does not sign with {home.key_dir / SIGNING_KEY}: {tools.error_line(output)}"
+        )
+
+
+def _is_signed(home: ServerHome, state: Installation, plan: Plan) -> bool:
+    """Return whether each file that update_versions will add was signed on another computer."""
+    for name in map(plan.folder_name, plan.platforms):
+        if state.version(version_num(plan.version), name):
+            continue
+        folder = home.folder / "apps" / APP / plan.version / name
+        files = {path.name for path in folder.glob("*")} - {"version.xml"}
+        unsigned = {name for name in files if not name.endswith(".sig") and name + ".sig" not in files}
+        if not files or unsigned:
+            return False
+    return True

@@ -20,8 +20,8 @@ PACKAGES = {
     "pymw": ("master", {"pymw_packager", "pymw_platforms", "pymw_worker"}),
     "pymw_server": ("master", {"pymw", "pymw_packager", "pymw_platforms", "pymw_worker"}),
 }
-# The master's layers, from the top: its packages and modules import only from lower lines.
-LAYERS = """
+# The layers of a package, from the top: its folders and modules import only from lower lines.
+MASTER_LAYERS = """
 project
 cli
 pymw pymw_app
@@ -40,6 +40,13 @@ system
 errors
 terminal durations old_paths
 """
+SERVER_LAYERS = """
+cli directories
+stock
+embedded
+comparison
+"""
+LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS}
 # What other Pythons' standard libraries have. Copies of cloudpickle travel with the worker.
 WORKER_MAY_IMPORT = {
     "__builtin__",
@@ -100,18 +107,27 @@ def test_a_package_imports_only_those_below_it(package: str) -> None:
     assert wrong == []
 
 
-def test_each_layer_of_the_master_imports_only_lower_ones() -> None:
-    layers = {package: layer for layer, line in enumerate(LAYERS.splitlines()) for package in line.split()}
-    modules = [module for module in MODULES if module.startswith("pymw.")]
+@pytest.mark.parametrize("package", LAYERS)
+def test_each_layer_imports_only_lower_ones(package: str) -> None:
+    lines = LAYERS[package].splitlines()
+    layers = {folder: layer for layer, line in enumerate(lines) for folder in line.split()}
+    modules = [module for module in MODULES if module.startswith(f"{package}.")]
     assert set(layers) == {module.split(".")[1] for module in modules}
     wrong = [
         f"{module} imports {name}"
         for module in modules
         for name in imports(module)
-        if name.startswith("pymw.") and name.split(".")[1] != module.split(".")[1]
+        if name.startswith(f"{package}.") and name.split(".")[1] != module.split(".")[1]
         if layers[name.split(".")[1]] <= layers[module.split(".")[1]]
     ]
     assert wrong == []
+
+
+def test_a_program_loads_no_server_until_it_names_a_directory() -> None:
+    program = "import sys, pymw.cli.main, pymw.interfaces.boinc, pymw.boinc.remote.backend\n"
+    program += "print([name for name in sys.modules if name.startswith('pymw_server')])"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert done.stdout.strip() == "[]"
 
 
 def test_the_worker_imports_only_the_standard_library() -> None:

@@ -1,0 +1,15 @@
+"""The helper with which all tests wait."""
+
+import pytest
+
+from tests.bench.waiting import wait_for
+
+
+def test_it_returns_the_first_true_result():
+    results = iter([None, [], "found", "later"])
+    assert wait_for(lambda: next(results), "a result") == "found"
+
+
+def test_it_says_what_it_has_waited_for():
+    with pytest.raises(AssertionError, match=r"waited 0\.01 s in vain for a reply:\nthe log"):
+        wait_for(lambda: False, "a reply", 0.01, lambda: "the log")

@@ -25,10 +25,10 @@ from rich.table import Table
 
 from benchmarks.wasi import PROGRAMS, seconds
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.browser import chromium
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.firefox import firefox
-from tests.embedded.server import wait_for
 
 BROWSERS = {"chromium": (chromium, 1.6), "firefox": (firefox, 2.0)}
 PRESS = """
@@ -61,7 +61,7 @@ def measure(name: str, lab: Lab, native: Callable[[str], float], rounds: int) ->
         first = master.submit(run, "")
         browser.open(f"{lab.project.settings.url}browser/")
         pressed = time.monotonic()
-        wait_for(lambda: browser.script(PRESS), 20, "the page's script", str)
+        wait_for(lambda: browser.script(PRESS), "the page's script", 20, str)
         first.result(600)
         print(f"{name}: the first result came {time.monotonic() - pressed:.1f} s after the press")
 

@@ -11,7 +11,6 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 from pathlib import Path
 
 import pymysql
@@ -19,6 +18,7 @@ from pymw_packager.client_process import dies_with_us
 from pymw_server.stock.home import DatabaseAccess
 
 from tests.bench.boinc_tables import TABLES
+from tests.bench.waiting import wait_for
 
 USER, PASSWORD = "boincadm", 'it\'s <secret> & "quoted" \\'
 _START_SECONDS = 60
@@ -76,11 +76,9 @@ class MariaDB:
                 stderr=subprocess.STDOUT,
                 start_new_session=True,  # Ctrl-C must reach only us: we stop it cleanly
             )
-        deadline = time.monotonic() + _START_SECONDS
-        while not self._listens():
-            assert self._process.poll() is None, self.log()
-            assert time.monotonic() < deadline, self.log()
-            time.sleep(0.02)
+        process = self._process
+        wait_for(lambda: self._listens() or process.poll() is not None, "MariaDB", _START_SECONDS, self.log)
+        assert process.poll() is None, self.log()
 
     def stop(self) -> None:
         """Shut it down cleanly."""

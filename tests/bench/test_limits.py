@@ -2,12 +2,12 @@
 
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
 
 import psutil
 import pytest
+
+from tests.bench.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -92,14 +92,7 @@ def test_nothing_stays_of_tests_that_are_killed(
             child.wait()
     """)
     with pytester.popen([sys.executable, "-m", "pytest"]) as tests:
-        wait_until((pytester.path / "pid").exists)
+        wait_for((pytester.path / "pid").exists)
         tests.kill()
     pid = int((pytester.path / "pid").read_text())
-    wait_until(lambda: not psutil.pid_exists(pid))
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_for(lambda: not psutil.pid_exists(pid))

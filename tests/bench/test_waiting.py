@@ -13,3 +13,9 @@ def test_it_returns_the_first_true_result():
 def test_it_says_what_it_has_waited_for():
     with pytest.raises(AssertionError, match=r"waited 0\.01 s in vain for a reply:\nthe log"):
         wait_for(lambda: False, "a reply", 0.01, lambda: "the log")
+
+
+def test_it_shows_a_condition_that_has_no_description():
+    replies = []
+    with pytest.raises(AssertionError, match=r"in vain for wait_for\(lambda: len\(replies\) == 2"):
+        wait_for(lambda: len(replies) == 2, seconds=0)

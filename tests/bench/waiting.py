@@ -1,24 +1,26 @@
 """The one way in which tests wait. A test never sleeps in the hope that something has happened.
 
-Some tests copy this file to another system, so it imports only the standard library.
+Only code that runs outside pytest has loops of this kind: tasks, and programs under Wine or Python 2.5.
 """
 
 from __future__ import annotations
 
+import inspect
 import time
-from typing import Callable, TypeVar  # noqa: UP035  older Pythons in Wine
+from collections.abc import Callable
+from typing import TypeVar
 
 Found = TypeVar("Found")
 
-# Only a failing test waits this long, so it can be generous enough for a very busy machine.
-PATIENCE = 120.0
+# Seconds for what should come at once, on a busy machine. Tasks that wait to be killed sleep for longer.
+PATIENCE = 30.0
 _FIRST_PAUSE = 0.001
 _LONGEST_PAUSE = 0.1
 
 
 def wait_for(
     condition: Callable[[], Found],
-    what: str,
+    what: str = "",
     seconds: float = PATIENCE,
     tell: Callable[[], str] | None = None,
 ) -> Found:
@@ -26,7 +28,7 @@ def wait_for(
 
     Args:
         condition: is called often at first, so that short waits end promptly.
-        what: completes "waited in vain for ...".
+        what: completes "waited in vain for ...". The default is the condition's source code.
         seconds: the time limit. It ends a test that has failed, and must not be a claim about speed.
         tell: returns logs or other details for the error.
     """
@@ -39,5 +41,12 @@ def wait_for(
             return found
         if waited > seconds:
             details = "" if tell is None else ":\n" + tell()
-            raise AssertionError(f"waited {seconds:g} s in vain for {what}{details}")
+            raise AssertionError(f"waited {seconds:g} s in vain for {what or _source(condition)}{details}")
         time.sleep(min(max(waited / 20, _FIRST_PAUSE), _LONGEST_PAUSE))
+
+
+def _source(condition: Callable[[], object]) -> str:
+    try:
+        return inspect.getsource(condition).strip() if inspect.isfunction(condition) else repr(condition)
+    except OSError:
+        return repr(condition)

@@ -15,9 +15,9 @@ import pytest
 from pymw_packager import client_folder
 from pymw_packager.trial import Ended, Trial, TrialError
 
-from tests.bench.fake_client import wait_for
 from tests.bench.packages import Packages, job_of, value_in
 from tests.bench.soak import rounds
+from tests.bench.waiting import wait_for
 from tests.client import jobs
 from tests.faults.plugin import Held
 from tests.worker.job import alive, processes_in, tasks_in
@@ -119,7 +119,7 @@ def test_a_worker_that_is_killed_repeatedly_still_finishes_its_task(
             assert pid is not None
             os.kill(pid, signal.SIGKILL if number % 2 else signal.SIGTERM)
             ended_before.add(pid)
-            wait_for(lambda: not alive(pid), 30, "the worker to end")  # noqa: B023
+            wait_for(lambda: not alive(pid), "the worker to end", 30)  # noqa: B023
         enough.touch()
         ended = trial.wait(60)
     assert ended.succeeded, ended.stderr
@@ -151,7 +151,7 @@ def test_a_client_that_crashes_and_is_started_at_once_finds_its_task_again(volun
         leave(trial)
         trial.start()
         assert [pid for pid in first if alive(pid)], "the first worker cannot know yet"
-        wait_for(lambda: not [pid for pid in first if alive(pid)], 20, "the first worker and its task to end")
+        wait_for(lambda: not [pid for pid in first if alive(pid)], "the first worker and its task to end", 20)
         ended = trial.wait(60)
     starts = assert_counted(ended, 40)
     assert len(starts) == 2 and 0 == starts[0] < starts[1]
@@ -162,8 +162,8 @@ def test_a_task_that_ended_while_there_was_no_client_is_a_success(volunteer: Vol
     with volunteer(job_of(jobs.count, 15, 0.2)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         leave(trial)
-        wait_for((slot_of(trial) / "boinc_finish_called").exists, 20, "the finish file")
-        wait_for(lambda: not processes_in(slot_of(trial)), 20, "the worker to end")
+        wait_for((slot_of(trial) / "boinc_finish_called").exists, "the finish file", 20)
+        wait_for(lambda: not processes_in(slot_of(trial)), "the worker to end", 20)
         trial.start()
         ended = trial.wait(60)
     assert ended.succeeded, ended.stderr

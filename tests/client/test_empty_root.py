@@ -11,8 +11,9 @@ import pytest
 from pymw_packager import version_xml
 
 from tests.bench.chroot import Chroot
-from tests.bench.fake_client import FakeClient, wait_for
+from tests.bench.fake_client import FakeClient
 from tests.bench.packages import Packages, job_of, log_facts, value_in
+from tests.bench.waiting import wait_for
 from tests.client import jobs
 
 
@@ -71,7 +72,7 @@ class Slot:
             self.client.receive()
             return process.poll() is not None
 
-        wait_for(over, seconds, "the task to end:\n" + self.client.read("stderr.txt"))
+        wait_for(over, "the task to end:\n" + self.client.read("stderr.txt"), seconds)
         return int(process.returncode)
 
 
@@ -99,8 +100,8 @@ def test_suspend_resume_and_abort_reach_the_task(empty_chroot: Chroot, app_versi
     slot = Slot(empty_chroot, app_version, jobs.count, 1000, 0.05)
     with slot.started() as process:
         client = slot.client
-        wait_for(lambda: "<fraction_done>" in client.receive(), 60, "a report")
-        wait_for(lambda: client.status()["fraction_done"] > 0, 30, "progress")
+        wait_for(lambda: "<fraction_done>" in client.receive(), "a report", 60)
+        wait_for(lambda: client.status()["fraction_done"] > 0, "progress", 30)
         assert client.send("<suspend/>") < 1
         client.receive()
         with pytest.raises(AssertionError, match="in vain for a report"):
@@ -118,7 +119,7 @@ def test_suspend_during_unpacking_takes_effect_afterwards(empty_chroot: Chroot, 
     slot = Slot(empty_chroot, app_version, jobs.count, 10, 0.05)
     with slot.started() as process:
         client = slot.client
-        wait_for(lambda: bool(list(slot.project.glob("*.tmp"))), 30, "the runtime to be unpacked")
+        wait_for(lambda: bool(list(slot.project.glob("*.tmp"))), "the runtime to be unpacked", 30)
         assert client.send("<suspend/>", seconds=60) < 60, "a client kills after 180 s"
         time.sleep(1)
         client.receive()
@@ -136,7 +137,7 @@ def test_quit_while_the_runtime_is_unpacked_keeps_the_runtime_for_the_next_start
 ) -> None:
     slot = Slot(empty_chroot, app_version, jobs.total, [20, 22])
     with slot.started() as process:
-        wait_for(lambda: bool(list(slot.project.glob("*.tmp"))), 30, "the runtime to be unpacked")
+        wait_for(lambda: bool(list(slot.project.glob("*.tmp"))), "the runtime to be unpacked", 30)
         assert slot.client.send("<quit/>", seconds=60) < 60, "a client kills after 60 s"
         assert slot.finish(process) == 0
     assert slot.client.read("boinc_finish_called") == ""
@@ -156,7 +157,7 @@ def test_a_task_whose_runtime_is_deleted_ends_and_the_next_one_unpacks_it_again(
     slot = Slot(empty_chroot, app_version, jobs.count, 20, 0.05)
     for delete in (True, False):
         with slot.started() as process:
-            wait_for(lambda: "<fraction_done>" in slot.client.receive(), 60, "a report")
+            wait_for(lambda: "<fraction_done>" in slot.client.receive(), "a report", 60)
             (runtime,) = [path for path in slot.project.glob("pymw_runtime_*") if path.is_dir()]
             if delete:
                 shutil.rmtree(runtime)

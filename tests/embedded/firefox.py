@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from pymw_packager.client_process import dies_with_us, free_port
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 
 # Nothing in it contacts anybody by itself.
 _SETTINGS = {
@@ -91,7 +91,7 @@ def firefox() -> Iterator[Firefox]:
         )
         try:
             connections: list[socket.socket] = []
-            wait_for(lambda: _connect(port, connections), 120, "Firefox", str)
+            wait_for(lambda: _connect(port, connections), "Firefox", 120, str)
             with closing(connections[0]) as connection:
                 yield Firefox(connection)
         finally:

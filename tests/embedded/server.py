@@ -3,12 +3,12 @@
 import socket
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 from pymw_packager.client_process import dies_with_us
+
+from tests.bench.waiting import wait_for
 
 
 class Server:
@@ -27,7 +27,7 @@ class Server:
         command += ["--host", "127.0.0.1", "--port", str(self.port), *self.options]
         with self.log.open("ab") as log:
             self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        wait_for(self._answers, 60, "the server to answer", self._log)
+        wait_for(self._answers, "the server to answer", 60, self._log)
 
     def kill(self) -> None:
         """Kill it, as a power failure would."""
@@ -58,11 +58,3 @@ class Server:
 
     def _log(self) -> str:
         return self.log.read_text(errors="replace")[-3000:]
-
-
-def wait_for(condition: Callable[[], object], seconds: float, what: str, tell: Callable[[], str]) -> None:
-    """Wait until the condition holds. Raises AssertionError, with what `tell` returns, if it doesn't."""
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"waited {seconds:g} s in vain for {what}:\n{tell()}"
-        time.sleep(0.1)

@@ -21,9 +21,9 @@ from pymw_server.embedded.scheduling import homogeneous, request
 from pymw_server.embedded.validation import deadlines
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import wait_for
 from tests.embedded.volunteering import work
 
 NewClient = Callable[..., FakeVolunteer]
@@ -99,7 +99,7 @@ def test_alike_sends_replicas_to_computers_of_one_kind(
     project: Project, new_client: NewClient, master: pymw.Master
 ) -> None:
     master.options(agreement="alike").submit(third)
-    wait_for(lambda: project.counts().results_unsent == 2, 30, "the task", str)
+    wait_for(lambda: project.counts().results_unsent == 2, "the task", 30, str)
 
     def asks(features: str) -> FakeVolunteer:
         """A new client, since the others pause for some minutes after they were refused work."""
@@ -136,7 +136,7 @@ def test_portable_sends_replicas_to_computers_with_one_app_version(
 ) -> None:
     project.add_version(packages.get("i686-pc-linux-gnu", "none"))
     master.options(agreement="portable").submit(third)
-    wait_for(lambda: project.counts().results_unsent == 2, 30, "the task", str)
+    wait_for(lambda: project.counts().results_unsent == 2, "the task", 30, str)
     first, smaller, older = new_client(), new_client(platforms=["i686-pc-linux-gnu"]), new_client()
     first.features = "fpu avx fma"
     for client in (first, smaller, older):

@@ -16,8 +16,8 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw_server.embedded.http import connections, request_limits
 from pymw_server.embedded.project import Project
 
+from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.master.interfaces.tasks import eventually
 
 DATA = Path(__file__).parent / "data"
 CAPTURED = [path.read_bytes() for path in sorted(DATA.glob("*.req"))]
@@ -179,7 +179,7 @@ def test_an_unread_reply_times_out(
     name = project.stage(bytes(30_000_000), "large")
     with raw(http) as connection:
         connection.sendall(f"GET /pymw/download/{name} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
-        eventually(lambda: connection.getsockname() not in clients())
+        wait_for(lambda: connection.getsockname() not in clients())
     monkeypatch.setattr(connections, "HEAD_SECONDS", 2)
     with raw(http) as connection:  # a slow reader gets everything
         connection.sendall(f"GET /pymw/download/{name} HTTP/1.1\r\nHost: x\r\n\r\n".encode())

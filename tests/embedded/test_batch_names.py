@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from pymw.boinc.protocol import job_names
 from pymw_server.embedded.project import Project
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 from tests.embedded.site import OWNER, Site, read
 
 pytestmark = pytest.mark.slow
@@ -71,7 +71,7 @@ def test_the_owner_s_page_shows_a_batch_s_name_and_progress(
     monkeypatch.setattr(sys, "argv", ["/somewhere/my sweep.py", "--fast"])
     with pymw.Master("boinc", project.folder, run=run) as master:
         master.submit(pow, 2, 3)
-        wait_for(lambda: project.counts().workunits, 60, "the job", master.why)
+        wait_for(lambda: project.counts().workunits, "the job", 60, master.why)
         site.sign_in()
         page = read(site, f"{OWNER}/batches")
         assert f">{name}</a>" in page and f"pymw_{name}_" in page

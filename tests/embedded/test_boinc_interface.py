@@ -25,8 +25,8 @@ from pymw_server.embedded.project import Project
 from pymw_worker import progress, report
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, opened
-from tests.embedded.server import wait_for
 
 SOON = 120.0  # seconds for some tasks through a real client, on a busy machine
 
@@ -322,10 +322,10 @@ def test_a_running_task_s_reports_arrive_through_its_client(
     monkeypatch.setattr(interface, "message_seconds", 2.0)
     with pymw.Master(interface, live_output=True) as master:
         future = master.submit(simulate)
-        wait_for(lambda: future.reports or future.done(), SOON, "a report", shared_lab.tell)
+        wait_for(lambda: future.reports or future.done(), "a report", SOON, shared_lab.tell)
         assert not future.done(), future.exception()
         first = future.reports
-        wait_for(lambda: len(future.reports) > len(first), SOON, "more", shared_lab.tell)
+        wait_for(lambda: len(future.reports) > len(first), "more", SOON, shared_lab.tell)
         assert future.reports == [Point(step, 0) for step in range(len(future.reports))]
         assert future.progress == 0.25
         assert future.stdout.endswith("\n") and "step 3\n" in future.stdout
@@ -338,9 +338,9 @@ def test_a_running_task_is_cancelled_in_the_client_and_nothing_is_left(
     with pymw.Master(interface) as master:
         name = f"{interface._batch}_1"
         future = master.submit(wait_long)
-        wait_for(future.running, SOON, "the task to be seen running", shared_lab.tell)
+        wait_for(future.running, "the task to be seen running", SOON, shared_lab.tell)
         assert future.cancel()
-        wait_for(lambda: not _hosts(shared_lab, name), SOON, "the client to report", shared_lab.tell)
+        wait_for(lambda: not _hosts(shared_lab, name), "the client to report", SOON, shared_lab.tell)
     assert shared_lab.project.state_of([name]) == {}
 
 

@@ -12,8 +12,8 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 from pymw_server.embedded.web import display
 
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
-from tests.embedded.server import wait_for
 from tests.embedded.site import Site
 
 REQUEST = (
@@ -99,9 +99,9 @@ def test_progress_counts_the_calls_of_a_map(
         ) as master,
     ):
         master.submit(math.sqrt, 1)  # by URL, this is a batch by itself
-        wait_for(lambda: "0 of 1<" in batches(site), 30, "the task", str)
+        wait_for(lambda: "0 of 1<" in batches(site), "the task", 30, str)
         values = master.map(math.sqrt, range(2999))
-        wait_for(lambda: "0 of 3\N{NARROW NO-BREAK SPACE}000 calls" in batches(site), 30, "the calls", str)
+        wait_for(lambda: "0 of 3\N{NARROW NO-BREAK SPACE}000 calls" in batches(site), "the calls", 30, str)
         work = site.get("/pymw/browser/everybody.json").json()["work"]
         master.cancel()
         del values

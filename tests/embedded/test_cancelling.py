@@ -8,7 +8,7 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.project import Project
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 
 
 @pytest.mark.parametrize("step", ["_add", "_submit"])
@@ -29,4 +29,4 @@ def test_a_task_is_cancelled_before_the_project_has_its_job(
     with pymw.Master(interface, environment=False) as master:
         futures.put(master.submit(abs, -1))
         assert submitted.wait(30)
-        wait_for(lambda: not project.counts().results_unsent, 30, "the job to be cancelled", str)
+        wait_for(lambda: not project.counts().results_unsent, "the job to be cancelled", 30, str)

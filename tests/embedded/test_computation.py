@@ -18,7 +18,7 @@ from pymw_server.embedded.records import database
 from pymw_server.embedded.web import timeline
 from pymw_worker import outcome
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 from tests.embedded.site import OWNER, read
 
 pytestmark = pytest.mark.slow
@@ -55,22 +55,22 @@ def test_futures_commands_and_pages_give_one_account(
     with serve.only_server(Layout(project.folder)), pymw.Master("boinc", where, environment=False) as master:
         try:
             futures = [master.options(seconds=1).submit(simulate, seed) for seed in range(7)]
-            wait_for(lambda: project.counts().workunits == 7, 60, "the jobs", project.counts)
-            wait_for(lambda: client.ask() and len(client.tasks) == 7, 60, "the tasks", client.tasks.keys)
+            wait_for(lambda: project.counts().workunits == 7, "the jobs", 60, project.counts)
+            wait_for(lambda: client.ask() and len(client.tasks) == 7, "the tasks", 60, client.tasks.keys)
             for name, result in zip(list(client.tasks), results, strict=False):
                 client.finish(name, result, b"")
             client.ask(0)
             futures.append(master.submit(partial(größe, 1)))
             expected = {"simulate": (3, 2, 1, 1), "größe": (1, 0, 0, 0)}
-            wait_for(lambda: counts(project) == expected, 60, "the counts", lambda: counts(project))
+            wait_for(lambda: counts(project) == expected, "the counts", 60, lambda: counts(project))
 
             def states():
                 return sorted(future.state.partition(":")[0] for future in futures)
 
             of_futures = ["failed", "finished", *["running"] * 2, *["waiting"] * 4]
-            wait_for(lambda: states() == of_futures, 60, "the states", states)
+            wait_for(lambda: states() == of_futures, "the states", 60, states)
             queued = "3 tasks: queued on computer 1, behind other tasks"
-            wait_for(lambda: queued in master.why(), 60, "the reasons", master.why)
+            wait_for(lambda: queued in master.why(), "the reasons", 60, master.why)
 
             for command in (["project", "status"], ["doctor"]):
                 commands.main([*command, str(project.folder)])

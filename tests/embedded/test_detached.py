@@ -6,7 +6,6 @@ import re
 import subprocess
 import sys
 import textwrap
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -17,6 +16,7 @@ from pymw.runs import run_status
 from pymw_server.embedded.project import Project
 from pymw_worker import outcome, values
 
+from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
 
 pytestmark = pytest.mark.slow
@@ -33,17 +33,10 @@ def run(tmp_path: Path) -> Path:
     return tmp_path / "sweep"
 
 
-def until(condition: Callable[[], object]) -> None:
-    end = time.monotonic() + 20
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.02)
-
-
 def submit(master: pymw.Master, project: Project, **how: Any) -> Iterator[int]:
     """Submit by a map; return when the project has all jobs."""
     values = master.map(square, range(TASKS), **how)
-    until(lambda: project.counts().workunits == TASKS)
+    wait_for(lambda: project.counts().workunits == TASKS)
     return values
 
 

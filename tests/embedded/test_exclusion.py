@@ -15,9 +15,9 @@ from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project, Success
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, md5
-from tests.embedded.server import wait_for
 from tests.embedded.test_project_cli import run
 
 NewClient = Callable[..., FakeVolunteer]
@@ -135,10 +135,10 @@ def test_old_batches_and_computers_are_removed(
             if name != "unfinished":
                 client.finish(f"{name}_0")
                 client.ask(0)
-        wait_for(lambda: not project.state_of(["old"]), 20, "the old batch to go", str)
-        wait_for(lambda: len(project.accounts()) == 2, 20, "the account without computers to go", str)
+        wait_for(lambda: not project.state_of(["old"]), "the old batch to go", 20, str)
+        wait_for(lambda: len(project.accounts()) == 2, "the account without computers to go", 20, str)
         assert set(project.state_of(["unfinished", "new"])) == {"unfinished", "new"}
         assert len(list((project.folder / "upload").glob("*/*"))) == 2
         assert [host.id for host in project.hosts()] == [client.hostid]
         age(project, YEAR, "host")
-        wait_for(lambda: not project.hosts(), 20, "the computer to go", str)
+        wait_for(lambda: not project.hosts(), "the computer to go", 20, str)

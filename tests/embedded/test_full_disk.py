@@ -11,7 +11,7 @@ import pytest
 from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -38,10 +38,10 @@ def test_a_program_waits_until_the_project_has_room(
     monkeypatch.setattr(shutil, "disk_usage", lambda path: real(path)._replace(free=1000))
     with pymw.Master(pymw.interfaces.BOINCInterface(project.folder)) as master:
         future = master.submit(abs, -1)
-        wait_for(lambda: "no more tasks are submitted" in caplog.text, 20, "a warning", lambda: caplog.text)
+        wait_for(lambda: "no more tasks are submitted" in caplog.text, "a warning", 20, lambda: caplog.text)
         with pytest.raises(pymw.errors.NotFinished):
             future.result(timeout=1)
         assert project.counts().workunits == 0
         monkeypatch.setattr(shutil, "disk_usage", real)
-        wait_for(lambda: project.counts().workunits == 1, 20, "the task to be submitted", str)
+        wait_for(lambda: project.counts().workunits == 1, "the task to be submitted", 20, str)
         future.cancel()

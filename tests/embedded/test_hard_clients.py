@@ -19,10 +19,10 @@ from pymw_packager.client_process import dies_with_us
 
 from tests.bench.packages import Packages
 from tests.bench.soak import rounds
+from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.control import connect, disconnect, executing
-from tests.embedded.server import wait_for
 from tests.embedded.survivor import square_after
 
 ROOT = Path(__file__).parents[2]
@@ -64,7 +64,7 @@ def absent(
             computer.future.add_done_callback(computer.settled.append)
             try:
                 away = lab.add_client()
-                wait_for(lambda: executing(away), 60, "the task to run", lab.tell)
+                wait_for(lambda: executing(away), "the task to run", 60, lab.tell)
                 disconnect(away)
                 lab.server.kill()  # it would give up a retry that no client takes in time
                 yield computer
@@ -74,7 +74,7 @@ def absent(
 
 def wait_until(settled: list[object], number: int, lab: Lab) -> None:
     """Wait until this many tasks are settled."""
-    wait_for(lambda: len(settled) >= number, SECONDS, f"{number} tasks", lab.tell)
+    wait_for(lambda: len(settled) >= number, f"{number} tasks", SECONDS, lab.tell)
 
 
 @pytest.mark.soak
@@ -116,7 +116,7 @@ def test_a_client_that_was_offline_past_its_deadline_does_no_harm(absent: Absent
         assert first.host != second.host
         assert f"name: {first.workunit}_0\n" in away.tasks(), "it has something to report"
         connect(away)
-        wait_for(lambda: first.workunit not in away.tasks(), 60, "the late report's answer", lab.tell)
+        wait_for(lambda: first.workunit not in away.tasks(), "the late report's answer", 60, lab.tell)
         late, same = books.lines(project)
         assert (late.host, late.outcome, late.validity) == (first.host, Outcome.SUCCESS, Validity.VALID)
         assert same == second
@@ -170,11 +170,11 @@ def test_a_killed_program_finds_its_running_workunits_again(hard_lab: Lab, tmp_p
         with program.start() as process:
             try:
                 # Those that were sent first may be over when the last are.
-                wait_for(lambda: sent() == tasks, 60, "all to be sent", hard_lab.tell)
+                wait_for(lambda: sent() == tasks, "all to be sent", 60, hard_lab.tell)
             finally:
                 process.kill()
         # The quick ones end while no program listens.
-        wait_for(lambda: states()[State.OVER] >= tasks // 2, 60, "some to end", hard_lab.tell)
+        wait_for(lambda: states()[State.OVER] >= tasks // 2, "some to end", 60, hard_lab.tell)
         assert states()[State.IN_PROGRESS] > 0
         values = f"{[x * x for x in range(tasks)]}\n"
         assert program.finish(SECONDS) == values

@@ -3,8 +3,8 @@
 import pymw
 from pymw.interfaces.boinc import BOINCInterface
 
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab
-from tests.embedded.server import wait_for
 from tests.embedded.survivor import square_after
 
 
@@ -17,4 +17,4 @@ def test_a_client_removes_what_the_launcher_has_left_in_the_project_folder(lab: 
         (folder / "pymw_runtime_0123456789abcdef" / "lib").mkdir(parents=True)
         (folder / "pymw_runtime_0123456789abcdef.seal").symlink_to("0" * 64)
         client.answer("--project", client.url, "detach")
-        wait_for(lambda: not folder.exists(), 60, "the client to remove the project's folder", lab.tell)
+        wait_for(lambda: not folder.exists(), "the client to remove the project's folder", 60, lab.tell)

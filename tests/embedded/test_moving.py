@@ -16,11 +16,12 @@ from pymw_server.embedded import backup
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, Success
 
+from tests.bench.waiting import wait_for
 from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab, served
 from tests.embedded.control import executing
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import Server, wait_for
+from tests.embedded.server import Server
 from tests.embedded.test_project_cli import run
 
 
@@ -45,7 +46,7 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
     project.submit([work.workunit(project, "wu", tasks.large_after, 12, 3_000_000)])
     client = lab.add_client()
     with lab.explaining():
-        wait_for(lambda: executing(client), 60, "the task to run", lab.tell)
+        wait_for(lambda: executing(client), "the task to run", 60, lab.tell)
         run("backup", project.folder, archive)
         assert lab.server.stop() == 0
         run("restore", archive, moved, "--url", new)

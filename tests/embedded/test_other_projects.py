@@ -15,9 +15,9 @@ from pymw_packager.client_process import ClientProcess
 from pymw_server.embedded.scheduling import pauses
 
 from tests.bench.soak import only_soaking
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import wait_for
 
 SHARED = "<resource_share_fraction>0.500000</resource_share_fraction>\n"
 
@@ -103,7 +103,7 @@ def imports(number: int) -> int:
 def test_a_missing_module_is_reported_without_a_back_off(lab: Lab, tmp_path: Path) -> None:
     with pymw.Master("boinc", lab.project.folder) as master:
         future = master.submit(imports, 1)
-        wait_for(lambda: lab.project.counts().results_unsent, 30, "the job", lab.tell)
+        wait_for(lambda: lab.project.counts().results_unsent, "the job", 30, lab.tell)
         with volunteer(lab, tmp_path / "client") as client:
             error = future.exception(150)
             log = client.log()

@@ -14,8 +14,9 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
+from tests.bench.waiting import wait_for
 from tests.embedded.test_waiting import change
-from tests.master.interfaces.tasks import SOON, eventually, same
+from tests.master.interfaces.tasks import SOON, same
 
 pytestmark = pytest.mark.slow
 
@@ -42,10 +43,10 @@ def test_a_program_continues_with_a_project_that_is_restored(
 ) -> None:
     backup.write(Layout(project.folder), tmp_path / "lab.tar")
     futures = [master.submit(same, number) for number in range(3)]
-    eventually(lambda: workunits(project.folder) == 3)
+    wait_for(lambda: workunits(project.folder) == 3)
     project.folder.rename(tmp_path / "broken")
     backup.restore(tmp_path / "lab.tar", project.folder)
-    eventually(lambda: workunits(project.folder) == 3)
+    wait_for(lambda: workunits(project.folder) == 3)
     master.cancel()
     assert all(future.cancelled() for future in futures)
 
@@ -54,7 +55,7 @@ def test_a_program_waits_while_the_folder_is_away_and_says_so(
     project: Project, master: pymw.Master, tmp_path: Path
 ) -> None:
     future = master.submit(same, 1)
-    eventually(lambda: workunits(project.folder) == 1)
+    wait_for(lambda: workunits(project.folder) == 1)
     project.folder.rename(tmp_path / "away")
     assert f"the project's directory {project.folder} is gone" in master.why()
     assert not future.done()
@@ -67,12 +68,12 @@ def test_a_function_can_be_called_when_the_project_has_removed_its_files(
 ) -> None:
     """As in a notebook that is open for longer than `keep_batches`."""
     master.submit(same, 1)
-    eventually(lambda: workunits(project.folder) == 1)
+    wait_for(lambda: workunits(project.folder) == 1)
     change(project, "DELETE FROM input_file")
     shutil.rmtree(project.folder / "download")
     Layout(project.folder).make()
     second = master.submit(same, 2)
-    eventually(lambda: workunits(project.folder) == 2)
+    wait_for(lambda: workunits(project.folder) == 2)
     assert not second.done()
     master.cancel()
 

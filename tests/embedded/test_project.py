@@ -23,6 +23,7 @@ from pymw_server.embedded.records import input_files
 from pymw_server.embedded.records.job_queries import Failure, Success
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
 
 NewClient = Callable[..., FakeVolunteer]
@@ -278,10 +279,12 @@ class TestTime:
         submit(delay_bound=0.3, rsc_fpops_est=1e8)
         late, other = new_client(), new_client()
         late.ask()
-        until = time.monotonic() + 10
-        while not other.tasks and time.monotonic() < until:
+
+        def other_gets_work() -> bool:
             other.ask()
-            time.sleep(0.1)
+            return bool(other.tasks)
+
+        wait_for(other_gets_work)
         assert list(other.tasks) == ["wu_1"]
         late.finish("wu_0")
         late.ask(0)

@@ -18,7 +18,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
 from tests.bench.packages import VERSION, Packages
-from tests.master.interfaces.tasks import eventually
+from tests.bench.waiting import wait_for
 
 LINUX = "x86_64-pc-linux-gnu"
 OWN = "{}.{}".format(*sys.version_info[:2])
@@ -79,7 +79,7 @@ def test_a_function_that_few_volunteers_can_run_warns_once(
     with caplog.at_level(logging.WARNING), pymw.Master(BOINCInterface(project.folder)) as master:
         for number in range(2):
             master.submit(lambda number=number: number)
-        eventually(lambda: project.counts().results_unsent == 2)
+        wait_for(lambda: project.counts().results_unsent == 2)
         master.cancel()
     (warning,) = [record.getMessage() for record in caplog.records if "needs Python" in record.getMessage()]
     assert f"bring Python {OTHER}: only volunteers who have installed one" in warning

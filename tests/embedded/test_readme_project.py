@@ -21,9 +21,10 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 
 from tests.bench.soak import rounds
+from tests.bench.waiting import wait_for
 from tests.docs.blocks import ROOT, blocks_of
 from tests.embedded.conftest import Lab
-from tests.embedded.server import Server, wait_for
+from tests.embedded.server import Server
 
 pytestmark = pytest.mark.slow
 
@@ -49,7 +50,7 @@ def readme(boinc_client: None, tmp_path_factory: pytest.TempPathFactory) -> Iter
 @pytest.fixture(scope="module")
 def built(readme: Lab) -> Lab:
     """The same project when it has app versions for several platforms. The others are not built."""
-    wait_for(lambda: readme.project.counts().app_versions > 1, SOON, "two app versions", readme.tell)
+    wait_for(lambda: readme.project.counts().app_versions > 1, "two app versions", SOON, readme.tell)
     assert readme.server.stop() == 0
     readme.server.options = ("--no-build",)
     readme.server.start()
@@ -78,7 +79,7 @@ def programs(readme: Lab) -> Iterator[list[subprocess.Popen[str]]]:
         for _ in range(rounds(0, 8)):  # at more moments of the build
             time.sleep(4)
             start()
-        wait_for(lambda: readme.project.counts().app_versions, SOON, "an app version", readme.tell)
+        wait_for(lambda: readme.project.counts().app_versions, "an app version", SOON, readme.tell)
         start()
         yield started
 
@@ -91,7 +92,7 @@ def test_programs_are_told_that_the_server_is_building(readme: Lab) -> None:
 
 @pytest.mark.usefixtures("programs")
 def test_volunteers_are_taken_as_soon_as_the_first_app_version_is_built(readme: Lab) -> None:
-    wait_for(lambda: readme.project.counts().app_versions, SOON, "an app version", readme.tell)
+    wait_for(lambda: readme.project.counts().app_versions, "an app version", SOON, readme.tell)
     apps, log = Layout(readme.project.folder).apps, readme.server.log.read_text()
     config = launcher_config.of_app_version(apps / "pymw" / usual.VERSION / LINUX)
     assert config.trust and config.payload
@@ -158,6 +159,6 @@ def test_after_three_idle_weeks_the_volunteer_holds_only_the_app_version(built: 
         expiry = re.compile(r"(?<=<sticky_expire_time>)[0-9]+")
         state.write_text(expiry.sub(lambda moment: str(int(moment[0]) - THREE_WEEKS), state.read_text()))
         client.start()
-        wait_for(lambda: not others(), 200, "an empty folder", lambda: str(others()))
-        wait_for(lambda: "name:" not in client.tasks(), 200, "the end of the tidying task", client.tasks)
+        wait_for(lambda: not others(), "an empty folder", 200, lambda: str(others()))
+        wait_for(lambda: "name:" not in client.tasks(), "the end of the tidying task", 200, client.tasks)
     assert built.project.hosts()[0].errors == 0

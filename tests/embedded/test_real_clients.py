@@ -13,11 +13,12 @@ from pymw_server.embedded.records.job_queries import Failure, Success
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.packages import Packages, log_facts, value_in
+from tests.bench.waiting import wait_for
 from tests.client import jobs
 from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab
 from tests.embedded.proxy import Proxy
-from tests.embedded.server import Server, wait_for
+from tests.embedded.server import Server
 
 
 @pytest.fixture(scope="module")
@@ -68,7 +69,7 @@ def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
         tasks = [client.tasks() for client in shared_lab.clients]
         return any("name: endless_0\n" in task and "EXECUTING" in task for task in tasks)
 
-    wait_for(running, 60, "the task to run", shared_lab.tell)
+    wait_for(running, "the task to run", 60, shared_lab.tell)
     assert project.state_of(["endless"])["endless"].state == "in progress"
     assert project.cancel(batch="sweep") == 1
     finished = work.outcome(project, "endless", 5, shared_lab.tell)
@@ -78,7 +79,7 @@ def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
     def stopped() -> bool:
         return project.counts().results_in_progress == 0
 
-    wait_for(stopped, 60, "the client to report", shared_lab.tell)
+    wait_for(stopped, "the client to report", 60, shared_lab.tell)
     finished = work.outcome(project, "endless", 5, shared_lab.tell)
     assert isinstance(finished.outcome, Failure)
     assert [each.exit_status for each in finished.outcome.attempts] == [ABORTED_BY_PROJECT]
@@ -88,9 +89,9 @@ def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:
     project = lab.project
     project.submit([work.workunit(project, f"rest_{i}", tasks.rest, 6) for i in range(2)])
     client = lab.add_client(ncpus=2)
-    wait_for(lambda: "EXECUTING" in client.tasks(), 60, "a task to run", lab.tell)
+    wait_for(lambda: "EXECUTING" in client.tasks(), "a task to run", 60, lab.tell)
     lab.server.kill()
-    wait_for(lambda: "upload" in client.tasks(), 60, "the tasks to end", lab.tell)
+    wait_for(lambda: "upload" in client.tasks(), "the tasks to end", 60, lab.tell)
     lab.server.start()
     for i in range(2):
         finished = work.outcome(project, f"rest_{i}", 60, lab.tell)
@@ -104,7 +105,7 @@ def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:
 def test_a_task_with_two_cores_runs_alone_on_two_processors(lab: Lab) -> None:
     lab.project.submit([work.workunit(lab.project, "wide", tasks.threads, cores=2)])
     client = lab.add_client(ncpus=2)
-    wait_for(lambda: "resources: 2 CPUs" in client.tasks(), 60, "the task", lab.tell)
+    wait_for(lambda: "resources: 2 CPUs" in client.tasks(), "the task", 60, lab.tell)
     finished = work.outcome(lab.project, "wide", 60, lab.tell)
     assert isinstance(finished.outcome, Success)
     assert value_in(finished.outcome.files["pymw_result"]) == 2

@@ -21,9 +21,9 @@ from pymw_server.embedded.records import messages
 from pymw_worker import reports
 from pymw_worker.supervisor import live
 
+from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_adoption import BATCH, Heard
-from tests.master.interfaces.tasks import eventually
 
 
 def records(*numbers: int, size: int = 0) -> bytes:
@@ -119,14 +119,14 @@ def test_messages_about_a_job_that_has_ended_are_dropped(
     with pymw.Master(interface) as master:
         future = master.submit(len, "ab")
         first, second = new_client(), new_client()
-        eventually(lambda: first.ask().tasks())
+        wait_for(lambda: first.ask().tasks())
         second.ask()
         first.finish(*first.tasks)
         first.ask(0)
-        eventually(future.done)
+        wait_for(future.done)
         second.ask(0, message(*second.tasks, TaskMessages(0.5, records(1))))
-        eventually(lambda: any(interface._backend._last_messages.values()))  # type: ignore[attr-defined]
-        eventually(lambda: not interface._messages)
+        wait_for(lambda: any(interface._backend._last_messages.values()))  # type: ignore[attr-defined]
+        wait_for(lambda: not interface._messages)
 
 
 def test_a_restarted_program_gets_all_messages(
@@ -148,7 +148,7 @@ def test_a_restarted_program_gets_all_messages(
     work = UserFunction(len, Options())
     first, second = (Future[int](work, None, (), Options(), Owner()) for _ in names)
     assert interface.adopt([(first, names[0])]) == [first]
-    eventually(lambda: interface.records(first) == records(1, 2))
+    wait_for(lambda: interface.records(first) == records(1, 2))
     assert interface.adopt([(second, names[1])]) == [second], "of the same program, and later"
     assert (interface.progress(second), interface.records(second)) == (0.5, records(1, 2))
     interface.close()

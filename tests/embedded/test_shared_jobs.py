@@ -19,9 +19,9 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw.tasks.options import Options
 from pymw_server.embedded.project import Project
 
+from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import wait_for
 from tests.embedded.volunteering import work_on_all
 
 NewClient = Callable[..., FakeVolunteer]
@@ -74,7 +74,7 @@ def test_calls_that_share_a_job_agree_one_by_one(
                 work_on_all(project, client, tmp_path, rounds_to)
             return master.wait(0)
 
-        wait_for(all_done, 60, "the calls", str)
+        wait_for(all_done, "the calls", 60, str)
         status = master.status()
         lines = books.lines(project)
     assert (status["finished"], status["failed"]) == (9, 1)
@@ -91,9 +91,9 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
     client = new_client()
     with subprocess.Popen(command) as first:
         try:
-            wait_for(lambda: project.counts().results_unsent, 30, "the first job", str)
+            wait_for(lambda: project.counts().results_unsent, "the first job", 30, str)
             work_on_all(project, client, tmp_path, 0)
-            wait_for(lambda: has_job_with_the_rest(project), 30, "a job with all other calls", str)
+            wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 30, str)
         finally:
             first.kill()
     assert project.counts().workunits < 8
@@ -111,11 +111,11 @@ def test_jobs_that_the_owner_cancels_are_not_retried(
     interface = BOINCInterface(project.folder)
     with pymw.Master(interface) as master:
         futures = master.map(math.sqrt, range(12))
-        wait_for(lambda: project.counts().results_unsent, 30, "the first job", str)
+        wait_for(lambda: project.counts().results_unsent, "the first job", 30, str)
         work_on_all(project, new_client(), tmp_path, 0)
-        wait_for(lambda: has_job_with_the_rest(project), 30, "a job with all other calls", str)
+        wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 30, str)
         project.cancel(list(interface._tasks))
-        wait_for(lambda: master.status()["failed"] >= 10, 30, "the end of their calls", str)
+        wait_for(lambda: master.status()["failed"] >= 10, "the end of their calls", 30, str)
         with pytest.raises(pymw.ResultLost, match="it was cancelled"):
             list(futures)
 

@@ -16,9 +16,9 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.scheduling.workload import Task, Workload
 
+from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.volunteering import work
-from tests.master.interfaces.tasks import eventually
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
@@ -28,7 +28,7 @@ HOURS = 3600e9  # operations, for clients that do 1e9 a second
 
 def ask(project: Project, client: FakeVolunteer) -> Reply:
     """Wait for an unsent task, and return the scheduler's reply to the client."""
-    eventually(lambda: project.counts().results_unsent)
+    wait_for(lambda: project.counts().results_unsent)
     return client.ask()
 
 

@@ -15,7 +15,8 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
 from tests.bench.packages import Packages
-from tests.embedded.server import Server, wait_for
+from tests.bench.waiting import wait_for
+from tests.embedded.server import Server
 
 pytestmark = pytest.mark.slow
 
@@ -76,7 +77,7 @@ def test_failed_builds_are_repeated_until_the_network_is_back(
     monkeypatch.setattr(usual, "FIRST_DELAY", 0.01)
     apps, (first, second, *others) = tmp_path / "apps", usual.BUILDS
     with usual.building([first, second], apps, None):
-        wait_for(lambda: usual.missing(apps, has_versions=False) == others, 100, "both", lambda: caplog.text)
+        wait_for(lambda: usual.missing(apps, has_versions=False) == others, "both", 100, lambda: caplog.text)
     assert (tmp_path / "attempts").read_text().split() == [first, second, first, second, first]
     assert [record.levelname for record in caplog.records if "no network" in record.message] == ["ERROR"] * 3
     assert f"no app version yet for {first}; trying again in 0.02 s" in caplog.text
@@ -102,7 +103,7 @@ def test_waiting_for_the_next_attempt_does_not_delay_the_end(
     monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", OFFLINE_AT_FIRST))
     monkeypatch.setattr(usual, "FIRST_DELAY", 1e6)
     with usual.building([LINUX], tmp_path / "apps", None):
-        wait_for(lambda: "trying again" in caplog.text, 100, "the first build", lambda: caplog.text)
+        wait_for(lambda: "trying again" in caplog.text, "the first build", 100, lambda: caplog.text)
     assert (tmp_path / "attempts").read_text().split() == [LINUX]
 
 
@@ -135,7 +136,7 @@ def test_a_faulty_app_version_does_not_keep_the_server_from_starting(
     server.start()
     try:
         refusal = f"{versions / '1.00' / LINUX} is not added"
-        wait_for(lambda: refusal in server.log.read_text(), 100, "the refusal", server.log.read_text)
+        wait_for(lambda: refusal in server.log.read_text(), "the refusal", 100, server.log.read_text)
     finally:
         assert server.stop() == 0
     assert project.counts().app_versions == 1

@@ -23,9 +23,9 @@ from pymw_server.embedded.scheduling import work_choice
 from pymw_server.embedded.validation import deadlines
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
-from tests.embedded.server import wait_for
 from tests.embedded.test_unfit_computers import tidy
 
 pytestmark = pytest.mark.slow
@@ -203,14 +203,14 @@ def test_a_running_program_replaces_the_server_s_damaged_file(
     client = new_client()
     with pymw.Master("boinc", project=address, files=[table], environment=False) as master:
         future = master.submit(abs, -1)
-        wait_for(lambda: project.counts().results_unsent, 100, "the job", str)
+        wait_for(lambda: project.counts().results_unsent, "the job", 100, str)
         (name,) = [name for name in client.ask().names("file_info") if name.startswith("large_")]
         path = Layout(project.folder).download(name)
         path.write_bytes(table.read_bytes()[::-1])
         client.fail(next(iter(client.tasks)), -186, f"<file_name>{name}</file_name>")
         client.ask(0)
-        wait_for(lambda: content_of(path) == table.read_bytes(), 100, "a new copy", str)
-        wait_for(lambda: client.ask().tasks(), 100, "the job again", str)
+        wait_for(lambda: content_of(path) == table.read_bytes(), "a new copy", 100, str)
+        wait_for(lambda: client.ask().tasks(), "the job again", 100, str)
         assert not future.done()
         future.cancel()
 
@@ -239,10 +239,10 @@ def test_a_task_waits_while_its_file_is_larger_than_the_server_s_free_disk(
     with pymw.Master("boinc", project=address, files=[table], environment=False) as master:
         monkeypatch.setattr(Layout, "require_room", small_disk)
         future = master.submit(abs, -1)
-        wait_for(lambda: len(refusals) > 1, 100, "two refusals", str)
+        wait_for(lambda: len(refusals) > 1, "two refusals", 100, str)
         assert not future.done() and project.counts().workunits == 0
         monkeypatch.setattr(Layout, "require_room", require_room)
-        wait_for(lambda: project.counts().workunits == 1, 100, "the job", str)
+        wait_for(lambda: project.counts().workunits == 1, "the job", 100, str)
         future.cancel()
 
 
@@ -317,4 +317,4 @@ def test_the_status_shows_the_server_s_layers_until_an_idle_server_removes_them(
         db.execute("UPDATE input_file SET created = created - 21 * 86400")
     monkeypatch.setattr(app, "PRUNE_SECONDS", 0.1)
     with served(project):
-        wait_for(lambda: not path.exists(), 100, "the removal", str)
+        wait_for(lambda: not path.exists(), "the removal", 100, str)

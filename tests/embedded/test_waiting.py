@@ -20,9 +20,9 @@ from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import wait_for
 from tests.embedded.site import OWNER, Site, read
 from tests.embedded.test_running_tasks import message
 
@@ -207,10 +207,10 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
         with pymw.Master("boinc", where) as master:
             futures = [master.submit(pow, 2, number) for number in range(3)]
             wait_for(
-                lambda: futures[0].state == f"waiting: {sentence}", 20, "the state", lambda: futures[0].state
+                lambda: futures[0].state == f"waiting: {sentence}", "the state", 20, lambda: futures[0].state
             )
-            wait_for(lambda: master.why() == f"3 tasks: {sentence}", 20, "all tasks", master.why)
-            wait_for(lambda: sentence in caplog.text, 30, "the warning", lambda: caplog.text)
+            wait_for(lambda: master.why() == f"3 tasks: {sentence}", "all tasks", 20, master.why)
+            wait_for(lambda: sentence in caplog.text, "the warning", 30, lambda: caplog.text)
             time.sleep(3)
             assert caplog.text.count(sentence) == 1
             assert commands.main(["project", "status", str(project.folder)]) == 0
@@ -227,7 +227,7 @@ def test_the_states_of_a_task_on_this_computer() -> None:
         first = master.submit(time.sleep, 0.5)
         second = master.submit(divmod, 1, 0)
         assert second.state.startswith("waiting")
-        wait_for(lambda: first.state == "running", 20, "the state", lambda: first.state)
+        wait_for(lambda: first.state == "running", "the state", 20, lambda: first.state)
         assert "1 task: a worker has it" in master.why()
         assert isinstance(second.exception(), ZeroDivisionError)
         assert (first.state, second.state, master.why()) == ("finished", "failed", "")

@@ -8,10 +8,10 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
+from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.conftest import Lab
 from tests.embedded.control import executing, kept_from_work
-from tests.embedded.server import wait_for
 from tests.embedded.survivor import square_after
 
 TASKS = 4
@@ -53,17 +53,17 @@ def test_a_client_that_returns_wrong_results_is_outvoted(lab: Lab) -> None:
     with lab.explaining(), pymw.Master(interface, portable=True) as master:
         liar = lab.add_client(ncpus=4)
         first = master.submit(square_after, 7, SECONDS)
-        wait_for(lambda: executing(liar), 60, "it to run a task", lab.tell)
+        wait_for(lambda: executing(liar), "it to run a task", 60, lab.tell)
         honest = [lab.add_client(ncpus=4) for _ in range(2)]
         with kept_from_work(*honest):
-            wait_for(lambda: not executing(liar), 60, "the task to end", lab.tell)
+            wait_for(lambda: not executing(liar), "the task to end", 60, lab.tell)
             doctor(liar)
             interface.set_boinc_args(target_nresults=3, min_quorum=2)
             futures = [master.submit(square_after, x, SECONDS) for x in range(TASKS)]
-            wait_for(lambda: taken(lab) == 1 + TASKS, 60, "it to take the others", lab.tell)
+            wait_for(lambda: taken(lab) == 1 + TASKS, "it to take the others", 60, lab.tell)
         assert first.result(90) == 49, "its application was whole"
         assert [future.result(120) for future in futures] == [x * x for x in range(TASKS)]
-        wait_for(lambda: project.counts().results_in_progress == 0, 60, "the last reports", lab.tell)
+        wait_for(lambda: project.counts().results_in_progress == 0, "the last reports", 60, lab.tell)
         _judge(lab)
 
 

@@ -11,14 +11,14 @@ from pathlib import Path
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
+from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
-from tests.embedded.server import wait_for
 from tests.worker.job import BOOT, ROOT
 
 
 def work(project: Project, client: FakeVolunteer, folder: Path, rounds_to: float) -> None:
     """A client takes a task, runs the worker, and reports the result."""
-    wait_for(lambda: project.counts().results_unsent, 30, "a task", str)
+    wait_for(lambda: project.counts().results_unsent, "a task", 30, str)
     assert work_on_all(project, client, folder, rounds_to) == 1
 
 

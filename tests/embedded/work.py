@@ -9,7 +9,7 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records.job_queries import Finished
 from pymw_worker import names
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 
 
 def workunit(project: Project, name: str, function: Callable[..., Any], *args: Any, **about: Any) -> Workunit:
@@ -28,6 +28,6 @@ def outcome(project: Project, name: str, seconds: float, tell: Callable[[], str]
     def found() -> list[Finished]:
         return [news for news in project.finished_since(0) if news.name == name]
 
-    wait_for(found, seconds, f"{name} to end", tell)
+    wait_for(found, f"{name} to end", seconds, tell)
     (finished,) = found()
     return finished

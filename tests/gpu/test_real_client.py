@@ -12,8 +12,8 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, opened
-from tests.embedded.server import wait_for
 from tests.gpu.devices import NAMES, opencl_squares, webgpu_squares
 from tests.worker.job import alive
 
@@ -45,7 +45,7 @@ def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) 
     plain = lab.add_client()
     with pymw.Master("boinc", project=lab.project.folder, gpu="opencl") as master:
         holding = [master.submit(opencl_squares, 100, wait=True) for _ in NAMES]
-        wait_for(lambda: lab.project.counts().results_unsent == 2, SOON, "the jobs", lab.tell)
+        wait_for(lambda: lab.project.counts().results_unsent == 2, "the jobs", SOON, lab.tell)
         # It has asked for work since then, and has got only the task for processors.
         on_processor = master.options(gpu=None).submit(abs, -3)
         assert on_processor.result(SOON) == 3
@@ -58,17 +58,17 @@ def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) 
         def have_ended() -> list[object]:
             return [future.result() for future in holding if future.done()]
 
-        wait_for(lambda: have_ended() or len(holders(client)) == 2, SOON, "two tasks at once", lab.tell)
+        wait_for(lambda: have_ended() or len(holders(client)) == 2, "two tasks at once", SOON, lab.tell)
         held = holders(client)
         assert sorted(name[: len(NAMES[0])] for name in held.values()) == sorted(NAMES)
 
         client.answer("--set_gpu_mode", "never")
-        wait_for(lambda: not any(map(alive, held)), 30, "the tasks to free their cards", lab.tell)
+        wait_for(lambda: not any(map(alive, held)), "the tasks to free their cards", 30, lab.tell)
         assert not have_ended()
         client.answer("--project", client.url, "nomorework")
         last = master.options(gpu="webgpu").submit(webgpu_squares, 100)
         asks = "next computer that asks for work for a GPU for WebGPU"
-        wait_for(lambda: asks in master.why(), SOON, "the reason", master.why)
+        wait_for(lambda: asks in master.why(), "the reason", SOON, master.why)
         client.answer("--project", client.url, "allowmorework")
         client.answer("--set_gpu_mode", "always")
 

@@ -13,6 +13,8 @@ import pytest
 from pymw.errors import FunctionError, InterfaceError
 from pymw_worker import gpu
 
+from tests.bench.waiting import wait_for
+
 pytestmark = pytest.mark.slow
 
 
@@ -35,10 +37,7 @@ def meet(folder: Path, number: int) -> str | None:
 
 
 def wait_for_three(folder: Path, pattern: str) -> None:
-    deadline = time.monotonic() + 100
-    while len(list(folder.glob(pattern))) < 3:
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
+    wait_for(lambda: len(list(folder.glob(pattern))) >= 3, f"three files {pattern}", 100)
 
 
 @pytest.mark.parametrize("interface", ["multicore", "generic"])

@@ -12,7 +12,7 @@ from pymw_worker.boinc.init_data import InitData
 from pymw_worker.gpu import cards as described
 from pymw_worker.gpu.cards import Card
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.conftest import jobs  # noqa: F401
 from tests.worker.job import RETURN, Jobs, alive
 
@@ -62,7 +62,7 @@ def test_a_task_that_stays_in_memory_while_suspended_frees_its_card(jobs: Jobs, 
     assert job.client is not None
     pid = int(job.until("pid"))
     job.client.send("<suspend/>")
-    wait_for(lambda: not alive(pid), 30, "the task's process to end")
+    wait_for(lambda: not alive(pid), "the task's process to end", 30)
     assert not job.ended()
     job.client.send("<resume/>")
     assert (job.wait(), job.value()) == (0, "continued")

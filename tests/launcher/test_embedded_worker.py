@@ -5,7 +5,6 @@ import json
 import os
 import random
 import shutil
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,6 +12,7 @@ from pathlib import Path
 import pytest
 from pymw_packager import worker_archive
 
+from tests.bench.waiting import wait_for
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, flip, is_whole
 from tests.worker.job import Job
@@ -73,9 +73,7 @@ def run_meanwhile(job: EmbeddedJob, action: Callable[[int], None], fails: bool) 
     shutil.rmtree(folder, ignore_errors=True)  # files of an earlier run must not count
 
     def act() -> None:
-        deadline = time.monotonic() + 60
-        while not (folder / "process").exists() and time.monotonic() < deadline:
-            time.sleep(0.01)
+        wait_for((folder / "process").exists, "the task", 60)
         try:
             action(int((folder / "process").read_text()))
         finally:

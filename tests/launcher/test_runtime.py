@@ -7,12 +7,12 @@ import signal
 import subprocess
 import sys
 import tarfile
-import time
 from pathlib import Path
 
 import pytest
 
 from tests.bench.require import require
+from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, is_whole, leftovers, started_from
@@ -84,10 +84,7 @@ def test_waiting_launchers_continue_when_the_one_that_unpacks_is_killed(embedded
     start = {"cwd": embedded.slot, "env": embedded.environment()}
     held = subprocess.Popen([*hold, *log, *embedded.argv()], start_new_session=True, **start)  # type: ignore[call-overload]
     try:
-        deadline = time.monotonic() + 30
-        while not list(embedded.project.glob("*.tmp/lib")):
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        wait_for(lambda: list(embedded.project.glob("*.tmp/lib")), "the unpacking")
         waiting = subprocess.Popen(embedded.argv(), stderr=subprocess.DEVNULL, **start)  # type: ignore[call-overload]
         with pytest.raises(subprocess.TimeoutExpired):
             waiting.wait(0.3)

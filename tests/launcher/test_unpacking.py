@@ -13,6 +13,7 @@ import pytest
 
 from tests.bench import soak
 from tests.bench.require import require
+from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, VERSION, age, flip, is_whole, leftovers, rot, started_from
@@ -188,10 +189,7 @@ def waiting(embedded: Application) -> Iterator[Start]:
         (embedded.slot / "started.txt").unlink(missing_ok=True)
         variables = embedded.environment({**UNTIL_KILLED, **environment})
         running.append(subprocess.Popen(embedded.argv(), cwd=embedded.slot, env=variables, text=True))
-        deadline = time.monotonic() + 30
-        while not (embedded.slot / "started.txt").exists():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        wait_for((embedded.slot / "started.txt").exists, "the worker")
         return running[-1]
 
     yield start

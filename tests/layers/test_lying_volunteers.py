@@ -14,8 +14,8 @@ from pymw_server.embedded.layout import Layout
 from pymw_worker import lacks
 from pymw_worker.places import MISSED
 
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import http, new_client, project  # noqa: F401
-from tests.embedded.server import wait_for
 from tests.layers.index import BALLAST, Index, came_from, install
 from tests.layers.late_imports import notes_of
 
@@ -77,7 +77,7 @@ def take(volunteer):
         replies.append(volunteer.ask(seconds=1))
         return replies[-1].tasks()
 
-    wait_for(has_task, SOON, "a task", str)
+    wait_for(has_task, "a task", SOON, str)
     return replies[-1]
 
 
@@ -166,14 +166,14 @@ def test_waiting_jobs_are_replaced_before_they_fail_too(laptop, master, project,
     take(volunteer)
     second = master.submit(abs, -2)
     values = master.map(abs, [-3])
-    wait_for(lambda: project.counts().results_unsent == 2, SOON, "the other jobs", str)
+    wait_for(lambda: project.counts().results_unsent == 2, "the other jobs", SOON, str)
     complain(volunteer, ["public"])
 
     def are_replaced():
         counts = project.counts()  # three jobs also wait when only the first new one has arrived
         return (counts.workunits, counts.results_unsent) == (6, 3)
 
-    wait_for(are_replaced, SOON, "new jobs", project.counts)
+    wait_for(are_replaced, "new jobs", SOON, project.counts)
     for _ in range(3):
         reply = take(volunteer)
         assert reply.text.count("<open_name>pymw_layer_") == len(reply.tasks())
@@ -196,7 +196,7 @@ def test_a_job_from_before_a_run_s_restart_is_repaired_too(
         try:
             early = first.submit(abs, -1)
             (early_job,) = take(volunteer).tasks()
-            wait_for(early.running, SOON, "the start of the early job", str)
+            wait_for(early.running, "the start of the early job", SOON, str)
             first.submit(abs, -2)
             complain(volunteer, ["public"], tasks=take(volunteer).tasks())
             take(volunteer)
@@ -206,7 +206,7 @@ def test_a_job_from_before_a_run_s_restart_is_repaired_too(
     with pymw.Master("boinc", project.folder, **options) as second:
         try:
             future = second.submit(abs, -1)
-            wait_for(lambda: future.repairs or future.done(), SOON, "the end of the early job", str)
+            wait_for(lambda: future.repairs or future.done(), "the end of the early job", SOON, str)
             assert not future.done() and "pymw_layer_" in take(volunteer).text
         finally:
             second.cancel()
@@ -227,7 +227,7 @@ def test_a_failed_task_waits_for_the_index_but_not_for_ever(
     future = master.submit(abs, -1)
     take(volunteer)
     complain(volunteer, ["public"])
-    wait_for(lambda: "keeps trying to add it" in caplog.text, SOON, "the warning", str)
+    wait_for(lambda: "keeps trying to add it" in caplog.text, "the warning", SOON, str)
     assert not future.done()
     server.drops = 0
     assert "pymw_layer_" in take(volunteer).text
@@ -239,7 +239,7 @@ def test_a_failed_task_waits_for_the_index_but_not_for_ever(
         name, 206, f"No module named 'wrapper'\n{lacks.LINE}module:wrapper\npymw unloadable: module"
     )
     volunteer.ask(seconds=0)
-    wait_for(lambda: master._dispatcher._repairer.holds(future), SOON, "the report", str)
+    wait_for(lambda: master._dispatcher._repairer.holds(future), "the report", SOON, str)
     # This task's error does not name the package, so it does not wait as long as the first.
     other = master.submit(abs, -2)
     take(volunteer)

@@ -32,9 +32,9 @@ from pymw_server.embedded.records import input_files
 
 from tests.bench.packages import Packages
 from tests.bench.soak import only_soaking
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, http, new_client, opened, project  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import wait_for
 from tests.layers import two_programs
 from tests.layers.index import BALLAST, Index, Server, install
 from tests.layers.two_programs import SOON, add_python
@@ -201,13 +201,13 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
     linux, windows = two_platforms
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="shared") as master:
         future = master.submit(abs, -1)
-        wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
+        wait_for(lambda: project.counts().results_unsent, "the job", SOON, str)
         fail_once(monkeypatch, pip, "run", NetworkError("the index does not answer"))
         fail_once(monkeypatch, RemoteBackend, "stage_files", OSError(errno.ENOSPC, "No space left on device"))
         for method in ("submit", "cancel"):
             fail_once(monkeypatch, RemoteBackend, method, Unreachable("the network is down"))
-        wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
-        wait_for(lambda: not project.counts().results_unsent, SOON, "the end of the first job", str)
+        wait_for(lambda: "pymw_layer_" in windows.ask().text, "the job with layers for Windows", SOON, str)
+        wait_for(lambda: not project.counts().results_unsent, "the end of the first job", SOON, str)
         assert linux.ask().tasks() == [] and not future.done()
         future.cancel()
 
@@ -224,13 +224,13 @@ def test_a_started_task_gets_a_new_platform_only_when_its_quorum_needs_it(
     interface.set_boinc_args(min_quorum=2)
     with pymw.Master(interface, packages="shared") as master:
         future = master.submit(abs, -1)
-        wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
+        wait_for(lambda: project.counts().results_unsent, "the job", SOON, str)
         (first,) = linux.ask().tasks()
-        wait_for(future.running, SOON, "the task to be seen running", str)
+        wait_for(future.running, "the task to be seen running", SOON, str)
         assert windows.ask().tasks() == []
         linux.finish(first.name)
         linux.ask()
-        wait_for(lambda: "pymw_layer_" in windows.ask().text, SOON, "the job with layers for Windows", str)
+        wait_for(lambda: "pymw_layer_" in windows.ask().text, "the job with layers for Windows", SOON, str)
         future.cancel()
 
 
@@ -256,7 +256,7 @@ def test_packing_and_uploading_are_in_the_task_s_account_with_their_megabytes(
     monkeypatch.setattr(preparation._Transfer, "advance", advance_and_look)
     with pymw.Master("boinc", project=f"{http.base_url}/pymw/", packages="fitter") as master:
         submitted.set_result(master.submit(abs, -1))
-        wait_for(lambda: project.counts().results_unsent, SOON, "the job", str)
+        wait_for(lambda: project.counts().results_unsent, "the job", SOON, str)
         submitted.result().cancel()
     packing = f"waiting: preparing packages: packing fitter for {LINUX}, 0.3 of 1.0 MB"
     assert states[0].startswith(packing)
@@ -316,15 +316,15 @@ def test_tasks_wait_for_the_first_app_version_and_for_the_index_and_say_why(
     ):
         futures = [master.submit(needs_fitter), master.submit(needs_fitter), master.submit(abs, -1)]
         wait_for(
-            lambda: "app version" in futures[0].state, SOON, "the first reason", lambda: futures[0].state
+            lambda: "app version" in futures[0].state, "the first reason", SOON, lambda: futures[0].state
         )
-        wait_for(lambda: new.counts().results_unsent == 1, SOON, "the job without packages", str)
+        wait_for(lambda: new.counts().results_unsent == 1, "the job without packages", SOON, str)
         new.add_version(packages.get(LINUX, "none"))
-        wait_for(lambda: "the connection failed" in futures[0].state, SOON, "the second reason", str)
+        wait_for(lambda: "the connection failed" in futures[0].state, "the second reason", SOON, str)
         futures[1].cancel()
         server.drops = 0
-        wait_for(lambda: "packages" not in futures[0].state, SOON, "the job with layers", str)
-        wait_for(lambda: new.counts().results_unsent == 2, SOON, "both jobs", str)
+        wait_for(lambda: "packages" not in futures[0].state, "the job with layers", SOON, str)
+        wait_for(lambda: new.counts().results_unsent == 2, "both jobs", SOON, str)
         assert not futures[0].done()
         for future in futures:
             future.cancel()

@@ -15,7 +15,7 @@ from pymw_packager.interpreters import requirements
 from pymw_packager.layers import archives, store, workshop
 from pymw_packager.progress import Progress
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 from tests.layers.planning import LINUX, packages_for, plan
 
 KILLED = """
@@ -51,7 +51,7 @@ def test_a_full_temporary_folder_postpones_what_pip_must_fetch(index, site, smal
 
 def test_a_killed_program_leaves_nothing_behind(tmp_path):
     assert subprocess.run([sys.executable, "-c", KILLED, tmp_path], check=False).returncode == 9
-    wait_for(lambda: not list(tmp_path.iterdir()), 60, "the removal", str)
+    wait_for(lambda: not list(tmp_path.iterdir()), "the removal", 60, str)
 
 
 def test_of_two_programs_that_need_a_layer_only_one_packs_it(index, monkeypatch):

@@ -18,8 +18,8 @@ from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker.layers import folders
 
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab
-from tests.embedded.server import wait_for
 from tests.layers.index import BALLAST, as_only_index, install
 
 OTHER = "3.12" if HERE != "3.12" else "3.13"
@@ -64,7 +64,7 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
     monkeypatch.syspath_prepend(lab.folder / "site")
     (lab.folder / "old.txt").write_text("iniconfig==0.1\n")
     monkeypatch.setenv(account_key.VARIABLE, lab.project.owner_key())
-    wait_for(lambda: bool(lab.project.hosts()), SOON, "the client's first request", str)
+    wait_for(lambda: bool(lab.project.hosts()), "the client's first request", SOON, str)
     remote = pymw.BOINCInterface(lab.project.settings.url, key=Layout(lab.project.folder).task_key)
     with (
         pymw.Master("boinc", project=lab.project.folder) as first,
@@ -75,7 +75,7 @@ def play(lab: Lab, platform: str, client: Volunteer, monkeypatch: pytest.MonkeyP
         # its files will do: the last ones are there for less than a tenth of a second.
         of_other = f"*.layer{OTHER.replace('.', '')}"
         unpacking = _matches(downloads, f"*/{of_other}.*{folders.TEMPORARY}/*")
-        wait_for(lambda: bool(unpacking() or lab.project.hosts()[0].errors), SOON, "unpacking", str)
+        wait_for(lambda: bool(unpacking() or lab.project.hosts()[0].errors), "unpacking", SOON, str)
         client.kill()
         assert unpacking(), [future.state for future in futures]
         client.start()

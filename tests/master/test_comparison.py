@@ -20,7 +20,7 @@ from pymw_server.comparison import results
 from pymw_server.comparison.process import Comparer
 from pymw_worker import container, outcome, values
 
-from tests.master.interfaces.tasks import eventually
+from tests.bench.waiting import wait_for
 from tests.worker.job import alive
 
 CLOSE = pymw.Close(rel=1e-9)
@@ -190,7 +190,7 @@ def test_the_process_ends_with_a_server_that_is_killed(tmp_path: Path) -> None:
         process = int(server.stdout.readline())
         assert alive(process)
         server.kill()
-    eventually(lambda: not alive(process))
+    wait_for(lambda: not alive(process))
 
 
 @pytest.mark.parametrize("wrong", [{"rel": -1}, {"abs": math.inf}, {"rel": math.nan}])

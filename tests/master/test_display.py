@@ -10,6 +10,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason, Share
 from pymw.dispatching import account, progress_display
 from rich.console import Console
 
+from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
 
 STATE = {"waiting": 2, "running": 3, "submitted": 10, "finished": 4, "failed": 1, "cancelled": 0}
@@ -34,7 +35,7 @@ def test_a_notebook_has_a_bar_below_its_cell_which_stays_at_the_end() -> None:
     state = dict(STATE)
     shares = [Share(Reason("stopped", "<no> server"), 2), Share(Reason("up", "uploading", fraction=0.25), 3)]
     bar = progress_display.NotebookBar(lambda: state, lambda *_, **__: Handle(), lambda: shares)
-    _until(lambda: shown)
+    wait_for(lambda: shown)
     assert 'max="10" value="5"' in shown[0]["text/html"] and "&lt;no&gt; server" in shown[0]["text/html"]
     assert 'value="25" style="width: 20em"></progress> 3 tasks: uploading' in shown[0]["text/html"]
     state.update(running=0, waiting=0, finished=9)
@@ -50,11 +51,11 @@ def test_without_a_terminal_changes_are_printed_as_lines(
     lines = progress_display.start(
         lambda: state, lambda: [Share(account.RUNNING, 3), Share(account.IN_LINE, 2)]
     )
-    _until(lambda: "5 of 10" in capsys.readouterr().err)
+    wait_for(lambda: "5 of 10" in capsys.readouterr().err)
     time.sleep(0.05)  # some periods without a change
     assert capsys.readouterr().err == ""
     state.update(finished=6)
-    _until(lambda: capsys.readouterr().err == "tasks: 7 of 10 have ended, 3 running, 1 failed\n")
+    wait_for(lambda: capsys.readouterr().err == "tasks: 7 of 10 have ended, 3 running, 1 failed\n")
     lines.stop()
 
 
@@ -64,13 +65,6 @@ def test_a_master_shows_its_tasks_and_ends_the_display(
     monkeypatch.setattr(progress_display, "_LINE_PERIOD", 0.01)
     with pymw.Master(Inline(hold=True), progress=True) as master:
         future = master.submit(pow, 2, 3)
-        _until(lambda: "0 of 1" in capsys.readouterr().err)
+        wait_for(lambda: "0 of 1" in capsys.readouterr().err)
         future.cancel()
     assert capsys.readouterr().err.count("\n") <= 1
-
-
-def _until(true: object, seconds: float = 20) -> None:
-    end = time.monotonic() + seconds
-    while not true():  # type: ignore[operator]
-        assert time.monotonic() < end, "waited in vain"
-        time.sleep(0.005)

@@ -21,7 +21,8 @@ import pytest
 from loky.backend import get_context
 from pymw.system import interrupts
 
-from tests.master.interfaces.tasks import SOON, eventually, is_alive
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import SOON, is_alive
 
 pytestmark = pytest.mark.slow
 
@@ -84,7 +85,7 @@ def test_what_tasks_print_is_shown_as_it_comes(capsys):
         assert capsys.readouterr().out == "a\nno end of lineb\nno end of line"
         slow = executor.submit(say, "now", 60)
         seen = []
-        eventually(lambda: seen.append(capsys.readouterr().out) or "now" in "".join(seen))
+        wait_for(lambda: seen.append(capsys.readouterr().out) or "now" in "".join(seen))
         assert not slow.done()
         executor.cancel()
 
@@ -273,7 +274,7 @@ def touch(path, seconds):
 def test_a_running_task_is_not_cancelled(tmp_path):
     with pymw.Executor(1) as pool:
         running = pool.submit(touch, tmp_path / "one", 0.5)
-        eventually((tmp_path / "one.begun").exists)
+        wait_for((tmp_path / "one.begun").exists)
         waiting = [pool.submit(touch, tmp_path / str(number), 0) for number in range(20)]
         assert not running.cancel()
         assert waiting[-1].cancel() and waiting[-1].cancelled()
@@ -314,7 +315,7 @@ def test_what_a_function_holds_is_freed_after_its_task(held_by):
         gc.disable()
         try:
             del model
-            eventually(lambda: reference() is None)
+            wait_for(lambda: reference() is None)
         finally:
             gc.enable()
 
@@ -360,7 +361,7 @@ def test_processes_end_when_the_last_user_of_the_pool_is_gone():
         process = pool.submit(os.getpid).result(SOON)
         values = pool.map(abs, [-1, 2])
         del pool
-        eventually(lambda: not is_alive(process))
+        wait_for(lambda: not is_alive(process))
         assert list(values) == [1, 2]
     finally:
         gc.enable()
@@ -373,7 +374,7 @@ def test_a_task_may_end_before_submit_returns(monkeypatch):
 
         def __exit__(self, *_):
             if threading.current_thread() is threading.main_thread():
-                eventually(lambda: pool.status()["finished"])
+                wait_for(lambda: pool.status()["finished"])
 
     with pymw.Executor(1) as pool:
         gc.collect()  # the finalizers of earlier tests' masters need the real `delayed`
@@ -423,7 +424,7 @@ def test_arguments_live_until_their_task_ends(tmp_path):
         is_kept = reference() is not None
         (tmp_path / "go").touch()
         future.result(SOON)
-        eventually(lambda: reference() is None)
+        wait_for(lambda: reference() is None)
     assert is_kept
 
 
@@ -463,7 +464,7 @@ def test_workers_can_be_killed():
     pool = pymw.Executor(1)
     process = pool.submit(os.getpid).result(SOON)
     future = pool.submit(time.sleep, 1000)
-    eventually(future.running)
+    wait_for(future.running)
     pool.kill_workers()
     assert isinstance(future.exception(0), BrokenProcessPool)
     assert not pool.is_usable and not is_alive(process)

@@ -14,6 +14,7 @@ import pymw
 import pytest
 from pymw.dispatching import progress_display
 
+from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
 
 # A task is one call, whether or not the number of workers is known; or it may be several.
@@ -33,13 +34,6 @@ class Thing:
 
 def thing(number):
     return Thing()
-
-
-def until(true):
-    end = time.monotonic() + 30
-    while not true():
-        assert time.monotonic() < end, "waited in vain"
-        time.sleep(0.002)
 
 
 def noted(numbers, taken):
@@ -94,7 +88,7 @@ def test_unread_large_values_limit_how_far_a_map_runs_ahead():
         sized = master.map(bytes, [10_000_000] * 100)
         next(values)
         next(sized)
-        until(lambda: master.status()["running"] + master.status()["waiting"] == 0)
+        wait_for(lambda: master.status()["running"] + master.status()["waiting"] == 0)
         ended = master.status()["finished"]
         assert ended <= 2 * 20
         assert len(list(sized)) == 99

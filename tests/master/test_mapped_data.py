@@ -23,7 +23,8 @@ from pymw.programs.large_data.stored_data import LEAST, Store, Stored, Submissio
 from pymw.programs.pickles import pickling
 
 from tests.bench.soak import rounds
-from tests.master.interfaces.tasks import SOON, eventually
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import SOON
 
 pytestmark = pytest.mark.slow
 
@@ -147,7 +148,7 @@ def test_workers_share_one_copy_which_goes_with_the_array():
         assert stored() == 1
         holder.clear()
         del array
-        eventually(lambda: stored() == 0)
+        wait_for(lambda: stored() == 0)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems have a folder, which test_multicore tests")
@@ -171,10 +172,10 @@ def test_nothing_is_left_of_a_master_that_was_killed(tmp_path):
         return [folder.name for folder in Path("/proc").glob("[0-9]*") if _maps_data_of(folder, process.pid)]
 
     with subprocess.Popen([sys.executable, "program.py"], cwd=tmp_path) as process:
-        eventually((tmp_path / "began").exists)
+        wait_for((tmp_path / "began").exists)
         assert len(users()) == 1
         process.send_signal(signal.SIGKILL)
-    eventually(lambda: not users())  # the memory has no name, so it is gone with them
+    wait_for(lambda: not users())  # the memory has no name, so it is gone with them
 
 
 def _maps_data_of(folder, master):

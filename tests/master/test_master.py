@@ -5,7 +5,6 @@ import subprocess
 import sys
 import textwrap
 import threading
-import time
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +14,7 @@ from pymw.interfaces.base import Task
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
+from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
 
 
@@ -63,7 +63,7 @@ def test_higher_priorities_go_first_and_equal_ones_in_order() -> None:
     interface = Inline(room=1, hold=True)
     with pymw.Master(interface) as master:
         master.submit(add, 0)  # takes the room, so that the others queue
-        _until(lambda: len(interface.held) == 1)
+        wait_for(lambda: len(interface.held) == 1)
         for priority, number in ((0, 1), (5, 2), (-1, 3), (5, 4), (0, 5)):
             master.options(priority=priority).submit(add, number)
         while master.status()["waiting"] or interface.held:
@@ -101,7 +101,7 @@ def test_a_timeout_counts_each_attempt_by_itself() -> None:
     interface = Inline(hold=True)
     with pymw.Master(interface, timeout=0.2, retries=1) as master:
         future = master.submit(add, 1)
-        _until(lambda: future.attempts == 2)
+        wait_for(lambda: future.attempts == 2)
         interface.go()
         assert future.result(30) == 11
 
@@ -110,10 +110,12 @@ def test_cancel_reaches_waiting_and_running_tasks() -> None:
     interface = Inline(room=1, hold=True)
     with pymw.Master(interface) as master:
         running, waiting, other = (master.submit(add, number) for number in range(3))
-        _until(running.running)
+        wait_for(running.running)
         assert waiting.cancel() and running.cancel()
         assert interface.cancelled == [running]
-        _until(lambda: interface.held == [other])  # the one that was cancelled while it waited never started
+        wait_for(
+            lambda: interface.held == [other]
+        )  # the one that was cancelled while it waited never started
         interface.go()
         assert other.result(30) == 12
         assert master.status()["cancelled"] == 2
@@ -183,7 +185,7 @@ def test_an_end_that_is_reported_twice_counts_once() -> None:
     interface = Twice(hold=True)
     with pymw.Master(interface) as master:
         future = master.submit(add, 1)
-        _until(future.running)
+        wait_for(future.running)
         interface.go()
         assert future.result(30) == 11
         assert master.status()["finished"] == 1 and master.status()["failed"] == 0
@@ -232,7 +234,7 @@ def test_a_scheduler_function_gets_lists_and_chooses() -> None:
     interface = Inline(room=1, hold=True)
     with Matched(interface) as master:
         master.submit(add, 0)
-        _until(lambda: len(interface.held) == 1)
+        wait_for(lambda: len(interface.held) == 1)
         for number in range(1, 4):
             master.submit(add, number)
         while master.status()["waiting"] or interface.held:
@@ -281,11 +283,11 @@ def test_ctrl_c_stops_a_program_and_its_workers(tmp_path: Path) -> None:
     with subprocess.Popen(
         [sys.executable, program], env={"MARK": str(mark), "PATH": ""}, stderr=subprocess.PIPE, text=True
     ) as process:
-        _until(mark.exists)
+        wait_for(mark.exists)
         process.send_signal(signal.SIGINT)
         _, said = process.communicate(timeout=30)
     assert "KeyboardInterrupt" in said
-    _until(lambda: not Path(f"/proc/{mark.read_text()}").exists())
+    wait_for(lambda: not Path(f"/proc/{mark.read_text()}").exists())
 
 
 def test_a_shutdown_that_does_not_wait_lets_the_tasks_finish_before_the_program_ends(tmp_path: Path) -> None:
@@ -334,10 +336,3 @@ def test_many_waiting_tasks_can_be_cancelled() -> None:
     assert master.status()["waiting"] == 50_000
     master.shutdown(cancel_futures=True)
     assert master.status()["cancelled"] == 50_000
-
-
-def _until(true: Any, seconds: float = 30) -> None:
-    end = time.monotonic() + seconds
-    while not true():
-        assert time.monotonic() < end, "waited in vain"
-        time.sleep(0.002)

@@ -22,8 +22,9 @@ import pymw
 import pytest
 from pymw.interfaces.generic import GenericInterface
 
+from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
-from tests.master.interfaces.tasks import SOON, eventually, touch, wait_for
+from tests.master.interfaces.tasks import SOON, touch, wait_for_file
 
 pytestmark = pytest.mark.slow
 
@@ -95,7 +96,7 @@ def test_results_are_ready_after_their_callbacks(pool, tmp_path):
         time.sleep(0.05)
         seen.append(value)
 
-    result = pool.apply_async(wait_for, (tmp_path / "go",), callback=note)
+    result = pool.apply_async(wait_for_file, (tmp_path / "go",), callback=note)
     with pytest.raises(multiprocessing.TimeoutError):
         result.get(0.01)
     with pytest.raises(ValueError, match="not ready"):
@@ -130,8 +131,8 @@ def test_a_generator_may_wait_for_the_reader_of_the_values(pool):
 def test_an_endless_generator_is_read_only_as_tasks_end(tmp_path):
     numbers = itertools.count()
     with pymw.Pool(1) as pool:
-        pool.imap(wait_for, (tmp_path / "never" for _ in numbers))
-        eventually(lambda: pool._executor.status()["submitted"] == 1000)
+        pool.imap(wait_for_file, (tmp_path / "never" for _ in numbers))
+        wait_for(lambda: pool._executor.status()["submitted"] == 1000)
         assert next(numbers) == 1000
 
 
@@ -162,7 +163,7 @@ def test_close_lets_all_calls_end_and_join_waits_for_the_processes():
 
 def test_a_callback_may_terminate_the_pool(tmp_path):
     pool, errors = pymw.Pool(2), []
-    endless = pool.apply_async(wait_for, (tmp_path / "never",), error_callback=errors.append)
+    endless = pool.apply_async(wait_for_file, (tmp_path / "never",), error_callback=errors.append)
     pool.apply_async(square, (2,), callback=lambda _: pool.terminate()).wait(SOON)
     pool.join()
     with pytest.raises(BrokenProcessPool):

@@ -6,8 +6,8 @@ import pymw
 from pymw.dispatching import stage_display
 from pymw.interfaces import preparation
 
+from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
-from tests.master.test_display import _until
 
 
 class Uploading(Inline):
@@ -36,7 +36,7 @@ def test_futures_the_master_and_stderr_name_the_step_with_its_megabytes(monkeypa
             assert interface.halfway.wait(60)
             assert {future.state for future in futures} == {f"waiting: {step}"}
             assert master.why() == f"3 tasks: {step}"
-            _until(lambda: f"pymw: {step}" in capsys.readouterr().err)
+            wait_for(lambda: f"pymw: {step}" in capsys.readouterr().err)
         finally:
             interface.released.set()
     assert [future.result() for future in futures] == [1, 2, 4]

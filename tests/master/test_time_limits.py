@@ -14,6 +14,8 @@ import pytest
 from pymw.dispatching import task_queue
 from pymw.dispatching.task_queue import Limits
 
+from tests.bench.waiting import wait_for
+
 pytestmark = pytest.mark.slow
 
 
@@ -83,8 +85,7 @@ def test_a_program_that_was_stopped_gives_its_tasks_their_time(interface, also_w
     with pymw.Master(interface, max_workers=1, timeout=2) as master:
         master.submit(rest, 0).result()
         task = master.submit(rest, 0.2)
-        while not task.running():
-            time.sleep(0.01)
+        wait_for(task.running)
         others = psutil.Process().children(recursive=True) if also_workers else []
         numbers = " ".join(str(process.pid) for process in [psutil.Process(), *others])
         with subprocess.Popen(["sh", "-c", f"sleep 3; kill -CONT {numbers}"], start_new_session=True):
@@ -128,6 +129,5 @@ if os.name == "posix":
                 assert isinstance(future.exception(), pymw.TimeLimitExceeded)
                 child, orphan = map(int, future.stdout.split())
                 assert future.stderr.startswith(stderr)
-                while is_alive(child) or is_alive(orphan):
-                    time.sleep(0.01)
+                wait_for(lambda processes=(child, orphan): not any(map(is_alive, processes)))
             assert master.submit(abs, -1).result() == 1

@@ -6,11 +6,12 @@ import resource
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 from pymw_platforms import all_platforms
+
+from tests.bench.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -157,11 +158,8 @@ def test_an_interrupted_build_leaves_nothing(which: signal.Signals, tmp_path: Pa
     options = [option for platform in platforms for option in ("--platform", platform)]
     command = [*COMMAND, *options, "--output", str(output)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
-        deadline = time.monotonic() + 60
-        while len(list(output.glob("pymw/.*/*/1.00"))) < len(platforms):
-            assert process.poll() is None
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        wait_for(lambda: len(list(output.glob("pymw/.*/*/1.00"))) >= len(platforms), "the builds", 60)
+        assert process.poll() is None
         process.send_signal(which)
         printed, told = process.communicate(timeout=60)
     assert process.returncode == 130

@@ -14,6 +14,8 @@ from pymw_packager.names import VERSION_XML
 from pymw_packager.trial import Trial, TrialError
 from pymw_packager.version_xml import VersionXml
 
+from tests.bench.waiting import wait_for
+
 # Sums its input, one number a second, and speaks just enough of BOINC's protocol: no part of PyMW.
 APPLICATION = """#!/usr/bin/python3
 import mmap, os, sys, time
@@ -181,10 +183,7 @@ with Trial(Path({str(tmp_path / "client")!r}), Path({str(app_version)!r}), Job({
         assert other.stdout.readline() == "on\n"
         assert running_in(tmp_path, "boinc")
         os.kill(other.pid, signal.SIGKILL)
-    deadline = time.monotonic() + 10
-    while running_in(tmp_path):
-        assert time.monotonic() < deadline, running_in(tmp_path)
-        time.sleep(0.1)
+    wait_for(lambda: not running_in(tmp_path), "the client's end", 10, lambda: str(running_in(tmp_path)))
 
 
 def running_in(folder: Path, program: str = "") -> list[int]:

@@ -12,8 +12,8 @@ from pymw_packager.client_process import answers, free_port
 
 from tests.bench.chroot import Chroot, leash
 from tests.bench.soak import only_soaking
+from tests.bench.waiting import wait_for
 from tests.docs.blocks import ROOT, blocks_of
-from tests.embedded.server import wait_for
 from tests.reach import roots
 
 pytestmark = [*only_soaking("installs and packages everything from nothing"), pytest.mark.timeout(1800)]
@@ -82,19 +82,19 @@ def test_every_step_of_readme_works_in_a_fresh_system(system: Chroot) -> None:
         told = typed(f"{ENTER}{create} --url http://127.0.0.1:{port}/pymw/")
         attach = next(line for line in told.splitlines() if "volunteers attach with" in line)
         with running(f"{ENTER}{serve} --host 127.0.0.1 --port {port}"):
-            wait_for(lambda: answers(port), 60, "the server", (home / "running.log").read_text)
+            wait_for(lambda: answers(port), "the server", 60, (home / "running.log").read_text)
             wait_for(
                 lambda: "added" in (home / "running.log").read_text(),
-                900,
                 "an app version",
+                900,
                 (home / "running.log").read_text,
             )
             gui = free_port()
             (home / "client").mkdir()
             (home / "client" / "global_prefs_override.xml").write_text(ALSO_WHEN_BUSY, encoding="utf-8")
             with running(f"cd client && boinc --gui_rpc_port {gui}"):
-                wait_for((home / "client" / "gui_rpc_auth.cfg").exists, 60, "the client", str)
-                wait_for(lambda: answers(gui), 60, "the client", str)
+                wait_for((home / "client" / "gui_rpc_auth.cfg").exists, "the client", 60, str)
+                wait_for(lambda: answers(gui), "the client", 60, str)
                 command = re.sub(r".*?boinccmd", f"boinccmd --host 127.0.0.1:{gui}", attach, count=1)
                 typed(f"cd client && {command}")
                 (home / "program.py").write_text(PROGRAM_ON_VOLUNTEERS, encoding="utf-8")

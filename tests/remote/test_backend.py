@@ -27,7 +27,8 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.rpc.input_uploads import InputFiles
 from pymw_server.embedded.rpc.queries import Refusal
 
-from tests.master.interfaces.tasks import SOON, announce_and_sleep, eventually, same
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import SOON, announce_and_sleep, same
 from tests.remote.conftest import Site
 
 BATCH = "pymw_0123456789ab"
@@ -141,7 +142,7 @@ def test_a_new_task_waits_for_the_end_of_a_long_outage(
     ):
         down, value = outage(command), os.urandom(8)
         future = master.submit(same, value)
-        eventually(lambda: future.done() or attempts.call_count > 3)
+        wait_for(lambda: future.done() or attempts.call_count > 3)
         assert down.is_set()
         down.clear()
         assert future.result(SOON) == value
@@ -249,11 +250,11 @@ def test_a_program_that_was_killed_finds_its_jobs_again(site: Site) -> None:
 def test_a_task_is_seen_running_and_stopped(site: Site, tmp_path: Path) -> None:
     with pymw.Master(BOINCInterface(site.url)) as master:
         future = master.submit(announce_and_sleep, tmp_path / "pid")
-        eventually(future.running)
+        wait_for(future.running)
         assert future.worker == "a volunteer"
         assert master.status()["interface"]["in_progress"] == 1
         assert future.cancel()
-        eventually(lambda: site.project.counts().results_in_progress == 0)
+        wait_for(lambda: site.project.counts().results_in_progress == 0)
 
 
 def test_an_oversized_result_loses_only_its_job(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,7 +14,8 @@ from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.master.interfaces.tasks import eventually, same
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import same
 from tests.remote.conftest import Site
 from tests.remote.web_server import web_server
 
@@ -27,14 +28,14 @@ def test_a_batch_that_is_gone_is_submitted_again_and_the_others_stay(
     interface = BOINCInterface(idle.url)
     with pymw.Master(interface) as master:
         futures = [master.submit(same, number) for number in range(6)]
-        eventually(lambda: idle.project.counts().workunits == 6)
+        wait_for(lambda: idle.project.counts().workunits == 6)
         batch = f"{interface._batch}_2"
         with idle.project._writing() as db:  # at once: the program must not see it cancelled
             gone = "SELECT id FROM workunit WHERE batch = ?"
             db.execute(f"DELETE FROM result WHERE workunit IN ({gone})", (batch,))
             db.execute("DELETE FROM workunit WHERE batch = ?", (batch,))
             db.execute("DELETE FROM batch WHERE name = ?", (batch,))
-        eventually(lambda: idle.project.counts().workunits == 6 and idle.project.counts().failed == 0)
+        wait_for(lambda: idle.project.counts().workunits == 6 and idle.project.counts().failed == 0)
         assert not any(future.done() for future in futures)
         master.cancel()
 

@@ -13,8 +13,9 @@ from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
-from tests.master.interfaces.tasks import eventually, same
+from tests.master.interfaces.tasks import same
 from tests.remote.web_server import web_server
 
 pytestmark = pytest.mark.slow
@@ -88,7 +89,7 @@ def test_a_result_that_never_comes_holds_up_no_other_and_fails_in_the_end(site, 
 
     with proxy(site, intercept) as url, pymw.Master("boinc", url, environment=False) as master:
         first = master.submit(same, 1)
-        eventually(lambda: blocked)
+        wait_for(lambda: blocked)
         assert master.submit(same, 2).result(120) == 2
         assert not first.done()
         monkeypatch.setattr("pymw.boinc.remote.collection._GIVE_UP", 0.0)

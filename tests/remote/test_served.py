@@ -17,7 +17,7 @@ from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
 from pymw_server.embedded.layout import Layout
 
-from tests.master.interfaces.tasks import eventually
+from tests.bench.waiting import wait_for
 from tests.remote.conftest import Site
 from tests.remote.uploads import multipart
 
@@ -114,7 +114,7 @@ def test_an_upload_that_breaks_off_leaves_nothing(http: httpx.Client, idle: Site
 
     with pytest.raises(ConnectionError):
         http.post("job_file.php", content=half(), headers={"Content-Type": kind})
-    eventually(lambda: not [name for name in downloads(idle) if "broken" in name])
+    wait_for(lambda: not [name for name in downloads(idle) if "broken" in name])
     short = http.post("job_file.php", content=body[:-20], headers={"Content-Type": kind})
     assert short.status_code == 408
 
@@ -150,7 +150,7 @@ def test_an_expired_batch_is_removed(idle: Site) -> None:
         calls = Rpc(web, AccountKey(idle.key), threading.Event(), 5.0)
         calls.create_batch("stays_1", time.time() + 1000)
         calls.create_batch("goes_1", time.time() + 0.1)
-        eventually(lambda: [each.name for each in calls.batches("")] == ["stays_1"])
+        wait_for(lambda: [each.name for each in calls.batches("")] == ["stays_1"])
         calls.remove_batch(calls.batches("stays_")[0].id)
         assert calls.batches("") == []
 

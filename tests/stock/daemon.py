@@ -5,13 +5,13 @@ from __future__ import annotations
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
 from pymw_packager.client_process import dies_with_us
 
+from tests.bench.waiting import wait_for
 from tests.stock.stock_project import StockProject
 
 SECONDS = 60.0  # that anything takes at most
@@ -79,12 +79,15 @@ class Assimilator:
 
     def wait_for(self, what: Callable[[], Any]) -> None:
         """Wait until something is true while it runs."""
-        deadline = time.monotonic() + SECONDS
-        while not what():
+
+        def has_happened() -> bool:
+            if what():
+                return True
             assert self._process is not None
             assert self._process.poll() is None, self.log()
-            assert time.monotonic() < deadline, self.log()
-            time.sleep(0.01)
+            return False
+
+        wait_for(has_happened, "the daemon", SECONDS, self.log)
 
     def wait_for_log(self, words: str, times: int = 1) -> None:
         """Wait until its log has these words this many times."""

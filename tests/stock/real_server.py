@@ -18,7 +18,7 @@ from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
 
 from tests.bench.chroot import Chroot
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 
 VARIABLE = "PYMW_BOINC_PROJECT"
 ROOT = Path(__file__).parents[2]
@@ -118,7 +118,7 @@ class RealServer:
 
     def wait_for(self, condition: Callable[[], object], seconds: float, what: str) -> None:
         """Wait until the condition holds; on a timeout, show all logs."""
-        wait_for(condition, seconds, what, self.tell)
+        wait_for(condition, what, seconds, self.tell)
 
     def tell(self) -> str:
         """The logs of the daemons and the clients."""

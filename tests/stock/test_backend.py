@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import re
 import threading
-import time
 from typing import Any
 
 import pymw
@@ -17,6 +16,7 @@ from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.stock.backend import ServerBackend
 
+from tests.bench.waiting import wait_for
 from tests.stock import create_work_facts
 from tests.stock.stock_project import StockProject
 from tests.stock.submitting import BATCH, OTHER, arguments_of, files_in_download, job
@@ -195,20 +195,15 @@ def test_a_task_for_which_volunteers_have_no_app_version_is_refused_at_once(
         with pytest.raises(pymw.InterfaceError, match=words):
             master.submit(half, 4).result(20)
         accepted = master.options(runtime=offered).submit(half, 4)
-        until = time.monotonic() + 20
-        while not project.database.rows("SELECT 1 FROM workunit"):
-            assert time.monotonic() < until and not accepted.done()
-            time.sleep(0.05)
+        wait_for(lambda: project.database.rows("SELECT 1 FROM workunit") or accepted.done())
+        assert not accepted.done()
         master.shutdown(cancel_futures=True)
 
 
 def test_a_program_leaves_nothing_behind(project: StockProject) -> None:
     with pymw.Master(BOINCInterface(project.home.folder)) as master:
         master.submit(math.sqrt, 4)
-        until = time.monotonic() + 20
-        while not project.database.rows("SELECT 1 FROM workunit"):
-            assert time.monotonic() < until
-            time.sleep(0.05)
+        wait_for(lambda: project.database.rows("SELECT 1 FROM workunit"))
         assert any("bundle" in name for name in files_in_download(project))
         master.shutdown(cancel_futures=True)
     assert [path.name for path in project.task_dir.iterdir()] == [".lock"]

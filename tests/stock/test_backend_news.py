@@ -22,7 +22,7 @@ from pymw_server.stock.home import ServerHome
 from pymw_server.stock.task_folder import TaskFolder, line_of
 from pymw_worker import outcome, values
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 from tests.stock.stock_project import StockProject
 from tests.stock.submitting import BATCH, OTHER, files_in_download, job
 
@@ -116,7 +116,7 @@ def test_a_task_folder_that_is_away_is_waited_for(
     away = project.task_dir.with_name("away")
     with pymw.Master(BOINCInterface(project.home.folder)) as master:
         first = master.submit(abs, -1)
-        wait_for(project.states, 60, "the first job", str)
+        wait_for(project.states, "the first job", 60, str)
         (name,) = project.states()
         project.task_dir.rename(away)
         project.task_dir.mkdir()
@@ -124,13 +124,13 @@ def test_a_task_folder_that_is_away_is_waited_for(
         outcome.write(str(result), outcome.VALUE, value_bytes=values.dumps(1))
         TaskFolder(away).batch(batch_of(name)).record([line_of(FinishedJob(name, result=result))])
         project.database.change("UPDATE workunit SET assimilate_state = 2")
-        wait_for(lambda: "tasks wait until this changes" in caplog.text, 60, "the warning", str)
+        wait_for(lambda: "tasks wait until this changes" in caplog.text, "the warning", 60, str)
         second = master.submit(abs, -2)
         assert not first.done() and list(project.task_dir.iterdir()) == []
         project.task_dir.rmdir()
         away.rename(project.task_dir)
         assert first.result(60) == 1
-        wait_for(lambda: len(project.states()) == 2, 60, "the second job", str)
+        wait_for(lambda: len(project.states()) == 2, "the second job", 60, str)
         assert not second.done()
         master.shutdown(cancel_futures=True)
     assert caplog.text.count("tasks wait until this changes") == 1

@@ -35,7 +35,7 @@ from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.layers import documents
 from pymw_server.stock.setup import platform_apps
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 from tests.layers.index import as_only_index
 from tests.stock.fake_server import FakeServer
 from tests.stock.fresh_project import QUICK, FreshProject
@@ -338,7 +338,7 @@ def test_a_job_behind_cancelled_ones_that_the_feeder_has_read_ahead_gets_a_slot(
         closing(FakeServer(project.home, tmp_path / "volunteers", 0)) as server,
         closing(Upkeep(project.home, Log(io.StringIO()), is_first=True)) as upkeep,
     ):
-        wait_for(lambda: len(server.jobs_in_feeder()) == 100, 60, "a full feeder", str)
+        wait_for(lambda: len(server.jobs_in_feeder()) == 100, "a full feeder", 60, str)
         backend.cancel([row["name"] for row in rows])
         submit(backend, "pymw_small", [])
 
@@ -346,7 +346,7 @@ def test_a_job_behind_cancelled_ones_that_the_feeder_has_read_ahead_gets_a_slot(
             upkeep.work()
             return server.jobs_in_feeder() == ["pymw_small_0"]
 
-        wait_for(is_offered, 60, "a slot for the small job", str)
+        wait_for(is_offered, "a slot for the small job", 60, str)
 
 
 def test_jobs_that_idle_computers_do_not_get_are_noticed(

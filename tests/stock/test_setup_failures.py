@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import signal
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,7 +14,8 @@ from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
 from tests.bench.mariadb import MariaDB
 from tests.bench.soak import more
-from tests.master.interfaces.tasks import eventually, is_alive
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import is_alive
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 
 Spoil = Callable[[FreshProject], None]
@@ -206,10 +206,8 @@ def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
     fresh_project.replace_tool("xadd", f"echo $$ > {begun}.new; mv {begun}.new {begun}; exec sleep 60")
     with fresh_project.start_setup("-p", tmp_path / "tasks", "--key", key, *QUICK) as setup:
         try:
-            deadline = time.monotonic() + 60
-            while not begun.exists():
-                assert setup.poll() is None and time.monotonic() < deadline
-                time.sleep(0.02)
+            wait_for(lambda: begun.exists() or setup.poll() is not None, "the tool", 60)
+            assert setup.poll() is None
             setup.terminate()
             output, complaint = setup.communicate(timeout=30)
         finally:
@@ -217,7 +215,7 @@ def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
     assert setup.returncode == 130
     assert "interrupted; steps 1 to 10 of 14 are done, and the same command continues from there" in output
     assert complaint.count("Traceback") == 0
-    eventually(lambda: not is_alive(int(begun.read_text())))
+    wait_for(lambda: not is_alive(int(begun.read_text())))
 
 
 def test_an_upgrade_killed_in_the_middle_continues(

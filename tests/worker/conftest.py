@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.job import Job, Jobs, processes_in
 from tests.worker.service import Serve, Service
 
@@ -33,7 +33,7 @@ def jobs(tmp_path: Path, forks: bool) -> Iterator[Jobs]:
     yield make
     for job in made:
         job.close()
-        wait_for(lambda: not processes_in(job.slot), 30, "all processes of the job to be gone")  # noqa: B023
+        wait_for(lambda: not processes_in(job.slot), "all processes of the job to be gone", 30)  # noqa: B023
 
 
 @pytest.fixture
@@ -47,4 +47,4 @@ def serve(tmp_path: Path) -> Iterator[Serve]:
     yield start
     for service in made:
         service.close()
-        wait_for(lambda: not processes_in(service.folder), 30, "all processes to be gone")  # noqa: B023
+        wait_for(lambda: not processes_in(service.folder), "all processes to be gone", 30)  # noqa: B023

@@ -15,7 +15,8 @@ from pymw_worker import arguments, bundle, log, names, outcome
 from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.supervisor import environment
 
-from tests.bench.fake_client import FakeClient, wait_for
+from tests.bench.fake_client import FakeClient
+from tests.bench.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
 BOOT = names.START % "__main__"
@@ -126,7 +127,7 @@ class Job:
             return gone
 
         try:
-            wait_for(ended, seconds, "the worker to end")
+            wait_for(ended, "the worker to end", seconds)
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.stderr()}") from None
         status: int = true_status(process.returncode, self.stderr())
@@ -145,7 +146,7 @@ class Job:
             return path.exists() and path.read_bytes().endswith(b"\n")
 
         try:
-            wait_for(written, seconds, name)
+            wait_for(written, name, seconds)
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.stderr()}") from None
         return path.read_text().splitlines()[-1]

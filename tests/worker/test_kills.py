@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.fake_client import wait_for
 from tests.bench.soak import rounds
+from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
 from tests.worker.job import Job, Jobs, processes_in
 
@@ -47,7 +47,7 @@ def test_kill_9_of_the_worker_at_any_moment_loses_no_checkpoint(jobs: Jobs, held
         time.sleep(chance.uniform(0, 0.5))
         process.kill()
         process.wait()
-        wait_for(lambda: not processes_in(job.slot), 30, "the task's processes to end")
+        wait_for(lambda: not processes_in(job.slot), "the task's processes to end", 30)
     assert job.run() == 0, job.stderr()
     assert job.succeeded()
     assert job.value() == steps * (steps + 1) // 2
@@ -95,4 +95,4 @@ def test_a_task_ends_with_a_worker_that_is_killed_while_it_starts_the_task(tmp_p
     slot.mkdir()
     killed = subprocess.run([sys.executable, "-c", KILLED_WHILE_STARTING, slot], check=False)
     assert killed.returncode == -9
-    wait_for(lambda: not processes_in(slot), 30, "the task's process to end")
+    wait_for(lambda: not processes_in(slot), "the task's process to end", 30)

@@ -15,7 +15,7 @@ from pymw_worker.boinc.client import TRICKLE_UP_FILE
 from pymw_worker.clock import Clock
 from pymw_worker.supervisor import live
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.job import Job, Jobs
 
 pytestmark = pytest.mark.slow
@@ -42,7 +42,7 @@ def next_message(job: Job) -> TaskMessages:
     """Take the next message, as the client does."""
     assert job.client
     client = job.client
-    wait_for(lambda: client.receive("trickle_up") == "<have_new_trickle_up/>\n", 30, "a message")
+    wait_for(lambda: client.receive("trickle_up") == "<have_new_trickle_up/>\n", "a message", 30)
     path = job.slot / TRICKLE_UP_FILE
     text = path.read_text("ascii")
     path.unlink()

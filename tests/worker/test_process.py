@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.job import Job, Jobs, alive, count, processes_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
@@ -64,7 +64,7 @@ def test_suspend_reaches_a_process_that_has_left_the_group_a_moment_ago(jobs: Jo
     (job.slot / "go").touch()
     count(job)
     job.client.send("<suspend/>")
-    wait_for(lambda: _is_stopped(job), 10, "all of it to be stopped")
+    wait_for(lambda: _is_stopped(job), "all of it to be stopped", 10)
     written = (job.slot / "count").stat().st_size
     time.sleep(0.1)
     assert (job.slot / "count").stat().st_size == written
@@ -125,7 +125,7 @@ def test_kill_9_of_the_worker_leaves_no_process_of_the_task(jobs: Jobs) -> None:
             job.client.send("<suspend/>")
         assert len(processes_in(job.slot)) >= 4
         process.kill()
-        wait_for(lambda: not processes_in(job.slot), 30, "the task's processes to end")  # noqa: B023
+        wait_for(lambda: not processes_in(job.slot), "the task's processes to end", 30)  # noqa: B023
 
 
 @pytest.mark.fault("leaves grandchildren that outlive it")
@@ -166,6 +166,6 @@ def test_the_check_for_leftover_processes_finds_one() -> None:
     with subprocess.Popen([sys.executable, "-c", "input()", "/a/slot"], stdin=subprocess.PIPE) as process:
         assert alive(process.pid)
         # A moment after exec a process has no command line yet.
-        wait_for(lambda: processes_in(Path("/a/slot")) == [process.pid], 20, "the process to be found")
+        wait_for(lambda: processes_in(Path("/a/slot")) == [process.pid], "the process to be found", 20)
         process.communicate()
     assert not alive(process.pid)

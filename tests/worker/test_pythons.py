@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.job import Job, Jobs
 
 pytestmark = pytest.mark.slow
@@ -41,7 +41,7 @@ def test_suspend_resume_quit_and_continue_from_the_checkpoint(
     job.until("step")
     assert job.client
     client = job.client
-    wait_for(lambda: client.status()["checkpoint_cpu_time"] > 0, 30, "a checkpoint")
+    wait_for(lambda: client.status()["checkpoint_cpu_time"] > 0, "a checkpoint", 30)
     client.send("<suspend/>")
     client.send("<resume/>")
     client.send("<quit/>")

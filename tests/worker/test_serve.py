@@ -11,7 +11,7 @@ import pytest
 from pymw_worker import words
 from pymw_worker.supervisor.serve import Master
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.job import COUNT, RETURN, alive, processes_in
 from tests.worker.service import Run, Serve
 
@@ -34,7 +34,7 @@ def task():
 def pids(run: Run, count: int) -> list[int]:
     """The processes of STUBBORN, once all of them are there."""
     path = run.slot / "pids"
-    wait_for(lambda: path.exists() and len(path.read_text().split()) == count, 30, "the task's processes")
+    wait_for(lambda: path.exists() and len(path.read_text().split()) == count, "the task's processes", 30)
     return [int(word) for word in path.read_text().split()]
 
 
@@ -91,7 +91,7 @@ def test_a_cancelled_task_that_obeys_sigterm_costs_no_grace(serve: Serve) -> Non
     took = []
     for _ in range(5):  # a busy machine is slow now and then
         run = service.submit(COUNT)
-        wait_for((run.slot / "count").exists, 30, "the task")
+        wait_for((run.slot / "count").exists, "the task", 30)
         started = time.monotonic()
         service.say("cancel")
         assert service.answer() == "cancelled"
@@ -141,8 +141,8 @@ def test_kill_9_of_the_worker_ends_the_tree(serve: Serve) -> None:
     victims = pids(service.submit(STUBBORN), 4)
     time.sleep(2.5)  # now the worker has seen those that have left the group
     service.process.kill()
-    wait_for(lambda: not [pid for pid in victims if alive(pid)], 2, "the tree to end")
-    wait_for(lambda: not processes_in(service.folder), 5, "the tree to end")
+    wait_for(lambda: not [pid for pid in victims if alive(pid)], "the tree to end", 2)
+    wait_for(lambda: not processes_in(service.folder), "the tree to end", 5)
 
 
 @pytest.mark.parametrize("number, code", [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
@@ -226,7 +226,7 @@ def test_progress_is_in_the_slot_while_the_task_runs(serve: Serve) -> None:
         "import pymw_worker, time\ndef task():\n    pymw_worker.progress(0.25)\n    time.sleep(60)\n"
     )
     path = run.slot / "pymw_progress"
-    wait_for(lambda: path.exists() and path.read_text() == "0.250000\n", 30, "progress")
+    wait_for(lambda: path.exists() and path.read_text() == "0.250000\n", "progress", 30)
     service.say("cancel")
     assert service.answer() == "cancelled"
 

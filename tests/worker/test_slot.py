@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count
 
 pytestmark = pytest.mark.slow
@@ -79,7 +79,7 @@ def files_in(folder: Path) -> dict[str, bytes]:
 def test_a_worker_that_starts_late_leaves_the_slots_next_job_alone(jobs: Jobs) -> None:
     job = jobs(RETURN)
     worker = job.start(boot=LATE)
-    wait_for((job.slot / "../../started").exists, 60, "the worker to start")
+    wait_for((job.slot / "../../started").exists, "the worker to start", 60)
     files = give_slot_to_another_job(job, jobs(RETURN, "another"))
     (job.slot / "../../go").touch()
     assert worker.wait(60) == 194

@@ -8,8 +8,9 @@ import time
 
 import pytest
 
-from tests.bench.fake_client import SECRET, wait_for
+from tests.bench.fake_client import SECRET
 from tests.bench.soak import rounds
+from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, tasks_in
 
@@ -49,7 +50,7 @@ def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
     assert count(job) == held
     assert job.client.receive() == "", "no status while suspended"
     job.client.send("<resume/>")
-    wait_for(lambda: count(job) > held, 30, "the task to go on")
+    wait_for(lambda: count(job) > held, "the task to go on", 30)
     assert job.wait() == 0
     assert float(job.log().facts["elapsed"]) < time.monotonic() - started - 1.3
 
@@ -99,7 +100,7 @@ def test_throttling_every_second_holds_the_task_half_of_the_time(jobs: Jobs, hel
         assert count(job) == reached
         delays.append(job.client.send("<resume/>"))
         time.sleep(0.9)
-        wait_for(lambda: count(job) > reached, 30, "the task to go on")  # noqa: B023
+        wait_for(lambda: count(job) > reached, "the task to go on", 30)  # noqa: B023
     assert max(delays) < 1.0
     held("seconds of suspending and resuming", 2 * cycles)
     job.client.send("<abort/>")
@@ -147,12 +148,12 @@ def test_a_new_init_data_is_read_and_loses_its_secrets(jobs: Jobs, told: bool) -
     job.start()
     assert job.client
     client = job.client
-    wait_for(lambda: client.status()["fraction_done"] == 0.5, 30, "progress")
+    wait_for(lambda: client.status()["fraction_done"] == 0.5, "progress", 30)
     client.fields["fraction_done_start"] = 0.5
     client.write_init_data()
     if told:
         client.send("<reread_app_info/>")
-    wait_for(lambda: client.status()["fraction_done"] == 0.75, 30, "progress in the new range")
+    wait_for(lambda: client.status()["fraction_done"] == 0.75, "progress in the new range", 30)
     assert SECRET not in (job.slot / "init_data.xml").read_text()
     client.send("<abort/>")
     assert job.wait() == 194
@@ -194,7 +195,7 @@ def test_quit_and_start_again_continues_from_the_checkpoint_with_cumulative_cpu_
         return status["checkpoint_cpu_time"] > 0
 
     status: dict[str, float] = {}
-    wait_for(checkpointed, 30, "a checkpoint")
+    wait_for(checkpointed, "a checkpoint", 30)
     client.send("<quit/>")
     assert job.wait() == 0
     reached = int(job.until("step"))
@@ -281,7 +282,7 @@ def test_a_checkpoint_between_two_kills_begins_the_count_anew(jobs: Jobs) -> Non
     )
     for visit in range(1, 4):
         job.start()
-        wait_for(lambda: job.until("visit") == str(visit), 30, "the task")  # noqa: B023
+        wait_for(lambda: job.until("visit") == str(visit), "the task", 30)  # noqa: B023
         assert job.client
         first = job.client.status()["checkpoint_cpu_time"]
         assert first > 0 or job.client.status()["checkpoint_cpu_time"] > 0

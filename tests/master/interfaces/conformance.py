@@ -28,6 +28,7 @@ from pymw import errors
 from pymw.interfaces.base import Interface
 from pymw_worker import arguments
 
+from tests.bench.waiting import wait_for
 from tests.master.interfaces.apart import Apart
 from tests.master.interfaces.files import Files
 from tests.master.interfaces.hard_ends import HardEnds
@@ -40,7 +41,6 @@ from tests.master.interfaces.tasks import (
     announce_and_sleep,
     combine,
     contents,
-    eventually,
     fail,
     fail_unpicklably,
     is_alive,
@@ -56,7 +56,7 @@ from tests.master.interfaces.tasks import (
     square,
     sum_of_squares,
     use_helper,
-    wait_for,
+    wait_for_file,
     wait_if,
 )
 
@@ -186,8 +186,8 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
         # A new master: one that has seen quick tasks hands more of them to a worker in advance.
         interface = self.make(1)
         with pymw.Master(interface) as narrow:
-            blocker = narrow.submit(wait_for, tmp_path / "go")
-            eventually(blocker.running)
+            blocker = narrow.submit(wait_for_file, tmp_path / "go")
+            wait_for(blocker.running)
             low = [narrow.submit(moment) for _ in range(20)]
             high = [narrow.options(priority=5).submit(moment) for _ in range(20)]
             (tmp_path / "go").touch()
@@ -228,7 +228,7 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
                 break
             del value
         assert next(numbers) <= 20_000
-        eventually(lambda: gc.collect() >= 0 and not any(one() for one in watched[:-1]))
+        wait_for(lambda: gc.collect() >= 0 and not any(one() for one in watched[:-1]))
 
     # What comes along.
 
@@ -286,14 +286,14 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
 
     @pytest.mark.needs("has_workers")
     def test_the_status_counts_workers(self, master: pymw.Master, tmp_path: Path) -> None:
-        running = master.submit(wait_for, tmp_path / "go")
-        eventually(running.running)
+        running = master.submit(wait_for_file, tmp_path / "go")
+        wait_for(running.running)
         status = master.status()["interface"]
         assert status["num_total_workers"] == 2
         assert status["num_active_workers"] == 1
         (tmp_path / "go").touch()
         running.result(SOON)
-        eventually(lambda: master.status()["interface"]["num_active_workers"] == 0)
+        wait_for(lambda: master.status()["interface"]["num_active_workers"] == 0)
 
     @pytest.mark.needs("stops_tasks")
     @pytest.mark.sample
@@ -302,14 +302,14 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
         master = pymw.Master(interface)
         for number in range(8):
             master.submit(announce_and_sleep, tmp_path / str(number))
-        texts = eventually(lambda: len(found := contents(tmp_path)) == 2 and found)
+        texts = wait_for(lambda: len(found := contents(tmp_path)) == 2 and found)
         pids = [int(text) for text in texts]
         started = time.monotonic()
         master.shutdown(cancel_futures=True)
         assert time.monotonic() - started < SOON
         if self.has_workers:
             assert [pid for pid in pids if is_alive(pid)] == []
-        eventually(lambda: not any(is_alive(pid) for pid in pids))
+        wait_for(lambda: not any(is_alive(pid) for pid in pids))
         interface.close()
         self.release(interface)
 
@@ -324,7 +324,7 @@ class OnProject(Transport):
 
     def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:
         """Another thread tells the project."""
-        eventually(lambda: later in master._interface._names and not master._interface._cancelled)
+        wait_for(lambda: later in master._interface._names and not master._interface._cancelled)
 
     @pytest.mark.sample
     @shows("seconds", "memory", "disk", "deadline", "max_result", "max_error_results", "cores")

@@ -50,7 +50,7 @@ def run(folder, source, *options, interrupt=None, cwd=None, environment=None, sh
     ) as process:
         try:
             if interrupt is not None:
-                wait_for(interrupt)
+                wait_for_file(interrupt)
                 os.killpg(process.pid, signal.SIGINT)
             out, err = process.communicate(timeout=TIMEOUT)
         except BaseException:
@@ -60,7 +60,7 @@ def run(folder, source, *options, interrupt=None, cwd=None, environment=None, sh
     return Done(process.returncode, out, err, kill(mark))
 
 
-def wait_for(path):
+def wait_for_file(path):
     """Wait until a program has made a file."""
     end = time.monotonic() + TIMEOUT
     while not path.exists():

@@ -10,6 +10,7 @@ import pymw
 import pytest
 from pymw import errors
 
+from tests.bench.waiting import wait_for
 from tests.master.interfaces.options import shows
 from tests.master.interfaces.tasks import (
     SOON,
@@ -17,7 +18,6 @@ from tests.master.interfaces.tasks import (
     die,
     die_if,
     die_times,
-    eventually,
     fail_times,
     fork_and,
     is_alive,
@@ -99,7 +99,7 @@ class HardEnds:
     @pytest.mark.sample
     def test_a_waiting_task_is_cancelled_and_never_runs(self, narrow: pymw.Master, tmp_path: Path) -> None:
         blocker = narrow.submit(touch_and_wait_for, tmp_path / "began", tmp_path / "go")
-        eventually((tmp_path / "began").exists)  # a project may send later tasks first
+        wait_for((tmp_path / "began").exists)  # a project may send later tasks first
         waiting = [narrow.submit(touch, tmp_path / str(number)) for number in range(5)]
         for future in waiting:
             assert future.cancel()
@@ -119,18 +119,18 @@ class HardEnds:
         self, narrow: pymw.Master, tmp_path: Path
     ) -> None:
         running = narrow.submit(announce_and_sleep, tmp_path / "pid")
-        pid = int(eventually(lambda: read(tmp_path / "pid")))
+        pid = int(wait_for(lambda: read(tmp_path / "pid")))
         others = [narrow.submit(same, number) for number in range(10)]
         assert running.cancel()
         assert [future.result(SOON) for future in others] == list(range(10))
-        eventually(lambda: not is_alive(pid))
+        wait_for(lambda: not is_alive(pid))
 
     @pytest.mark.needs("stops_tasks")
     def test_a_cancelled_task_s_own_processes_are_gone_too(self, narrow: pymw.Master, tmp_path: Path) -> None:
         running = narrow.submit(start_a_sleeper, tmp_path / "pid")
-        pid = int(eventually(lambda: read(tmp_path / "pid")))
+        pid = int(wait_for(lambda: read(tmp_path / "pid")))
         running.cancel()
-        eventually(lambda: not is_alive(pid))
+        wait_for(lambda: not is_alive(pid))
 
     @pytest.mark.needs("stops_tasks")
     @pytest.mark.sample
@@ -143,7 +143,7 @@ class HardEnds:
         assert time.monotonic() - started >= 0.4
         # On a busy machine the task was ended before it could write its process id.
         pids = [int(word) for word in read(tmp_path / "pid").split()]
-        eventually(lambda: not any(map(is_alive, pids)))
+        wait_for(lambda: not any(map(is_alive, pids)))
         assert master.submit(same, 1).result(SOON) == 1
 
     @pytest.mark.needs("stops_tasks")

@@ -10,8 +10,9 @@ from typing import Any
 import pymw
 import pytest
 
+from tests.bench.waiting import wait_for
 from tests.master.interfaces.options import shows
-from tests.master.interfaces.tasks import SOON, eventually, wait_for
+from tests.master.interfaces.tasks import SOON, wait_for_file
 
 
 @dataclasses.dataclass
@@ -31,7 +32,7 @@ def simulate(steps: int, go: Path) -> str:
         pymw_worker.progress(0.25)
         print("step", step, flush=True)
         print("careful", file=sys.stderr)
-    wait_for(go)
+    wait_for_file(go)
     pymw_worker.report("the last one")
     return "done"
 
@@ -49,10 +50,10 @@ def report_twice(first: Path, go: Path) -> None:
     if not first.exists():
         first.touch()
         pymw_worker.report("first")
-        wait_for(go)
+        wait_for_file(go)
         raise ValueError("not yet")
     pymw_worker.report("second")
-    wait_for(go.with_name("end"))
+    wait_for_file(go.with_name("end"))
 
 
 class LongTasks:
@@ -68,10 +69,10 @@ class LongTasks:
     def test_a_running_task_s_messages_arrive(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
         expected = [State(0, 0.0), {"step": 0}, State(1, 0.5), {"step": 1}]
-        eventually(lambda: future.reports == expected)
-        eventually(lambda: future.progress == 0.25)
+        wait_for(lambda: future.reports == expected)
+        wait_for(lambda: future.progress == 0.25)
         if self.shows_output:
-            eventually(lambda: (future.stdout, future.stderr) == ("step 0\nstep 1\n", "careful\n" * 2))
+            wait_for(lambda: (future.stdout, future.stderr) == ("step 0\nstep 1\n", "careful\n" * 2))
         assert not future.done()
         (tmp_path / "go").touch()
         assert future.result(SOON) == "done"
@@ -95,8 +96,8 @@ class LongTasks:
     @pytest.mark.needs("hears")
     def test_another_attempt_reports_anew(self, master: pymw.Master, tmp_path: Path) -> None:
         future = master.options(retries=1).submit(report_twice, tmp_path / "first", tmp_path / "go")
-        eventually(lambda: future.reports == ["first"])
+        wait_for(lambda: future.reports == ["first"])
         (tmp_path / "go").touch()
-        eventually(lambda: future.reports == ["second"])
+        wait_for(lambda: future.reports == ["second"])
         (tmp_path / "end").touch()
         assert future.result(SOON) is None and future.reports == ["second"]

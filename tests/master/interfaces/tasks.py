@@ -65,7 +65,7 @@ def die_if(wanted: bool, number: int) -> int:
     return number
 
 
-def wait_for(path: Path) -> str:
+def wait_for_file(path: Path) -> str:
     end = time.monotonic() + 2 * SOON
     while not path.exists() and time.monotonic() < end:
         time.sleep(0.01)
@@ -80,7 +80,7 @@ def wait_while(path: Path) -> None:
 
 def wait_if(path: Path, wanted: bool) -> None:
     if wanted:
-        wait_for(path)
+        wait_for_file(path)
 
 
 def touch(path: Path) -> None:
@@ -89,7 +89,7 @@ def touch(path: Path) -> None:
 
 def touch_and_wait_for(began: Path, go: Path) -> str:
     began.touch()
-    return wait_for(go)
+    return wait_for_file(go)
 
 
 def nap(seconds: float) -> float:
@@ -180,15 +180,6 @@ def main_class() -> Any:
     Point.__module__ = "__main__"
     Point.__qualname__ = "Point"
     return Point
-
-
-def eventually(condition: Any) -> Any:
-    """Return the first true result of the condition."""
-    end = time.monotonic() + SOON
-    while not (found := condition()):
-        assert time.monotonic() < end, "it never came true"
-        time.sleep(0.005)
-    return found
 
 
 def read(path: Path) -> str:

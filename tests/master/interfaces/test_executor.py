@@ -21,8 +21,9 @@ from pymw.interfaces import executor as executor_module
 from pymw.interfaces.base import Interface
 from pymw.interfaces.executor import ExecutorInterface
 
+from tests.bench.waiting import wait_for
 from tests.master.interfaces.conformance import Conformance, Shared
-from tests.master.interfaces.tasks import SOON, die, eventually, same
+from tests.master.interfaces.tasks import SOON, die, same
 
 pytestmark = pytest.mark.slow
 
@@ -132,7 +133,7 @@ def test_the_executor_gets_only_enough_tasks_to_stay_busy() -> None:
     lazy = Lazy()
     master = pymw.Master(ExecutorInterface(lazy, 3))
     futures = [master.submit(os.getpid) for _ in range(50)]
-    eventually(lambda: len(lazy.calls) == 6)
+    wait_for(lambda: len(lazy.calls) == 6)
     assert master.status()["waiting"] == 44
     for call in lazy.calls[:6]:
         call.set_exception(ValueError("engine trouble"))
@@ -210,7 +211,7 @@ def test_tasks_in_the_program_s_own_process_leave_its_settings(tmp_path: Path) -
             for _ in range(4):
                 threads.submit(may_begin.wait, SOON)
             future = master.submit(same, 1)
-            eventually(future.running)  # it was handed over, with the settings of this moment
+            wait_for(future.running)  # it was handed over, with the settings of this moment
             logging.getLogger("lab").setLevel(logging.ERROR)
             may_begin.set()
             assert future.result(SOON) == 1
@@ -249,7 +250,7 @@ def test_workers_that_come_later_are_used() -> None:
         interface = master._interface
         assert interface.width == 1
         cluster.workers["two"] = 2
-        eventually(lambda: interface.width == 3)
+        wait_for(lambda: interface.width == 3)
         assert master.submit(same, 1).result(SOON) == 1
 
 
@@ -261,10 +262,10 @@ def test_a_cluster_without_workers_is_named(
     with cluster, pymw.Master(cluster) as master:
         future = master.submit(may_end.wait)
         cluster.workers.clear()
-        eventually(lambda: "the cluster has no workers" in caplog.text)
+        wait_for(lambda: "the cluster has no workers" in caplog.text)
         assert "the cluster has no workers" in future.state and master.why()
         cluster.workers["new"] = 1
-        eventually(lambda: "no workers" not in future.state)
+        wait_for(lambda: "no workers" not in future.state)
         may_end.set()
 
 

@@ -14,9 +14,10 @@ import pytest
 from pymw.interfaces.base import Interface
 from pymw.interfaces.generic import GenericInterface
 
+from tests.bench.waiting import wait_for
 from tests.master.interfaces import ends
 from tests.master.interfaces.conformance import Conformance, Shared
-from tests.master.interfaces.tasks import SOON, eventually
+from tests.master.interfaces.tasks import SOON
 
 pytestmark = pytest.mark.slow
 
@@ -110,9 +111,9 @@ def test_each_task_gets_an_empty_folder() -> None:
 def test_a_killed_worker_fails_only_its_task_and_is_replaced() -> None:
     with pymw.Master(GenericInterface(1)) as master:
         future = master.submit(time.sleep, 100)
-        eventually(future.running)
+        wait_for(future.running)
         worker = master.submit  # the next task shows that the worker was replaced
-        eventually(lambda: bool(_children()))
+        wait_for(lambda: bool(_children()))
         for pid in _children():
             os.kill(pid, signal.SIGKILL)
         assert isinstance(future.exception(SOON), pymw.WorkerDied)

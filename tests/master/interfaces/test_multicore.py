@@ -19,8 +19,9 @@ from pymw.interfaces.multicore import MulticoreInterface, launching, loop
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 
+from tests.bench.waiting import wait_for
 from tests.master.interfaces.conformance import Conformance, Shared
-from tests.master.interfaces.tasks import SOON, die, eventually, is_alive, read, wait_for
+from tests.master.interfaces.tasks import SOON, die, is_alive, read, wait_for_file
 
 pytestmark = pytest.mark.only_if(
     sys.platform == "linux", reason="its tests fork, send signals and read /proc"
@@ -33,7 +34,7 @@ class TestMulticore(Shared, Conformance):
 
     def test_progress_is_seen_while_a_task_runs(self, narrow: pymw.Master, tmp_path: Path) -> None:
         future = narrow.submit(report_progress, 0.25, tmp_path / "go")
-        eventually(lambda: future.progress == 0.25)
+        wait_for(lambda: future.progress == 0.25)
         (tmp_path / "go").touch()
         future.result(SOON)
         assert future.progress == 1.0
@@ -41,7 +42,7 @@ class TestMulticore(Shared, Conformance):
     def test_an_idle_process_that_is_killed_is_replaced(self, narrow: pymw.Master) -> None:
         first = narrow.submit(os.getpid).result(SOON)
         os.kill(first, signal.SIGKILL)
-        eventually(lambda: not is_alive(first))
+        wait_for(lambda: not is_alive(first))
         assert narrow.submit(os.getpid).result(SOON) != first
 
     def test_a_process_that_leaves_a_child_behind_is_seen_to_die(self, narrow: pymw.Master) -> None:
@@ -134,12 +135,9 @@ def test_workers_die_with_a_master_that_is_killed(tmp_path: Path, function: str)
     path = tmp_path / "pid"
     program = f"m = pymw.Master(MulticoreInterface(2)); m.submit({function}, sys.argv[1]).result()"
     with run(program, str(path)) as master:
-        worker = int(eventually(lambda: read(path)))
+        worker = int(wait_for(lambda: read(path)))
         master.kill()
-        end = time.monotonic() + SOON
-        while is_alive(worker) and time.monotonic() < end:
-            time.sleep(0.01)
-        assert not is_alive(worker)
+        wait_for(lambda: not is_alive(worker), "the worker's end")
         master.communicate(timeout=SOON)
 
 
@@ -184,7 +182,7 @@ except KeyboardInterrupt:
     print("stopped")
 """
     with run(program, str(path)) as master:
-        worker = int(eventually(lambda: read(path)))
+        worker = int(wait_for(lambda: read(path)))
         os.killpg(master.pid, signal.SIGINT)
         assert master.communicate(timeout=SOON) == ("stopped\n", "")
         assert not is_alive(worker)
@@ -192,7 +190,7 @@ except KeyboardInterrupt:
 
 def report_progress(fraction: float, path: Path) -> str:
     pymw_worker.progress(fraction)
-    return wait_for(path)
+    return wait_for_file(path)
 
 
 def fork_and_die() -> None:

@@ -10,7 +10,7 @@ import pytest
 from pymw_server.embedded.project import Project
 from pymw_worker import arguments
 
-from tests.embedded.server import wait_for
+from tests.bench.waiting import wait_for
 
 
 def own_arguments() -> bytes:
@@ -34,6 +34,6 @@ def test_the_network_option_reaches_boinc_jobs(tmp_path: Path) -> None:
         with pymw.Master("boinc", project=lab.folder) as master:
             master.submit(abs, 1)
             master.options(network=True).submit(abs, 2)
-            wait_for(lambda: len(staged()) == 2, 30, "two tasks to be staged", lambda: str(staged()))
+            wait_for(lambda: len(staged()) == 2, "two tasks to be staged", 30, lambda: str(staged()))
             assert sorted(arguments.read(str(path)).network for path in staged()) == [False, True]
             master.shutdown(cancel_futures=True)

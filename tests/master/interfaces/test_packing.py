@@ -24,7 +24,7 @@ from pymw_worker import bundle, calls, values
 from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
 
-from tests.master.test_map import until
+from tests.bench.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -102,7 +102,7 @@ class FakeVolunteer(Interface):
     def finish(self, master: pymw.Master) -> None:
         """Compute until nothing is left to do."""
         while not master.wait(0):
-            until(lambda: self.sent or master.wait(0))  # the time limit is not for computing
+            wait_for(lambda: self.sent or master.wait(0))  # the time limit is not for computing
             self.work()
 
 
@@ -145,7 +145,7 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
         many = master.for_many_calls()
         for x in range(600):
             many.options(memory=1e8 * (1 + x % 2), priority=x % 3).submit(square, x)
-        until(lambda: any(isinstance(job, Job) for job in list(interface.sent)))
+        wait_for(lambda: any(isinstance(job, Job) for job in list(interface.sent)))
         jobs = [job for job in list(interface.sent) if isinstance(job, Job)]
         for job in jobs:
             assert {task.options.memory for task in job.tasks.values()} == {job.options.memory}
@@ -157,7 +157,7 @@ def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.Mo
     interface = FakeVolunteer(seconds=10)
     with pymw.Master(interface) as master:
         mapped = master.map(slow_square, range(1000))
-        until(lambda: interface.sent)
+        wait_for(lambda: interface.sent)
         interface.work()
         assert max(interface.sizes) == 10
         assert 0 < master.status()["finished"] < sum(interface.sizes)
@@ -172,10 +172,10 @@ def test_jobs_whose_results_are_compared_never_end_early() -> None:
     interface.compares_results = lambda: True  # type: ignore[method-assign]
     with pymw.Master(interface) as master:
         master.map(square, range(1000))
-        until(lambda: interface.sent)
+        wait_for(lambda: interface.sent)
         assert not any(isinstance(job, Job) for job in interface.sent), "it is not known how long they take"
         interface.work()
-        until(lambda: any(isinstance(job, Job) for job in interface.sent))
+        wait_for(lambda: any(isinstance(job, Job) for job in interface.sent))
         assert {pickle.loads(job.call)[0][1] for job in interface.sent if isinstance(job, Job)} == {None}
         master.cancel()
 
@@ -194,9 +194,9 @@ def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(square, range(24))
-        until(lambda: interface.sent)
+        wait_for(lambda: interface.sent)
         interface.listener.started(next(iter(interface.sent)), "computer 1")
-        until(lambda: len(interface.sent) > 5)
+        wait_for(lambda: len(interface.sent) > 5)
         master.cancel()
 
 
@@ -273,7 +273,7 @@ def test_tasks_that_no_computer_has_taken_are_not_counted_as_running() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         futures = [master.submit(square, number) for number in range(5)]
-        until(lambda: len(interface.sent) == 5)
+        wait_for(lambda: len(interface.sent) == 5)
         interface.listener.started(futures[0], "computer 1")
         status = master.status()
         master.cancel()
@@ -318,11 +318,11 @@ def test_waiting_calls_fail_when_the_interface_does() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         master.map(square, range(1000))
-        until(lambda: interface.sent)
+        wait_for(lambda: interface.sent)
         interface.is_broken = True
         master.submit(square, 3)
         sent = sum(len(job.tasks) if isinstance(job, Job) else 1 for job in interface.sent)
-        until(lambda: master.status()["failed"] == 1001 - sent)
+        wait_for(lambda: master.status()["failed"] == 1001 - sent)
         interface.is_broken = False
         interface.finish(master)
 
@@ -331,12 +331,12 @@ def test_leaving_a_map_cancels_unstarted_jobs() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         mapped = master.map(square, range(10_000))
-        until(lambda: interface.sent)
+        wait_for(lambda: interface.sent)
         interface.work()
-        until(lambda: any(isinstance(job, Job) for job in interface.sent))
+        wait_for(lambda: any(isinstance(job, Job) for job in interface.sent))
         assert next(mapped) == 0
         mapped.close()  # type: ignore[attr-defined]
-        until(lambda: not interface.sent)
+        wait_for(lambda: not interface.sent)
 
 
 def test_portable_functions_share_jobs() -> None:
@@ -367,11 +367,11 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
     first = Lasting({})
     master = pymw.Master(first, run=tmp_path / "run")
     master.map(square, range(500))
-    until(lambda: first.sent)
+    wait_for(lambda: first.sent)
     first.work()
-    until(lambda: any(isinstance(job, Job) for job in first.sent))
+    wait_for(lambda: any(isinstance(job, Job) for job in first.sent))
     finished = sum(first.sizes)
-    until(lambda: master.status()["finished"] == finished)
+    wait_for(lambda: master.status()["finished"] == finished)
     left = {name: _copy(job) for job, name in first.sent.items()}
     first.sent.clear()
     # As after a kill: nothing is cancelled.

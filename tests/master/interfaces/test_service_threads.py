@@ -1,7 +1,6 @@
 """No exception ends a thread that serves tasks without ending the tasks, with its cause."""
 
 import sys
-import time
 from concurrent.futures import wait
 
 import pymw
@@ -12,7 +11,8 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.interfaces.multicore.worker_pool import WorkerPool
 
-from tests.master.interfaces.tasks import SOON, eventually, nap
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import SOON, nap
 
 pytestmark = pytest.mark.slow
 
@@ -69,8 +69,7 @@ def test_an_interface_that_fails_ends_its_tasks():
 def test_a_fault_in_the_dispatcher_ends_its_tasks(monkeypatch):
     with pymw.Master() as master:
         running = master.submit(nap, 600)
-        while not running.running():
-            time.sleep(0.01)
+        wait_for(running.running)
         monkeypatch.setattr(Limits, "expired", lambda self: 1 // 0)
         futures = [running, *[master.submit(abs, 1) for _ in range(10)]]
         for future in futures:
@@ -78,7 +77,7 @@ def test_a_fault_in_the_dispatcher_ends_its_tasks(monkeypatch):
             assert error is None or isinstance(error.__cause__, ZeroDivisionError)
         assert running.exception() is not None
         monkeypatch.undo()
-        eventually(lambda: master.submit(abs, -1).exception(SOON) is None)  # the thread may be at its fault
+        wait_for(lambda: master.submit(abs, -1).exception(SOON) is None)  # the thread may be at its fault
 
 
 @pytest.mark.parametrize("method", ["feed", "take_death", "_take_reports"])
@@ -86,8 +85,7 @@ def test_a_fault_in_the_loop_ends_its_tasks(monkeypatch, method):
     with pymw.Master(MulticoreInterface(2)) as master:
         master.submit(abs, 1).result(SOON)
         futures = [master.submit(nap, 600), master.submit(nap, 0.5), master.submit(sys.exit)]
-        while not futures[0].running():
-            time.sleep(0.01)
+        wait_for(futures[0].running)
         monkeypatch.setattr(WorkerPool, method, lambda *_: 1 // 0)
         futures.append(master.submit(abs, 1))
         if method == "take_death":

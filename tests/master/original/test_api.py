@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from pymw import interfaces, pymw
 
+from tests.bench.waiting import wait_for
 from tests.master.original.conftest import Make
 
 pytestmark = pytest.mark.slow
@@ -94,7 +95,6 @@ def test_results_by_task_by_list_and_in_any_order_come_once_each(make_master: Ma
 
 def test_get_result_without_blocking_may_return_none(master: pymw.PyMW_Master) -> None:
     def slow():  # type: ignore[no-untyped-def]
-        import time
 
         time.sleep(0.3)
         return 1
@@ -221,7 +221,6 @@ def test_a_script_that_fails_says_how(master: pymw.PyMW_Master, tmp_path: Path) 
 
 def test_progress_is_0_at_the_start_and_1_at_the_end(master: pymw.PyMW_Master) -> None:
     def half(mark: str) -> None:
-        import time
         from pathlib import Path
 
         import pymw_worker
@@ -232,9 +231,7 @@ def test_progress_is_0_at_the_start_and_1_at_the_end(master: pymw.PyMW_Master) -
 
     mark = Path("mark").absolute()
     task, waiting = master.submit_task(half, (str(mark),)), master.submit_task(null_worker, (1,))
-    end = time.monotonic() + 30
-    while master.get_progress(task) != [0.5] and time.monotonic() < end:
-        time.sleep(0.01)
+    wait_for(lambda: master.get_progress(task) == [0.5])
     assert master.get_progress([task, waiting]) == [0.5, 0.0]
     mark.touch()
     master.get_result(task)

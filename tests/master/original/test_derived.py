@@ -11,7 +11,8 @@ import pytest
 from pymw import errors, interfaces, pymw
 from pymw_server.embedded.project import Project
 
-from tests.master.interfaces.tasks import SOON, eventually
+from tests.bench.waiting import wait_for
+from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
 
 pytestmark = pytest.mark.slow
@@ -65,7 +66,7 @@ def test_tasks_are_stopped_and_their_worker_continues(make_master: Make) -> None
     master = make_master(noted(interfaces.GenericInterface)(1))
     late, cancelled = master.options(timeout=0.3).submit(sleep_long), master.submit(sleep_long)
     assert isinstance(late.exception(SOON), errors.TimeLimitExceeded)
-    eventually(cancelled.running)
+    wait_for(cancelled.running)
     assert cancelled.cancel()
     assert master.submit(double, 4).result(SOON) == 8
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 from pymw.runs import store
 
+from tests.bench.waiting import wait_for
 from tests.master.runs.board import do
 
 ROOT = Path(__file__).parents[3]
@@ -31,11 +31,8 @@ def start(run: Path, board: Path, *how: str) -> subprocess.Popen[str]:
 
 def jobs(board: Path, number: int) -> set[Path]:
     """Wait until there are this many jobs, and return them."""
-    end = time.monotonic() + 30
-    while len(found := set(board.glob("*.job"))) < number:
-        assert time.monotonic() < end, f"only {len(found)} jobs"
-        time.sleep(0.005)
-    return found
+    wait_for(lambda: len(list(board.glob("*.job"))) >= number, f"{number} jobs")
+    return set(board.glob("*.job"))
 
 
 def handles(run: Path) -> set[str]:

@@ -17,9 +17,9 @@ from pymw import Master
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.runs import live_account, run_status
 
+from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
 from tests.master.runs.threads import Threads
-from tests.master.test_map import until
 
 pytestmark = pytest.mark.slow
 
@@ -195,8 +195,10 @@ def test_status_gives_the_program_s_account_of_its_tasks(
         try:
             for number in range(4):
                 master.submit(pow, 2, number)
-            until(lambda: run_status.summary(tmp_path / "run")["waits"] == ["3 tasks: queued on computer 3"])
-            until(lambda: run_status.summary(tmp_path / "run")["running"] == 1)
+            wait_for(
+                lambda: run_status.summary(tmp_path / "run")["waits"] == ["3 tasks: queued on computer 3"]
+            )
+            wait_for(lambda: run_status.summary(tmp_path / "run")["running"] == 1)
             shown = pymw("status", tmp_path / "run", cwd=tmp_path).stdout
         finally:
             master.cancel()
@@ -211,5 +213,5 @@ def test_status_gives_no_reason_for_waiting_when_all_tasks_have_ended(
     monkeypatch.setattr(live_account, "read", lambda folder, pid: outdated)
     with Master(Inline(), run=tmp_path / "run") as master:
         master.submit(pow, 2, 3).result()
-        until(lambda: run_status.summary(tmp_path / "run")["finished"] == 1)
+        wait_for(lambda: run_status.summary(tmp_path / "run")["finished"] == 1)
         assert run_status.summary(tmp_path / "run")["waits"] == []

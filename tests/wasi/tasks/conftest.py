@@ -9,7 +9,7 @@ import pytest
 from pymw.programs import code_bundle
 from pymw_packager import worker_archive
 
-from tests.bench.fake_client import wait_for
+from tests.bench.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.worker.job import Job, processes_in
 
@@ -46,7 +46,7 @@ def jobs(folder: Path, archive: Path) -> Iterator[MakeJob]:
     yield make
     for job in made:
         job.close()
-        wait_for(lambda: not processes_in(job.slot), 30, "all processes of the job to be gone")  # noqa: B023
+        wait_for(lambda: not processes_in(job.slot), "all processes of the job to be gone", 30)  # noqa: B023
 
 
 @pytest.fixture

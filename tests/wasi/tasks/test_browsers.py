@@ -28,12 +28,13 @@ from pymw_server.embedded.records import database
 from tests.bench.packages import Packages
 from tests.bench.require import require
 from tests.bench.soak import SOAKING
+from tests.bench.waiting import wait_for
 from tests.client import jobs
 from tests.embedded import stock_page, work
 from tests.embedded.browser import Browser, chromium, webkit
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.firefox import firefox
-from tests.embedded.server import Server, wait_for
+from tests.embedded.server import Server
 from tests.embedded.test_browser import fits_and_is_readable
 from tests.wasi.tasks import everywhere, programs
 
@@ -97,7 +98,7 @@ def browser() -> Iterator[Browser]:
 def join(browser: Any, lab: Lab, page: str = "") -> None:
     """Open the page and press the button."""
     browser.open(page or f"{lab.project.settings.url}browser/")
-    wait_for(lambda: browser.script(JOIN), 20, "the page's script", str)
+    wait_for(lambda: browser.script(JOIN), "the page's script", 20, str)
 
 
 def by_plain_http(lab: Lab, host: str = "lab.test") -> str:
@@ -129,7 +130,7 @@ def test_browsers_and_a_boinc_client_agree_byte_for_byte(lab: Lab, browser: Brow
         for each in (browser, other):
             join(each, lab)
         future = master.submit(everywhere.look, 1000)
-        wait_for(future.done, SECONDS, "the quorum", telling(lab, browser, other))
+        wait_for(future.done, "the quorum", SECONDS, telling(lab, browser, other))
         assert future.result()[6].hex() == "000000000000f87f0000c07f0000c07f"
         assert browser.errors() == []
     client.stop(10)
@@ -143,13 +144,13 @@ def test_a_task_continues_after_a_killed_server_a_closed_page_and_an_upgrade(
         future = master.submit(everywhere.look, 600_000)
         join(browser, lab)
         tell = telling(lab, browser)
-        wait_for(lambda: "saved at" in browser.script(TEXT), SECONDS, "a saved task", tell)
+        wait_for(lambda: "saved at" in browser.script(TEXT), "a saved task", SECONDS, tell)
         browser.open(f"{lab.project.settings.url}browser/")
         lab.server.kill()
         lab.server.start()
         browser.script(AS_EARLIER)
         join(browser, lab)
-        wait_for(future.done, SECONDS, "the task", tell)
+        wait_for(future.done, "the task", SECONDS, tell)
         assert future.log["restarts"] == "1"
     assert browser.script("return import('./storage.js').then(({ get }) => get('client'))") is None
 
@@ -166,7 +167,7 @@ def test_a_first_press_while_the_server_is_down_is_not_a_refusal(lab: Lab, brows
             browser.sees("it is tried again")
         finally:
             lab.server.start()
-        wait_for(lambda: len(lab.project.hosts()) > before, SECONDS, "the browser", telling(lab, browser))
+        wait_for(lambda: len(lab.project.hosts()) > before, "the browser", SECONDS, telling(lab, browser))
 
 
 def test_a_page_says_when_it_is_sent_away_and_asks_again(lab: Lab, browser: Browser) -> None:
@@ -174,7 +175,7 @@ def test_a_page_says_when_it_is_sent_away_and_asks_again(lab: Lab, browser: Brow
     with stock_page.served(lab.project.settings.url, {"client.js": hurry}) as page:
         before = {host.id for host in lab.project.hosts()}
         join(browser, lab, page)
-        wait_for(lambda: len(lab.project.hosts()) > len(before), SECONDS, "the browser", str)
+        wait_for(lambda: len(lab.project.hosts()) > len(before), "the browser", SECONDS, str)
         (new,) = {host.id for host in lab.project.hosts()} - before
         ban = ["project", "ban", str(lab.project.folder), "--computer", str(new)]
         assert main(ban) == 0
@@ -199,7 +200,7 @@ def test_a_time_limit_ends_compiled_code_on_a_slow_phone(lab: Lab, browser: Brow
     with stock_page.served(lab.project.settings.url, slow_start) as page, master_of(lab) as master:
         join(browser, lab, page.replace("127.0.0.1", "lab.test"))
         future = master.options(timeout=0.5).submit(spin_in_c)
-        wait_for(future.done, SECONDS, "the time limit", telling(lab, browser))
+        wait_for(future.done, "the time limit", SECONDS, telling(lab, browser))
         assert isinstance(future.exception(), pymw.TimeLimitExceeded)
 
 
@@ -210,8 +211,8 @@ def test_share_snapshots_and_time_limits_hold_over_plain_http(lab: Lab, browser:
         assert browser.script("return isSecureContext") is False
         choose(browser, "share", 0.25)
         began, future = time.monotonic(), master.options(timeout=limit).submit(spin)
-        wait_for(lambda: "saved at" in browser.script(TEXT), SECONDS, "a saved task", tell)
-        wait_for(future.done, SECONDS, "the time limit", tell)
+        wait_for(lambda: "saved at" in browser.script(TEXT), "a saved task", SECONDS, tell)
+        wait_for(future.done, "the time limit", SECONDS, tell)
         assert time.monotonic() - began > 4 * limit
         assert isinstance(future.exception(), pymw.TimeLimitExceeded)
     first, second = browser.tab(), browser.new_tab()
@@ -267,12 +268,12 @@ def test_a_full_storage_stays_visible_and_fewer_processors_stop_tasks(lab: Lab, 
         browser.script("document.getElementById('processors').append(new Option('two', 2))")
         choose(browser, "share", 0.25)
         choose(browser, "processors", 2)
-        wait_for(lambda: "Computing 2 tasks" in browser.script(TEXT), SECONDS, "two tasks", tell)
-        wait_for(lambda: "storage is full" in browser.text(), SECONDS, "the warning", tell)
+        wait_for(lambda: "Computing 2 tasks" in browser.script(TEXT), "two tasks", SECONDS, tell)
+        wait_for(lambda: "storage is full" in browser.text(), "the warning", SECONDS, tell)
         choose(browser, "processors", 1)
-        wait_for(lambda: "Computing a task" in browser.script(TEXT), SECONDS, "one task", tell)
+        wait_for(lambda: "Computing a task" in browser.script(TEXT), "one task", SECONDS, tell)
         assert [future.cancel() for future in futures] == [True, True]
-    wait_for(lambda: "Waiting for tasks" in browser.script(TEXT), SECONDS, "the abort", tell)
+    wait_for(lambda: "Waiting for tasks" in browser.script(TEXT), "the abort", SECONDS, tell)
     assert "storage is full" in browser.text()
 
 
@@ -288,8 +289,8 @@ def test_a_browser_that_cannot_run_tasks_gives_them_back_and_says_why(lab: Lab, 
         browser.sees("This browser cannot help: it lacks DecompressionStream")
         join(browser, lab, page)
         wanted = "This browser cannot help: Out of memory"
-        wait_for(lambda: wanted in browser.script(TEXT), SECONDS, "the refusal", telling(lab, browser))
-        wait_for(lambda: "failed: Out of memory" in future.state, 60, "the reason", lambda: future.state)
+        wait_for(lambda: wanted in browser.script(TEXT), "the refusal", SECONDS, telling(lab, browser))
+        wait_for(lambda: "failed: Out of memory" in future.state, "the reason", 60, lambda: future.state)
         future.cancel()
 
 
@@ -311,15 +312,15 @@ def test_a_page_takes_tasks_one_by_one_and_gives_them_back_if_downloads_stay_blo
         browser.open(page)
         browser.script("document.getElementById('processors').append(new Option('two', 2))")
         browser.script(JOIN.replace('"processors").value = 1', '"processors").value = 2'))
-        wait_for(lambda: "answers 503" in browser.script(TEXT), SECONDS, "the problem", tell)
+        wait_for(lambda: "answers 503" in browser.script(TEXT), "the problem", SECONDS, tell)
         browser.script(RECORD)
-        wait_for(lambda: "blocked1" in browser.script(TEXT), SECONDS, "the second task", tell)
+        wait_for(lambda: "blocked1" in browser.script(TEXT), "the second task", SECONDS, tell)
         assert len({sent for (sent,) in db.execute(query)}) == 2
         (status,) = set(browser.script("return statuses"))
         assert status.startswith("This page is downloading files. There is a problem")
         blocked["download"] = 403
         wanted = "This browser cannot help: the project's server answers 403"
-        wait_for(lambda: wanted in browser.script(TEXT), SECONDS, "the refusal", tell)
+        wait_for(lambda: wanted in browser.script(TEXT), "the refusal", SECONDS, tell)
         assert db.execute(query).fetchall() == []
     lab.project.cancel(["blocked0", "blocked1"])
 
@@ -335,7 +336,7 @@ def test_a_page_joins_a_project_that_was_made_anew(browser: Browser, tmp_path: P
                 anew = Lab(project, Server(project.folder, port), tmp_path)
                 anew.server.start()
                 try:
-                    wait_for(project.hosts, SECONDS, "the browser", telling(anew, browser))
+                    wait_for(project.hosts, "the browser", SECONDS, telling(anew, browser))
                 finally:
                     anew.server.kill()
 
@@ -356,11 +357,11 @@ def test_the_page_works_on_a_stock_server(lab: Lab, browser: Browser) -> None:
         browser.errors()
         browser.open(page)
         browser.script(JOIN)
-        wait_for(future.done, SECONDS, "the task", telling(lab, browser))
+        wait_for(future.done, "the task", SECONDS, telling(lab, browser))
         assert browser.errors() == []
         browser.open(f"{page}style.css")  # any other page
         browser.script(FRAME)
-        wait_for(lambda: "only in a tab of its own" in browser.script(PRESS), 20, "the refusal", str)
+        wait_for(lambda: "only in a tab of its own" in browser.script(PRESS), "the refusal", 20, str)
 
 
 def test_an_unsigned_task_does_not_run(lab: Lab, browser: Browser) -> None:
@@ -370,7 +371,7 @@ def test_an_unsigned_task_does_not_run(lab: Lab, browser: Browser) -> None:
     # The job itself waits for the computers of earlier tests, which still count as active.
     query = "SELECT exit_status, stderr FROM result WHERE name = 'forged_0' AND received IS NOT NULL"
     with closing(database.connect(Layout(lab.project.folder).database)) as db:
-        wait_for(lambda: db.execute(query).fetchall(), SECONDS, "the attempt", telling(lab, browser))
+        wait_for(lambda: db.execute(query).fetchall(), "the attempt", SECONDS, telling(lab, browser))
         ((status, stderr),) = db.execute(query).fetchall()
     assert status == 206 and "is not signed, and this application runs only signed code" in stderr
 
@@ -381,7 +382,7 @@ def test_the_engine_of_safari_takes_part(lab: Lab) -> None:
     with webkit() as safari, master_of(lab) as master:
         future = master.submit(everywhere.look, 1000)
         join(safari, lab)
-        wait_for(future.done, SECONDS, "the task", telling(lab, safari))
+        wait_for(future.done, "the task", SECONDS, telling(lab, safari))
         assert future.exception() is None
 
 
@@ -428,7 +429,7 @@ def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_pa
             future = master.submit(solve, 100)
             for each in (one, other):
                 join(each, lab)
-            wait_for(future.done, SECONDS, "the quorum", telling(lab, one, other))
+            wait_for(future.done, "the quorum", SECONDS, telling(lab, one, other))
             assert future.result()[0] == pytest.approx(solve(100)[0])
 
 

@@ -10,8 +10,8 @@ import pymw
 from pymw_packager.trial import Trial
 from pymw_worker import log
 
-from tests.bench.fake_client import wait_for
 from tests.bench.packages import Packages, job_of, value_in
+from tests.bench.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.worker.job import alive
 
@@ -36,7 +36,7 @@ def test_a_task_continues_after_its_client_quits_and_its_worker_is_killed(
             pid = trial.status().pid
             assert pid is not None
             os.kill(pid, signal.SIGKILL)
-            wait_for(lambda: not alive(pid), 30, "the worker to end")
+            wait_for(lambda: not alive(pid), "the worker to end", 30)
             ended = trial.wait(120)
         assert ended.succeeded, ended.stderr
         assert value_in(ended.outputs["pymw_result"]) == expected.result(60)

@@ -1,6 +1,5 @@
 """Tasks with runtime="wasi" on this computer: they do what tasks do, and nothing else."""
 
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -9,6 +8,7 @@ import pymw
 import pytest
 from pymw import errors
 
+from tests.bench.waiting import wait_for
 from tests.wasi.tasks import programs
 
 
@@ -32,10 +32,7 @@ def test_a_task_computes_prints_reports_and_leaves_files(master: pymw.Master) ->
 
 def test_a_running_task_reports_progress_and_can_be_cancelled(master: pymw.Master) -> None:
     future = master.submit(programs.walk, 100_000)
-    deadline = time.monotonic() + 30
-    while not (0 < future.progress < 1 and future.reports):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_for(lambda: 0 < future.progress < 1 and future.reports)
     assert future.cancel()
 
 

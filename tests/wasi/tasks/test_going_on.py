@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 from pymw_worker.arguments import Live
 
-from tests.bench.fake_client import wait_for
 from tests.bench.soak import only_soaking, rounds
+from tests.bench.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.wasi.tasks.conftest import MakeJob, jobs
 from tests.worker.job import Job, processes_in, tasks_in
@@ -45,7 +45,7 @@ def saved_since(job: Job, before: float) -> bool:
 def until_saved(job: Job) -> None:
     """Send heartbeats until the next snapshot; a task that finishes before that makes none."""
     before = time.time()
-    wait_for(lambda: saved_since(job, before) or job.ended(), 30, "a snapshot")
+    wait_for(lambda: saved_since(job, before) or job.ended(), "a snapshot", 30)
 
 
 @pytest.fixture(scope="module")
@@ -155,13 +155,13 @@ def test_the_client_hears_of_snapshots_and_pauses_and_aborts_the_task(
     start(job)
     client = job.client
     assert client is not None
-    wait_for(lambda: client.status()["checkpoint_cpu_time"] > 0, 30, "a checkpoint")
+    wait_for(lambda: client.status()["checkpoint_cpu_time"] > 0, "a checkpoint", 30)
     assert 0 < client.status()["fraction_done"] < 0.5
     client.send("<suspend/>")
     (task,) = tasks_in(job.slot)
-    wait_for(lambda: _state(task) == "T", 5, "the task to stand still")
+    wait_for(lambda: _state(task) == "T", "the task to stand still", 5)
     client.send("<resume/>")
-    wait_for(lambda: _state(task) != "T", 5, "the task to continue")
+    wait_for(lambda: _state(task) != "T", "the task to continue", 5)
     client.send("<suspend/>")
     client.send("<quit/>")
     assert job.wait() == 0

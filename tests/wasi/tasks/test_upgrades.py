@@ -11,8 +11,8 @@ import pymw
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.bench import soak
-from tests.bench.fake_client import wait_for
 from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
 from tests.embedded.conftest import opened
 from tests.wasi.tasks import programs
 from tests.worker.job import processes_in
@@ -48,7 +48,7 @@ def test_a_killed_client_s_task_keeps_its_app_version_and_continues(
             client = lab.add_client()
             for version in ("1.05", "1.06"):
                 before = snapshot_in(client.folder)
-                wait_for(lambda: snapshot_in(client.folder) > before, 120, "a snapshot")  # noqa: B023
+                wait_for(lambda: snapshot_in(client.folder) > before, "a snapshot", 120)  # noqa: B023
                 client.kill()
                 for pid in processes_in(client.folder):
                     os.kill(pid, signal.SIGKILL)
@@ -56,7 +56,7 @@ def test_a_killed_client_s_task_keeps_its_app_version_and_continues(
                 client.start()
                 client.update()
             later = master.submit(programs.walk, 1)
-            wait_for(lambda: versions_in(client.folder) == ["104", "106"], 120, "the next task")
+            wait_for(lambda: versions_in(client.folder) == ["104", "106"], "the next task", 120)
             assert task.result(240) == expected.result(60)
             assert task.stdout == expected.stdout
             assert int(task.log["restarts"]) == 2

@@ -211,8 +211,8 @@ class Master(concurrent.futures.Executor):
         call = command.sendable(args, kwargs)
         if keyed is None:
             keyed = (call.args, call.kwargs) if self._run is None else call.for_key()
-        if call.files.large:
-            options = options.changed(files=(*options.files, *call.files.large.items()))
+        if large := self._named_files.allowed_for_command(call.files.large):
+            options = options.changed(files=(*options.files, *large.items()))
         task = self._new_task(command, call.args, call.kwargs, options)
         if call.files.small:
             self._named_files.add_to_command(task, call.files.small)

@@ -171,7 +171,8 @@ class NamedFiles:
         present = bundle.read(task.bundle.data).inputs() if task.bundle else {}
         own = []
         for files in of_arguments:
-            if missing := {name: path for name, path in files.items() if name not in present}:
+            absent = {name: path for name, path in files.items() if name not in present}
+            if missing := self.allowed_for_command(absent):
                 # It keeps their contents: commands such as gzip change or remove their input.
                 own.append(Parcel(missing, None))
                 self._interface.will_publish(missing)
@@ -237,12 +238,20 @@ class NamedFiles:
     def _to_send(self, files: _Files, warns: bool = True) -> dict[str, Path]:
         """Return the files except secrets and those that a link leads out to."""
         inside = {name: path for name, path in files.paths.items() if name not in files.astray}
-        secrets = {name: private_files.SECRET for name, path in inside.items() if _is_secret(name, path)}
-        if warns and secrets:
-            self._warnings.warn(private_files.warning(secrets))
         if warns and len(inside) < len(files.paths):
             self._warn_of_link(files.paths[min(files.paths.keys() - inside.keys())])
-        return {name: path for name, path in inside.items() if name not in secrets}
+        return self._through_gate(inside, warns)
+
+    def _through_gate(self, files: Mapping[str, Path], warns: bool = True) -> dict[str, Path]:
+        verdicts = {name: data_files.reason_to_keep(name, path) for name, path in files.items()}
+        reasons = {name: reason for name, reason in verdicts.items() if reason}
+        if warns and reasons:
+            self._warnings.warn(private_files.warning(reasons))
+        return {name: path for name, path in files.items() if name not in reasons}
+
+    def allowed_for_command(self, files: Mapping[str, Path]) -> dict[str, Path]:
+        """Return those files of a command's arguments that its task may get. Raises ArgumentError."""
+        return self._through_gate(files) if self._interface.has_runtimes else dict(files)
 
     def _warn_of_link(self, path: Path) -> None:
         link = last_link(path, Path(path.anchor)) or path
@@ -307,16 +316,6 @@ def _key_of(files: Mapping[str, Path], known: Mapping[str, str]) -> bytes:
     except OSError as error:
         raise ArgumentError(f"the file {error.filename} cannot be read: {error.strerror}") from error
     return parcels.key_of(digests) if digests else b""
-
-
-def _is_secret(name: str, path: Path) -> bool:
-    try:
-        with path.open("rb") as file:
-            head = file.read(private_files.HEAD)
-    except OSError:  # reading it for the task reports that
-        head = b""
-    target = Path(os.path.realpath(path)).as_posix()  # a link may have a harmless name
-    return private_files.is_secret(name, head) or private_files.is_secret(target, b"")
 
 
 def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) -> CodeBundle:

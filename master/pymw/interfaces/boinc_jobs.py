@@ -272,9 +272,10 @@ class JobMaker:
         )
         if task.options.runtime:
             line += f" --memory {demand.memory}"
+        publishing.refuse_own_keys(call, f"the arguments of {bundle.entry}")
         call, shared_parcels = parcels.completed(call, may_separate=True)
         data += tuple(self._backend.stage(parcel, batch_of(name)) for parcel in shared_parcels.values())
-        for number, file_name in enumerate([*(file.name for file in bundle.large), *shared_parcels]):
+        for number, file_name in enumerate([*(file.name for file in packed.large), *shared_parcels]):
             line += f' "--data={file_name}={data_name(number)}"'
         arguments = packed.arguments_file(
             name,
@@ -359,7 +360,7 @@ class JobMaker:
                 bundle.entry,
             )
         staged = self._backend.stage(self._signed(packed.data), batch)
-        data = tuple(self._backend.stage_files([file.path for file in bundle.large], batch))
+        data = tuple(self._backend.stage_files([file.path for file in public.large], batch))
         return dataclasses.replace(packed, data=b""), staged, data
 
     def _signed(self, data: bytes) -> bytes:

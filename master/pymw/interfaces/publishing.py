@@ -8,6 +8,7 @@ A task that imports `lab` gets its whole folder, except what pymw_packager.priva
 from __future__ import annotations
 
 import math
+import os
 import re
 import threading
 from collections import Counter
@@ -18,13 +19,17 @@ from pathlib import Path
 
 from pymw_packager import private_files
 from pymw_packager.layers.plan import Plan
+from pymw_packager.private_files import own_keys
 from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle, container
 
 from pymw import terminal
 from pymw.boinc.protocol.waiting_reasons import size
+from pymw.errors import ArgumentError
+from pymw.programs.bundles import data_files
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.own_modules import module_origin
 from pymw.tasks.options import Options
 
 _SHOWN = 6  # names in a line
@@ -33,19 +38,41 @@ _GROWTH = 10  # the user is told again when the files have grown this many times
 
 
 def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBundle:
-    """Return the bundle without secrets and unused tables, and warn of each. Files in `files=` stay."""
+    """Return the bundle without the files that the gate keeps here, and warn of each.
+
+    Raises ArgumentError.
+    """
     box = container.read(code.data, bundle.KIND)
-    candidates = [member for member in box.members if _is_data(member) and not _is_listed(member, options)]
-    reasons = dict.fromkeys(_unused_tables(candidates, box, code), private_files.UNUSED_TABLE)
-    for member in candidates:
-        if private_files.is_secret(_name_of(member), box.read(member)):
-            reasons[member] = private_files.SECRET
+    refuse_own_keys(box.read("function"), f"the variables of {code.entry}")
+    listed = {Path(path).resolve() for _, path in options.listed_files}
+    paths = {member: _path_of(member, options) for member in box.members if _is_users(member)}
+    unlisted = [member for member, path in paths.items() if not _is_among(path, listed)]
+    reasons = dict.fromkeys(_unused_tables(unlisted, box, code), private_files.UNUSED_TABLE)
+    for member, path in paths.items():
+        name = _name_of(member)
+        if reason := private_files.reason_to_keep_bytes(
+            name, box.read(member), path, _is_among(path, listed)
+        ):
+            reasons[member] = reason
+    for file in code.large:
+        if reason := data_files.reason_to_keep(file.name, file.path, _is_among(file.path, listed)):
+            reasons[bundle.FILES + file.name] = reason
     if not reasons:
         return code
     warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
     members = {member: box.read(member) for member in box.members if member not in reasons}
-    data = bytes(container.pack(bundle.KIND, box.facts, members))
-    return replace(code, data=data, digest=bundle.read(data).digest)
+    large = tuple(file for file in code.large if bundle.FILES + file.name not in reasons)
+    facts = {fact: text for fact, text in box.facts.items() if fact != bundle.LARGE}
+    if large:
+        facts[bundle.LARGE] = "\n".join(file.line for file in large)
+    data = bytes(container.pack(bundle.KIND, facts, members))
+    return replace(code, data=data, digest=bundle.read(data).digest, large=large)
+
+
+def refuse_own_keys(pickled: bytes, what: str) -> None:
+    """Raise ArgumentError if a pickle has one of PyMW's keys."""
+    if own_keys.is_in(pickled):
+        raise ArgumentError(f"{what} have one of PyMW's keys, which volunteers must never get: remove it")
 
 
 def _name_of(member: str) -> str:
@@ -53,18 +80,36 @@ def _name_of(member: str) -> str:
     return member.partition("/")[2]
 
 
-def _is_data(member: str) -> bool:
-    return bool(_name_of(member)) and not member.endswith(".py")
-
-
-def _is_listed(member: str, options: Options) -> bool:
-    """Return whether the user has named this very file in `files=`, and not only its folder."""
+def _is_users(member: str) -> bool:
     name = _name_of(member)
-    if member.startswith(bundle.FILES):
-        return any(listed.replace("\\", "/") == name for listed, _ in options.listed_files)
-    # A file beside modules has its path below a folder of sys.path as its name.
-    listed_paths = (Path(path).absolute().as_posix() for _, path in options.listed_files)
-    return any(path.endswith(f"/{name}") for path in listed_paths)
+    return bool(name) and not name.startswith("__pycache__/")
+
+
+def _is_among(path: Path | None, real_paths: set[Path]) -> bool:
+    return path is not None and path.resolve() in real_paths
+
+
+def _path_of(member: str, options: Options) -> Path | None:
+    """Return where a member of a bundle has been read; None if that is not known."""
+    name = _name_of(member)
+    if member.startswith(bundle.MODULES):
+        return _path_beside_modules(name)
+    for listed_name, listed_path in reversed(options.listed_files):
+        top = listed_name.replace("\\", "/")
+        if f"{name}/".startswith(f"{top}/"):
+            return Path(listed_path, name[len(top) + 1 :])
+    return Path(name) if os.path.isfile(name) else None  # noqa: PTH113  a command's line names it
+
+
+def _path_beside_modules(name: str) -> Path | None:
+    top, _, rest = name.partition("/")
+    module = top.partition(".")[0]
+    spec = module_origin.spec_of(module) if module.isidentifier() else None
+    if spec is None:
+        return None
+    folders = spec.submodule_search_locations or ()
+    paths = [Path(folder, rest) for folder in folders] if rest else [Path(spec.origin or "")]
+    return next(filter(os.path.isfile, paths), None)
 
 
 def _unused_tables(members: list[str], box: container.Container, code: CodeBundle) -> list[str]:

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 import platformdirs
 from pymw_packager.files import decoded
+from pymw_packager.private_files import own_keys
 from pymw_worker import arguments, bundle, container, manifest, signatures
 from pymw_worker.errors import FormatError
 
@@ -150,6 +151,7 @@ def load(path: Path | None = None, passphrase: str = "") -> TaskKey:
         raise KeyFileError(f"the key {path} is damaged, or the passphrase is wrong") from error
     if not isinstance(secret, Ed25519PrivateKey):
         raise KeyFileError(f"the key {path} is not an Ed25519 key")
+    own_keys.remember(pem)
     return TaskKey(secret)
 
 

@@ -23,6 +23,7 @@ from pymw.errors import ProjectError
 from pymw.tasks import task_keys
 from pymw.tasks.counts import FunctionCounts
 from pymw_packager.layers.targets import Target
+from pymw_packager.private_files import own_keys
 from pymw_worker import names
 
 from pymw_server.embedded.layout import Layout
@@ -41,6 +42,7 @@ class EmbeddedBackend(Backend):
     def __init__(self, folder: Path) -> None:
         """Open it. Raises ProjectError."""
         self._project = Project.open(folder)
+        own_keys.remember_project(folder)
         self._sequence = self._project.newest()  # `finished_jobs` reports the earlier ones
         self._was_full = False
         self._next_look, self._restored = time.monotonic() + _LOOK_SECONDS, 0

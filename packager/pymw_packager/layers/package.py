@@ -16,6 +16,7 @@ from pymw_packager import private_files
 from pymw_packager.interpreters import wheel_files
 from pymw_packager.interpreters.runtime import Prefix
 from pymw_packager.layers.distributions import Distribution
+from pymw_packager.private_files import secret_rules
 
 # Files of a dist-info that describe this installation, not the package. `direct_url.json` may have a login.
 _OF_INSTALLERS = re.compile(
@@ -68,7 +69,7 @@ class Package:
     def digest(self) -> str:
         """A hash of all that decides its files in a layer."""
         content = self.source.parent.name if isinstance(self.source, Path) else self.source.digest
-        return " ".join([self.name, content, str(self.is_public), *self.listed])
+        return " ".join([self.name, content, str(self.is_public), *self.listed, *sorted(self.kept_back)])
 
     @cached_property
     def sizes(self) -> Mapping[str, int]:
@@ -82,29 +83,36 @@ class Package:
         """Why the filter keeps a file on this computer, by name."""
         if self.is_public:
             return {}
-        reasons = {
-            name: private_files.SECRET for name, head in self._heads() if private_files.is_secret(name, head)
-        }
+        reasons = {name: reason for name, reason in self._verdicts() if reason}
         # The author of an installed package has chosen its data. An editable one has its whole folder.
         if isinstance(self.source, Distribution) and self.source.is_editable:
             files = self.source.files
             sources = (Path(file.path).read_bytes() for name, file in files.items() if name.endswith(".py"))
             strings = private_files.strings_in(sources)
             for name in filter(private_files.is_table, files):
-                if not private_files.is_named(name, strings):
+                if not private_files.is_named(name, strings) and name not in self.listed:
                     reasons.setdefault(name, private_files.UNUSED_TABLE)
-        return {name: reason for name, reason in reasons.items() if name not in self.listed}
+        return reasons
 
-    def _heads(self) -> Iterator[tuple[str, bytes]]:
+    def _verdicts(self) -> Iterator[tuple[str, str]]:
+        """Yield the name of each file with the gate's reason to keep it, or ""."""
         if isinstance(self.source, Distribution):
             for name, file in self.source.files.items():
-                with Path(file.path).open("rb") as stream:
-                    yield name, stream.read(private_files.HEAD)
+                yield name, private_files.reason_to_keep(name, Path(file.path), self._is_needed(name))
             return
         with zipfile.ZipFile(self.source) as archive:
             for member in archive.namelist():
+                name = wheel_files.installed_name(member)
+                reason = private_files.reason_by_place(name, None, self._is_needed(name))
                 with archive.open(member) as content:
-                    yield wheel_files.installed_name(member), content.read(private_files.HEAD)
+                    yield (
+                        name,
+                        reason or private_files.reason_by_content(name, content, self._is_needed(name)),
+                    )
+
+    def _is_needed(self, name: str) -> bool:
+        """Return whether a file counts as listed. Libraries have made-up tokens in their examples."""
+        return name in self.listed or secret_rules.is_code(name) or name.endswith(".dist-info/METADATA")
 
     def install(self, platform: Platform, prefix: Prefix, work: Path) -> None:
         """Write its files below a prefix, with commands for the platform. `work` is for temporary files."""
@@ -178,5 +186,5 @@ def _other_notes(distribution: Distribution) -> Iterator[tuple[str, bytes]]:
         name = path.relative_to(distribution.folder).as_posix()
         if path.is_file() and name not in _WRITTEN_ANEW and not _OF_INSTALLERS.fullmatch(name):
             content = path.read_bytes()
-            if not private_files.is_secret(name, content):
+            if not private_files.reason_to_keep_bytes(f".dist-info/{name}", content, None):
                 yield name, content

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import platformdirs
 from pymw_packager.files import decoded, straight_quotes
+from pymw_packager.private_files import own_keys
 
 from pymw.errors import KeyFileError
 from pymw.system import files
@@ -33,6 +34,7 @@ class AccountKey:
                 "that is not an account key, which has 32 digits and letters a to f: copy yours from your "
                 "account's page on the project's web site"
             )
+        own_keys.remember(self.text.encode())
 
     def __repr__(self) -> str:
         return "AccountKey(...)"

@@ -21,10 +21,11 @@ from os import PathLike
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw_packager import hashing
+from pymw_packager import hashing, private_files
+from pymw_packager.private_files import own_keys
 from pymw_worker import bundle
 
-from pymw.errors import FunctionError
+from pymw.errors import ArgumentError, FunctionError
 from pymw.tasks.file_names import name_in_home, relative_name
 
 AnyPath = str | PathLike[str]
@@ -56,6 +57,11 @@ class LargeFile:
     path: Path
     nbytes: int
     sha256: str
+
+    @property
+    def line(self) -> str:
+        """Its line in a bundle's fact about such files."""
+        return f"{self.sha256} {self.nbytes} {self.name}"
 
 
 class _Entry(NamedTuple):
@@ -123,7 +129,7 @@ def read(files: Files) -> DataFiles:
     lines_by_fact = {
         bundle.EXECUTABLE: executables,
         bundle.TIMES: times,
-        bundle.LARGE: [f"{file.sha256} {file.nbytes} {file.name}" for file in large],
+        bundle.LARGE: [file.line for file in large],
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large), facts)
@@ -236,3 +242,18 @@ def sha256(path: Path) -> str:
 @functools.lru_cache(maxsize=1000)
 def _sha256(path: Path, stamp: object) -> str:
     return hashing.sha256(path)
+
+
+def reason_to_keep(name: str, path: Path, is_listed: bool = False) -> str:
+    """Ask the gate, which reads a file only once unless it may have changed. Raises ArgumentError."""
+    try:
+        reason = private_files.reason_by_place(name, path, is_listed)
+        return reason or _reason_by_content(name, path, is_listed, (stamp(path), own_keys.count()))
+    except OSError as error:
+        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
+
+
+@functools.lru_cache(maxsize=1 << 15)
+def _reason_by_content(name: str, path: Path, is_listed: bool, stamp: object) -> str:
+    with path.open("rb") as stream:
+        return private_files.reason_by_content(name, stream, is_listed)

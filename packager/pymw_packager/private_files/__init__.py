@@ -1,0 +1,130 @@
+"""The one gate for files that leave this computer: in code bundles, beside them, with calls and in layers.
+
+    lab/__init__.py        travels, since the task imports it
+    lab/keys/owner_key     one of PyMW's keys: stays, always                      own_keys.py
+    lab/notes/             in .pymwignore: stays, always                          ignore_files.py
+    lab/.env               a secret: stays, unless `files=` names this very file  secret_rules.py
+    lab/constants.csv      travels, if the code has "constants.csv" or "*.csv"
+    lab/patients.csv       a table that no code names: stays
+
+Only packages that are proved to be public go around the gate.
+"""
+
+import io
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import Path, PurePosixPath
+from typing import IO
+
+from pymw_packager.downloads import without_passwords
+from pymw_packager.private_files import ignore_files, own_keys, secret_rules
+
+OWN_KEY = "it has one of PyMW's keys"
+IGNORED = f"{ignore_files.NAME} names it"
+SECRET = "it may hold a secret"
+UNUSED_TABLE = "it is a table that the code does not name"
+
+# The formats in which records about people are kept.
+_TABLES = frozenset(
+    ".csv .tsv .xls .xlsx .ods .parquet .feather .db .sqlite .sqlite3 .sav .dta .sas7bdat".split()  # noqa: SIM905
+)
+_TOKEN_IN_QUERY = re.compile(r"(?<=[?&])([\w-]*(token|key|secret|password|sig\w*))=[^&#\s]+", re.IGNORECASE)
+_SHOWN = 5  # files in a warning
+_STRING = re.compile(rb"""["']([^"'\n]{1,200})["']""")
+
+
+def reason_to_keep(name: str, path: Path, is_listed: bool = False) -> str:
+    """Return why a file must stay on this computer; "" if it may leave. Raises OSError.
+
+    Args:
+        name: Its path in the task's folder, with slashes.
+        path: Its path here.
+        is_listed: Whether the user has named this very file, and not only its folder.
+    """
+    if reason := reason_by_place(name, path, is_listed):
+        return reason
+    with path.open("rb") as stream:
+        return reason_by_content(name, stream, is_listed)
+
+
+def reason_to_keep_bytes(name: str, content: bytes, path: Path | None, is_listed: bool = False) -> str:
+    """Return the same for a file that has been read, from `path` if that is known."""
+    return reason_by_place(name, path, is_listed) or reason_by_content(name, io.BytesIO(content), is_listed)
+
+
+def reason_by_place(name: str, path: Path | None, is_listed: bool = False) -> str:
+    """Return the part of that answer that does not depend on the file's contents."""
+    if path is not None and own_keys.is_key_file(path):
+        return OWN_KEY
+    if ignore_files.is_ignored(name, path):
+        return IGNORED
+    if is_listed:
+        return ""
+    # A link may have a harmless name, and so may a folder in the task.
+    is_secret_here = path is not None and secret_rules.by_name(path.resolve().as_posix())
+    return SECRET if is_secret_here or secret_rules.by_name(name) else ""
+
+
+def reason_by_content(name: str, stream: IO[bytes], is_listed: bool = False) -> str:
+    """Return the other part. Keys are looked for in the whole file, as in an archive. Raises OSError."""
+    piece = stream.read(secret_rules.HEAD)
+    is_secret = not is_listed and secret_rules.by_content(name, piece)
+    while not own_keys.is_in(piece):
+        more = stream.read(secret_rules.HEAD)
+        if not more:
+            return SECRET if is_secret and not is_listed else ""
+        piece = piece[-own_keys.LONGEST :] + more
+        is_secret = is_secret or (secret_rules.has_private_key(piece) and not secret_rules.is_code(name))
+    return OWN_KEY
+
+
+def is_secret(name: str, head: bytes) -> bool:
+    """Return whether a file may hold a password or a key, given its path with slashes and its first bytes."""
+    return secret_rules.by_name(name) or secret_rules.by_content(name, head)
+
+
+def is_table(name: str) -> bool:
+    """Return whether a file is a table or a database, also a compressed one."""
+    return not _TABLES.isdisjoint(PurePosixPath(name.lower()).suffixes)
+
+
+def is_named(name: str, strings: Iterable[str]) -> bool:
+    """Return whether code with these strings may open a file of its package.
+
+    A string may be the file's name, its name without the suffix, a pattern for its suffix such as "*.csv" or
+    "{kind}.csv", or one of the subfolders that it is in.
+    """
+    path = PurePosixPath(name)
+    words = {path.name, path.name.partition(".")[0]}
+    folders = set(path.parts[1:-1])
+    suffix = "".join(path.suffixes)
+    for string in strings:
+        parts = re.split(r"[/\\]", string.rstrip("/\\"))
+        last = parts[-1]
+        if last in words or last in folders or last == suffix:
+            return True
+        if re.search(r"[*?{%]", last) and (last.endswith(suffix) or not folders.isdisjoint(parts)):
+            return True
+    return False
+
+
+def strings_in(sources: Iterable[bytes]) -> set[str]:
+    """Return the short string literals of source files, for `is_named`."""
+    return {text.decode("utf-8", "replace") for source in sources for text in _STRING.findall(source)}
+
+
+def without_logins(metadata: bytes) -> bytes:
+    """Return a package's METADATA without the passwords and tokens in its URLs, as in `Requires-Dist`."""
+    text = without_passwords(metadata.decode("utf-8", "surrogateescape"))
+    return _TOKEN_IN_QUERY.sub(r"\1=***", text).encode("utf-8", "surrogateescape")
+
+
+def warning(reasons: Mapping[str, str]) -> str:
+    """Return the warning for files that stay on this computer, given the reason for each by its name."""
+    shown = [f"{name} ({reason})" for name, reason in sorted(reasons.items())[:_SHOWN]]
+    if len(reasons) > _SHOWN:
+        shown.append(f"{len(reasons) - _SHOWN} more files")
+    message = f"volunteers don't get {', '.join(shown)}"
+    if set(reasons.values()) <= {OWN_KEY, IGNORED}:
+        return message
+    return f"{message}. If the task needs such a file, name it in files="

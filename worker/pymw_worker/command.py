@@ -31,7 +31,8 @@ _IN_QUOTES = {"": '"${%d}"', '"': "${%d}", "'": "'\"${%d}\"'"}
 _PIECE = 1 << 16  # bytes to read at once
 _SHOWN = 2000  # characters of stderr in the message of a failed program
 
-# BOINC's platforms whose programs run on a processor, the best first.
+# BOINC's platforms whose programs run on a processor, the best first. This file also travels to older
+# workers, so it cannot use platforms.py.
 _PLATFORMS = {
     "win32 amd64": "windows_x86_64 windows_intelx86",
     "win32 arm64": "windows_arm64 windows_x86_64 windows_intelx86",
@@ -39,7 +40,10 @@ _PLATFORMS = {
     "linux x86_64": "x86_64-pc-linux-gnu i686-pc-linux-gnu",
     "linux aarch64": "aarch64-unknown-linux-gnu arm-unknown-linux-gnueabihf",
     "linux armv": "arm-unknown-linux-gnueabihf",
-    "linux i": "i686-pc-linux-gnu",
+    "linux i386": "i686-pc-linux-gnu",
+    "linux i486": "i686-pc-linux-gnu",
+    "linux i586": "i686-pc-linux-gnu",
+    "linux i686": "i686-pc-linux-gnu",
     "darwin arm64": "arm64-apple-darwin x86_64-apple-darwin",
     "darwin x86_64": "x86_64-apple-darwin i686-apple-darwin",
     "darwin i386": "i686-apple-darwin",

@@ -3,7 +3,7 @@
 import os
 import sys
 
-from pymw_worker import names
+from pymw_worker import names, platforms
 from pymw_worker.errors import Unloadable
 from pymw_worker.layers import folders, listing
 from pymw_worker.supervisor import environment, process, workspace
@@ -98,7 +98,7 @@ def choose(fact, slot, options, is_sealed):
     sent = [entry for entry in entries if sorted(entry.digests()) == sorted(archives)]
     if not sent:
         raise Unloadable("the job lacks layers that its code bundle lists")
-    here = _platform(), "%d.%d" % sys.version_info[:2]
+    here = platforms.here(), "%d.%d" % sys.version_info[:2]
     for entry in sent:
         if sys.version_info >= _OLDEST and (entry.python or (entry.platform, entry.minor) == here):
             return Layers(entry, archives, slot, is_sealed, bool(options.trust) and slot.has_client)
@@ -109,16 +109,3 @@ def choose(fact, slot, options, is_sealed):
         % (sent[0].minor, sent[0].platform, here[1], here[0]),
         Unloadable.PYTHON,
     )
-
-
-def _platform():
-    """Return BOINC's name of the platform that this Python was built for, which may not be the system's."""
-    is_wide = getattr(sys, "maxsize", 0) > 2**32
-    if os.name == "nt":
-        return "windows_" + ("ARM64" in sys.version and "arm64" or is_wide and "x86_64" or "intelx86")
-    is_arm = os.uname()[4].startswith(("arm", "aarch"))
-    if sys.platform == "darwin":
-        return (is_arm and "arm64" or is_wide and "x86_64" or "i686") + "-apple-darwin"
-    if is_arm:
-        return is_wide and "aarch64-unknown-linux-gnu" or "arm-unknown-linux-gnueabihf"
-    return (is_wide and "x86_64" or "i686") + "-pc-linux-gnu"

@@ -4,9 +4,7 @@ Libraries choose their code by the processor, and FMA is enough to change the la
 and BLAS. These variables make them use slower code that every processor of the architecture supports.
 """
 
-import os
-
-from pymw_worker import arguments, outcome
+from pymw_worker import arguments, outcome, platforms
 from pymw_worker.errors import FormatError
 
 # Libraries ignore unknown names in their lists.
@@ -17,7 +15,7 @@ _VARIABLES = {
 }
 # The oldest processors for which OpenBLAS has special code.
 _ARM, _X86 = "ARMV8", "Prescott"
-_KERNELS = {"x86_64": _X86, "AMD64": _X86, "i686": _X86, "x86": _X86, "aarch64": _ARM, "arm64": _ARM}
+_KERNELS = {"x86_64": _X86, "amd64": _X86, "i686": _X86, "x86": _X86, "aarch64": _ARM, "arm64": _ARM}
 
 
 def is_wanted(arguments_path):
@@ -35,7 +33,7 @@ def variables(thread_variables):
         thread_variables: names of those that set the number of threads, on which sums depend.
     """
     result = dict(_VARIABLES)
-    machine = hasattr(os, "uname") and os.uname()[4] or os.environ.get("PROCESSOR_ARCHITECTURE")
+    machine = platforms.machine()
     if machine in _KERNELS:
         result["OPENBLAS_CORETYPE"] = _KERNELS[machine]
     for name in thread_variables:

@@ -33,8 +33,29 @@ def run(
     Raises:
         MissingToolError: the program is not installed.
     """
+    process = finished(
+        command, failure, problem, remedy=remedy, environment=environment, folder=folder, seconds=seconds
+    )
+    if process.returncode:
+        reason = _reason(process.stderr) or f"exit status {process.returncode}"
+        cause = subprocess.CalledProcessError(process.returncode, command[0], stderr=process.stderr)
+        raise failure(f"{problem}: {reason}{remedy}.") from cause
+    return process.stdout
+
+
+def finished(
+    command: Sequence[str | os.PathLike[str]],
+    failure: type[PackagerError],
+    problem: str,
+    *,
+    remedy: str = "",
+    environment: Mapping[str, str] | None = None,
+    folder: str | os.PathLike[str] | None = None,
+    seconds: float = LIMIT,
+) -> subprocess.CompletedProcess[str]:
+    """Run a command as `run` does, but leave its exit status and its stderr to the caller."""
     try:
-        process = subprocess.run(
+        return subprocess.run(
             command,
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -51,11 +72,6 @@ def run(
         raise failure(f"{problem}: {error.strerror or error}{remedy}.") from error
     except subprocess.TimeoutExpired as error:
         raise failure(f"{problem}: {command[0]} did not finish within {seconds:g} s{remedy}.") from error
-    if process.returncode:
-        reason = _reason(process.stderr) or f"exit status {process.returncode}"
-        cause = subprocess.CalledProcessError(process.returncode, command[0], stderr=process.stderr)
-        raise failure(f"{problem}: {reason}{remedy}.") from cause
-    return process.stdout
 
 
 def _reason(stderr: str) -> str:

@@ -8,6 +8,7 @@ import http.server
 import io
 import json
 import lzma
+import os
 import random
 import shutil
 import ssl
@@ -20,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from pymw_packager import tools
 from pymw_packager.layers import archives, store, workshop
 from pymw_packager.layers.package import Package
 from pymw_packager.layers.store import Layer
@@ -52,19 +54,26 @@ class Index:
         self.list(name)
         return path
 
-    def list(self, name: str) -> None:
+    def list(self, name: str, with_hashes: bool = False) -> None:
         """Write a project's page."""
-        files = sorted(file.name for file in (self.folder / name).glob("*-*"))
-        links = "".join(f'<a href="{file}">{file}</a>\n' for file in files)
+        links = ""
+        for file in sorted((self.folder / name).glob("*-*")):
+            fragment = f"#sha256={hashlib.sha256(file.read_bytes()).hexdigest()}" if with_hashes else ""
+            links += f'<a href="{file.name}{fragment}">{file.name}</a>\n'
         (self.folder / name / "index.html").write_text(f"<!DOCTYPE html>\n<html><body>{links}</body></html>")
 
 
 def as_only_index(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Index:
     """Return an empty index that is all that pip knows, and let layers have an empty cache."""
+    tools.folder("uv")  # installs it while pip still has its usual index
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
     monkeypatch.setenv("PIP_INDEX_URL", (folder / "index").as_uri())
-    for name in ("PIP_FIND_LINKS", "PIP_EXTRA_INDEX_URL", "PIP_CONSTRAINT"):
+    monkeypatch.setenv("PYMW_PYPI_MIRROR", (folder / "index").as_uri())
+    of_uv = [name for name in os.environ if name.startswith("UV_")]
+    for name in ("PIP_FIND_LINKS", "PIP_EXTRA_INDEX_URL", "PIP_CONSTRAINT", *of_uv):
         monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("UV_CACHE_DIR", str(folder / "uv"))
+    monkeypatch.setenv("UV_OFFLINE", "1")  # PyPI has strangers' packages with the names that tests make up
     monkeypatch.setattr(store, "folder", lambda: folder / "cache")
     return Index(folder / "index")
 

@@ -38,41 +38,43 @@ packages = [
 """
 UV = """\
 version = 1
+requires-python = ">=3.8"
+resolution-markers = ["python_full_version >= '3.9'", "python_full_version < '3.9'"]
 [[package]]
 name = "study"
 version = "0.1"
 source = { editable = "." }
 dependencies = [
-  { name = "fitter", version = "2.0", marker = "python_full_version >= '3.9'", extra = ["io"] },
-  { name = "fitter", version = "1.0", source = { registry = "i" }, marker = "python_full_version < '3.9'" },
+  { name = "fitter", version = "2.0", REGISTRY, marker = "python_full_version >= '3.9'", extra = ["io"] },
+  { name = "fitter", version = "1.0", REGISTRY, marker = "python_full_version < '3.9'" },
   { name = "pymw-boinc" },
 ]
 dev-dependencies = { dev = [{ name = "checker" }] }
 [[package]]
 name = "fitter"
 version = "1.0"
-source = { registry = "i" }
+REGISTRY
 dependencies = [{ name = "checker" }]
 [[package]]
 name = "fitter"
 version = "2.0"
-source = { registry = "i" }
+REGISTRY
 optional-dependencies = { io = [{ name = "tint", marker = "os_name == 'nt'" }], all = [{ name = "checker" }] }
 [[package]]
 name = "tint"
 version = "1.0"
-source = { registry = "i" }
-dependencies = [{ name = "fitter", version = "2.0" }]
+REGISTRY
+dependencies = [{ name = "fitter", version = "2.0", REGISTRY }]
 [[package]]
 name = "checker"
 version = "1.0"
-source = { registry = "i" }
+REGISTRY
 [[package]]
 name = "pymw-boinc"
 version = "1.0"
-source = { registry = "i" }
+REGISTRY
 dependencies = [{ name = "checker" }]
-"""
+""".replace("REGISTRY", 'source = { registry = "index" }')
 POETRY = """\
 [project]
 name = "study"
@@ -162,17 +164,10 @@ def test_a_lock_file_of_poetry_1_gets_its_groups_and_markers_from_the_project(
     assert on("windows_x86_64", file) == {"fitter==2.0", "base==2.0", "tint==1.0"}
 
 
-@pytest.mark.parametrize(
-    "tables",
-    [
-        """uv.sources = { a = { git = "https://git.example/a", tag = "v1" }, own = { workspace = true } }
-        uv.index = [{ name = "lab", url = "https://lab.example/simple" }]""",
-        """poetry.dependencies.a = { git = "https://git.example/a", tag = "v1" }
+def test_poetry_s_sources_are_followed(index: Index, tmp_path: Path) -> None:
+    tables = """poetry.dependencies.a = { git = "https://git.example/a", tag = "v1" }
         poetry.dependencies.own = { path = "own", develop = true }
-        poetry.source = [{ name = "lab", url = "https://lab.example/simple" }]""",
-    ],
-)
-def test_a_project_s_sources_are_followed(index: Index, tmp_path: Path, tables: str) -> None:
+        poetry.source = [{ name = "lab", url = "https://lab.example/simple", priority = "supplemental" }]"""
     file = tmp_path / "pyproject.toml"
     file.write_text(f'project.dependencies = ["A[io] (>=1)", "b", "own"]\n[tool]\n{tables}')
     assert stated.as_requirements(file).read_text().splitlines() == [
@@ -185,7 +180,10 @@ def test_a_project_s_sources_are_followed(index: Index, tmp_path: Path, tables: 
 @pytest.mark.parametrize(
     ("name", "text"),
     [
-        ("pyproject.toml", 'project.dependencies = ["fitter>=2"]\ntool.uv.sources.fitter.index = "lab"'),
+        (
+            "pixi.toml",
+            'workspace.pypi-options.extra-index-urls = ["file:///lab"]\npypi-dependencies.fitter = ">=2"',
+        ),
         ("pyproject.toml", 'tool.poetry.dependencies.fitter = { version = "^2", source = "lab" }'),
         (
             "pixi.toml",
@@ -220,26 +218,69 @@ def test_an_export_of_another_system_or_python_names_the_command(
     assert "conda env export --from-history" in statement.conflict_with("3.11")
 
 
+COMMIT = "0a1b" * 10
+
+
 @pytest.mark.parametrize(
-    ("source", "address"),
+    ("source", "line"),
     [
-        ('git = "https://git.example/a?rev=v1#0a1b"', "git+https://git.example/a@0a1b"),
+        (f'git = "https://git.example/a?rev=v1#{COMMIT}"', f"a @ git+https://git.example/a@{COMMIT}"),
         (
-            'git = "https://git.example/a?subdirectory=b&rev=v1#0a"',
-            "git+https://git.example/a@0a#subdirectory=b",
+            f'git = "https://git.example/a?subdirectory=b&rev=v1#{COMMIT}"',
+            f"a @ git+https://git.example/a@{COMMIT}#subdirectory=b",
         ),
-        ('url = "https://lab.example/a.zip", subdirectory = "b"', "https://lab.example/a.zip#subdirectory=b"),
-        ('path = "wheels/a.whl"', "FOLDER/wheels/a.whl"),
+        (
+            'url = "https://lab.example/a.zip", subdirectory = "b"',
+            "a @ https://lab.example/a.zip#subdirectory=b",
+        ),
+        ('path = "wheels/a.tar.gz"', "FOLDER/wheels/a.tar.gz"),
         ('directory = "my code"', "FOLDER/my%20code"),
     ],
 )
-def test_uv_s_other_sources_become_addresses(index: Index, tmp_path: Path, source: str, address: str) -> None:
-    (tmp_path / "uv.lock").write_text(
-        'manifest = { requirements = [{ name = "a" }] }\n'
+def test_uv_s_other_sources_become_addresses(index: Index, tmp_path: Path, source: str, line: str) -> None:
+    (tmp_path / "study.py.lock").write_text(
+        'version = 1\nrequires-python = ">=3.10"\nmanifest = { requirements = [{ name = "a" }] }\n'
         f'[[package]]\nname = "a"\nversion = "1"\nsource = {{ {source} }}\n'
     )
-    lines = stated.as_requirements(tmp_path / "uv.lock").read_text().splitlines()
-    assert f"a @ {address.replace('FOLDER', tmp_path.resolve().as_uri())}" in lines
+    lines = stated.as_requirements(tmp_path / "study.py.lock").read_text().splitlines()
+    assert line.replace("FOLDER", tmp_path.resolve().as_uri()) in lines
+
+
+def test_a_primary_source_of_poetry_replaces_the_main_index(index: Index, tmp_path: Path) -> None:
+    index.add("fitter", "9.0")
+    lab = Index(tmp_path / "lab")
+    lab.add("fitter", "1.0")
+    file = tmp_path / "pyproject.toml"
+    source = f'{{ name = "lab", url = "{lab.folder.as_uri()}" }}'
+    file.write_text(f'[tool.poetry]\ndependencies.fitter = "*"\nsource = [{source}]')
+    assert fetched(file) == ["fitter-1.0"]
+
+
+def test_a_target_of_pixi_replaces_a_dependency(index: Index, tmp_path: Path) -> None:
+    (tmp_path / "pixi.toml").write_text(
+        'workspace = {}\ndependencies = { vina = "1.2.*", six = "*" }\npypi-dependencies.fitter = "==2.0"\n'
+        '[target.win-64]\ndependencies.vina = "1.1.*"\npypi-dependencies.fitter = "==1.0"\n'
+    )
+    statement = stated.read(tmp_path / "pixi.toml")
+    assert statement.conda.specs == ("six *",)
+    assert statement.conda.specs_by_subdir["win-64"] == ("vina 1.1.*",)
+    assert statement.conda.specs_by_subdir["linux-64"] == ("vina 1.2.*",)
+    assert on("windows_x86_64", statement.requirements) == {"fitter==1.0"}
+    assert on("x86_64-pc-linux-gnu", statement.requirements) == {"fitter==2.0"}
+    assert on("windows_intelx86", statement.requirements) == {"fitter==2.0"}
+
+
+def test_the_platforms_of_a_pixi_lock_may_have_any_name(index: Index, tmp_path: Path) -> None:
+    cpu, gpu = (f"https://mirror.example/conda-forge/linux-64/vina-1-{kind}.conda" for kind in ("cpu", "gpu"))
+    (tmp_path / "pixi.lock").write_text(
+        "version: 7\n"
+        "platforms:\n- {name: p1, subdir: linux-64, virtual-packages: [__cuda=12]}\n"
+        "- {name: p2, subdir: linux-64}\n"
+        f"environments: {{default: {{packages: {{p1: [conda: '{gpu}'], p2: [conda: '{cpu}']}}}}}}\n"
+        f"packages: [{{conda: '{cpu}', sha256: a}}, {{conda: '{gpu}', sha256: b}}]\n"
+    )
+    archives = stated.read(tmp_path / "pixi.lock").conda.archives
+    assert archives == {"linux-64": (("linux-64/vina-1-cpu.conda", "a"),)}
 
 
 def test_a_project_may_have_its_dependencies_in_another_file_or_none(index: Index, tmp_path: Path) -> None:
@@ -268,12 +309,14 @@ lock-version = "1.0"
 packages = [{ name = "fitter", version = "2.0", wheels = [{ hashes = { sha256 = "DIGITS", md5 = "0" } }] }]
 """,
     "uv.lock": """\
+version = 1
+requires-python = ">=3.10"
 manifest = { requirements = [{ name = "fitter" }] }
 [[package]]
 name = "fitter"
 version = "2.0"
-source = { registry = "i" }
-wheels = [{ hash = "sha256:DIGITS" }]
+source = { registry = "index" }
+wheels = [{ path = "fitter/fitter-2.0-py3-none-any.whl", hash = "sha256:DIGITS" }]
 """,
 }
 
@@ -302,10 +345,10 @@ def test_a_wheel_must_have_the_hash_in_the_lock_file(index: Index, tmp_path: Pat
 def test_packages_can_be_added_to_a_lock_file_but_not_replaced_or_left_out(
     index: Index, tmp_path: Path
 ) -> None:
-    wheel, lock = index.add("fitter", "2.0", needs=["base"]), tmp_path / "uv.lock"
+    wheel, lock = index.add("fitter", "2.0", needs=["base"]), tmp_path / "pylock.toml"
     index.add("fitter", "3.0")
     index.add("base")
-    lock.write_text(LOCKS["uv.lock"].replace("DIGITS", sha256_of(wheel)))
+    lock.write_text(LOCKS["pylock.toml"].replace("DIGITS", sha256_of(wheel)))
     assert fetched(lock, "base") == ["base-1.0", "fitter-2.0"]
     with pytest.raises(FetchError, match="conflicting"):
         fetched(lock, "fitter==3.0")
@@ -359,16 +402,21 @@ def test_a_file_from_windows_says_the_same(index: Index, tmp_path: Path) -> None
         ("Pipfile.lock", '{\n  "default": {}\n}\n', "does not state packages"),
         ("pixi.lock", "version: 6\n", "does not state packages"),
         ("conda-list.txt", "# platform: linux-64\nsix=1.17.0=pyhd8ed1ab_0\n", "export --from-history"),
-        ("pyproject.toml", 'project.name = "a"\ntool.uv.override-dependencies = ["b"]', "name uv.lock"),
+        ("pyproject.toml", 'project = { name = "a", version = "1" }\ntool.uv.future = 1', "tool.uv.future"),
+        ("pyproject.toml", 'project.name = "a"\ntool.pdm.source = []', "the key source"),
+        ("pyproject.toml", "tool.poetry.dependencies.six.allow-prereleases = true", "allow-prereleases"),
+        ("pixi.toml", 'workspace.exclude-newer = "2025-01-01"', "the key exclude-newer"),
+        ("pixi.toml", 'workspace.pypi-options.index-strategy = "unsafe-best-match"', "index-strategy"),
+        ("environment.yml", "dependencies:\n  - six\n\t- vina\n", "invalid YAML in line 3: found character"),
         ("absent.txt", None, "does not exist"),
     ],
 )
 def test_a_file_that_states_nothing_is_refused(
-    tmp_path: Path, name: str, text: str | None, cause: str
+    index: Index, tmp_path: Path, name: str, text: str | None, cause: str
 ) -> None:
     if text is not None:
         (tmp_path / name).write_text(text)
-    with pytest.raises(PackagerError, match=f"{name} .*{cause}"):
+    with pytest.raises(PackagerError, match=f"{name}:? .*{cause}"):
         stated.read(tmp_path / name)
 
 

@@ -22,6 +22,8 @@ SYSTEMS = {
     "macos": {"os_name": "posix", "sys_platform": "darwin", "platform_system": "Darwin"},
     "linux": {"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux"},
 }
+# A line of the files that PyMW writes for a tool's own resolution, which may have overridden dependencies.
+COMPLETE = "--no-deps"
 WINDOWS_MACHINES = {"win32": "x86", "win_amd64": "AMD64", "win_arm64": "ARM64"}
 
 # Options in a file that name another file of requirements or constraints, or a folder of wheels.
@@ -71,6 +73,7 @@ class Selection:
         limits: the versions that the files of constraints allow.
         fixed: the names of the `requirements` that mean certain files, by an address or by hashes.
         unread: lines that only pip can follow or reject, such as `-r URL`.
+        is_complete: whether a file lists all dependencies of its packages, and nothing is added to it.
     """
 
     def __init__(
@@ -90,17 +93,22 @@ class Selection:
         self.limits: list[Requirement] = []
         self.fixed: set[str] = set()
         self.unread: list[str] = []
+        self.is_complete = False
         self._environment = environment
         self._folder = folder
         self._built = built or {}
         self._copies: dict[Path, Path] = {}
         arguments = iter(pip_arguments)
+        has_additions = False
         for argument in arguments:
             if argument in ("-r", "-c"):
                 file = Path(next(arguments))
                 self.arguments += [argument, str(self._copy(file, is_requested=argument == "-r"))]
             elif applicable := self._applicable(argument, "", is_requested=True):
                 self.arguments.append(applicable)
+                has_additions = True
+        if has_additions or pip_arguments.count("-r") > 1:
+            self.is_complete = False
 
     def _applicable(self, text: str, options: str, is_requested: bool) -> str:
         """Return a requirement without its marker; "" if the marker excludes the platform."""
@@ -169,7 +177,7 @@ class Selection:
         target = self._copies[file] = self._folder / f"{len(self._copies)}-{file.name}"
         lines = [
             self._line(line, file.parent, is_requested)
-            for line in _logical_lines(straight_quotes(read_text(file)))
+            for line in logical_lines(straight_quotes(read_text(file)))
         ]
         target.write_text("\n".join(lines) + "\n", encoding="utf-8")
         if is_requested:
@@ -179,6 +187,9 @@ class Selection:
         return target
 
     def _line(self, line: str, folder: Path, is_requested: bool) -> str:
+        if line == COMPLETE:
+            self.is_complete = True
+            return ""
         if match := FILE_OPTION.fullmatch(line):
             (name,) = shlex.split(match["path"]) or [""]
             path = folder / name
@@ -222,7 +233,7 @@ def _name(wheel: str) -> str:
     return wheel.rpartition("/")[2].split("-")[0]
 
 
-def _logical_lines(text: str) -> Iterator[str]:
+def logical_lines(text: str) -> Iterator[str]:
     """Yield lines as pip reads them: joined where one ends with a backslash, without comments.
 
     A backslash at the end of a comment joins nothing.

@@ -163,6 +163,8 @@ class _Order:
         if not without_constraints(self._selection().arguments):
             return []
         self._fetch_locked(progress)
+        if selection.is_complete:
+            return self._download(self._selection(), ["--no-deps"])[0]
         if selection.lines and all(map(_has_hash, selection.lines)):  # then dependencies need hashes, too
             return self._fetch(self._selection(), "--no-deps", "--require-hashes")[0]
         while True:  # each turn builds another package, or is the last
@@ -261,15 +263,9 @@ class _Order:
 
     def _fetch(self, selection: markers.Selection, *more_options: str) -> tuple[list[Path], bool]:
         """Fetch the wheels that the platform needs; also return whether pip rejected a newest version."""
-        options = [*_options(self._tags, self._target.version, self._target.abi), *more_options]
-        for folder in {wheel.parent for wheel in self._built.values()}:  # for the packages that need them
-            options += ["--find-links", str(folder)]
         self._dependencies = []
         for _ in range(MOST_ROUNDS):
-            folder = self._folder()
-            command = ["download", "--dest", str(folder), *options, *selection.arguments, *self._dependencies]
-            has_backtracked = pip.run(command, self._problem, self._variables)
-            fetched = sorted(folder.glob("*.whl"))
+            fetched, has_backtracked = self._download(selection, [*more_options, *self._dependencies])
             wheels, missing = markers.choose(fetched, selection.requirements, self._environment)
             if not missing:
                 return wheels, has_backtracked
@@ -279,6 +275,16 @@ class _Order:
         raise FetchError(
             f"{self._problem}: it ended well and left out {', '.join(missing)}; see `pip config list`."
         )
+
+    def _download(self, selection: markers.Selection, more: Sequence[str]) -> tuple[list[Path], bool]:
+        """Run pip once, with more arguments. Returns as `_fetch`."""
+        options = _options(self._tags, self._target.version, self._target.abi)
+        for built in {wheel.parent for wheel in self._built.values()}:  # for the packages that need them
+            options += ["--find-links", str(built)]
+        folder = self._folder()
+        command = ["download", "--dest", str(folder), *options, *selection.arguments, *more]
+        has_backtracked = pip.run(command, self._problem, self._variables)
+        return sorted(folder.glob("*.whl")), has_backtracked
 
 
 def _has_hash(line: str) -> bool:

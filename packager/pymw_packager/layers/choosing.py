@@ -132,14 +132,17 @@ class Chooser:
                 if frozenset(requirement.extras) in followed[name]:
                     continue
                 followed[name].add(frozenset(requirement.extras))
+                dependencies = []
                 if self._is_provided(name) and name not in wheels:
-                    pending += self._installed_dependencies(name, requirement)
+                    dependencies = self._installed_dependencies(name, requirement)
                 elif self._is_as_installed(name, wheels):
-                    pending += self._add_installed(choice, self._wanted.installed[name], requirement)
+                    dependencies = self._add_installed(choice, self._wanted.installed[name], requirement)
                 elif name in wheels:
-                    pending += self._add_wheel(choice, wheels[name], requirement)
+                    dependencies = self._add_wheel(choice, wheels[name], requirement)
                 else:
                     absent.add(str(requirement))
+                if name not in self._asked.resolved or requirement.extras:
+                    pending += dependencies
         return choice, absent
 
     def _is_provided(self, name: str) -> bool:
@@ -231,7 +234,9 @@ class Chooser:
         package = Package(name, wheel, is_public=False)
         version = package.metadata.version
         is_named = self._sources.is_named(name)
-        if (not is_named or package.kept_back) and self._releases.is_public_wheel(wheel):
+        # It may be there for a package that a volunteer has reported.
+        judge = self._releases.of_pypi if self._wanted.reported and not is_named else self._releases
+        if (not is_named or package.kept_back) and judge.is_public_wheel(wheel):
             package = Package(name, wheel, is_public=True)
         if not is_named and package.metadata.is_marked_private:
             choice.withheld[name] = sources.MARKED

@@ -1,7 +1,8 @@
 """Reads the files in which users state an environment, for `environment=` and `--requirement`.
 
 Each kind of file becomes a Statement, in which pip's packages are a requirements file. Only
-`interpreters.markers.Selection` reads that. A part that PyMW cannot follow is refused by its name.
+`interpreters.markers.Selection` reads that. uv reads its own files. In the others, a part that PyMW
+cannot follow is refused by its name.
 """
 
 # Each program has at most one kind of file.
@@ -12,7 +13,8 @@ from __future__ import annotations
 import re
 import shlex
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
@@ -34,15 +36,21 @@ _FOREIGN = re.compile(r"^([\[{@]|\w[\w.-]*(:\s| ?=[^=]))", re.MULTILINE)
 # Inside conda, `pip freeze` prints the folder in which each package was built.
 _AT_A_PATH = re.compile(r"(?P<name>[\w.-]+) ?@ file://(/(?=\w:))?(?P<path>[^\s#;]+)")
 _CONDA_LIST = re.compile(r"^(@EXPLICIT|# platform: \w+-\w+)\s*$", re.MULTILINE)
+# The keys with which tools that PyMW does not run would choose other packages than pip.
+_OTHER_RESOLVERS = {"pdm": {"source", "resolution"}, "rye": {"sources"}}
 _WRONG_STRUCTURE = (KeyError, TypeError, AttributeError, IndexError)
 
 
-def read(file: Path) -> Statement:
+def read(file: Path, installed: Mapping[str, str] | None = None) -> Statement:
     """Return what a file of any supported kind states.
+
+    Args:
+        installed: the versions that tasks should get where the file leaves a choice, by name.
 
     Raises:
         UsageError: it does not exist.
         FormatError: it cannot be understood, or not be followed.
+        FetchError: uv needs an index that does not answer.
         StorageError: the cache cannot be written.
     """
     if not file.is_file():
@@ -55,7 +63,7 @@ def read(file: Path) -> Statement:
         if name.endswith(".py"):
             return _of_script(text, file)
         if name.endswith((".toml", "uv.lock", ".py.lock", "poetry.lock")):
-            return _of_toml(_toml(text, file), file)
+            return _of_toml(text, file, installed or {})
     except _WRONG_STRUCTURE as error:
         raise _unknown(file) from error
     return _of_requirements(text, file)
@@ -108,27 +116,31 @@ def _toml(text: str, file: Path) -> dict[str, Any]:
 
 
 def _of_script(text: str, file: Path) -> Statement:
+    from pymw_packager.layers.stated import uv
+
     block = _SCRIPT.search(text)
     if block is None:
         raise _unknown(file)
     content = _toml("\n".join(line[2:] for line in block["content"].splitlines()), file)
-    return _for_pip(file, content.get("dependencies", ()), content.get("requires-python", ""))
+    lines = uv.of_script(content, file) if uv.has_settings(content) else content.get("dependencies", ())
+    return _for_pip(file, lines, content.get("requires-python", ""))
 
 
-def _of_toml(content: Mapping[str, Any], file: Path) -> Statement:
-    from pymw_packager.layers.stated import conda_files, locks
+def _of_toml(text: str, file: Path, installed: Mapping[str, str]) -> Statement:
+    from pymw_packager.layers.stated import conda_files, locks, uv
 
+    content = _toml(text, file)
     name, folder = file.name.lower(), file.absolute().parent
     python = content.get("requires-python", "")
     if name.endswith("poetry.lock"):
         return _of_poetry_lock(content, file)
     if name.endswith(".lock"):
-        return _for_pip(file, locks.of_uv(content, folder), python)
+        return _for_pip(file, uv.of_lock(text, content, file), python)
     if "lock-version" in content:
         return _for_pip(file, locks.of_pylock(content, folder), python)
     if "workspace" in content or "channels" in content.get("project", {}):
         return _for_conda(file, conda_files.of_pixi(content, (), file))
-    return _of_pyproject(content, file)
+    return _of_pyproject(content, file, installed)
 
 
 def _of_poetry_lock(lock: Mapping[str, Any], file: Path) -> Statement:
@@ -146,22 +158,57 @@ def _of_poetry_lock(lock: Mapping[str, Any], file: Path) -> Statement:
     return _for_pip(file, poetry.of_lock(poetry.with_groups(lock, table), file), "")
 
 
-def _of_pyproject(content: Mapping[str, Any], file: Path) -> Statement:
-    from pymw_packager.layers.stated import conda_files, poetry, project_sources
+def _of_pyproject(content: Mapping[str, Any], file: Path, installed: Mapping[str, str]) -> Statement:
+    from pymw_packager.layers.stated import conda_files, known_keys, poetry, uv
 
     tools = content.get("tool", {})
     project = content.get("project", {})
+    for tool, keys in _OTHER_RESOLVERS.items():
+        table = tools.get(tool, {})
+        known_keys.require(table, table.keys() - keys, f"tool.{tool}", file)
     if "poetry" in tools and "dependencies" not in project:
         return _for_pip(file, poetry.of_project(tools["poetry"], file), poetry.python_of(tools["poetry"]))
     lines = list(content["project"].get("dependencies", ()))
-    if "dependencies" in project.get("dynamic", ()):
-        files = tools["setuptools"]["dynamic"]["dependencies"]["file"]
-        names = [files] if isinstance(files, str) else files
-        lines = [f"-r {shlex.quote(str(file.absolute().parent / name))}" for name in names]
-    lines = list(project_sources.applied(lines, tools, file))
+    warnings = []
+    settings = [content, *_settings_around(file)]
+    if any(map(uv.has_settings, settings)):
+        chosen = uv.of_project(settings, file, installed)
+        warnings = list(_other_versions(uv.chosen_versions(chosen), installed, lines, file))
+        lines = list(uv.without_hashes(chosen, installed))
+    else:
+        if "dependencies" in project.get("dynamic", ()):
+            files = tools["setuptools"]["dynamic"]["dependencies"]["file"]
+            names = [files] if isinstance(files, str) else files
+            lines = [f"-r {shlex.quote(str(file.absolute().parent / name))}" for name in names]
+        lines = list(poetry.with_sources(lines, tools.get("poetry", {}), file))
     if "pixi" in tools:
         return _for_conda(file, conda_files.of_pixi(tools["pixi"], lines, file))
-    return _for_pip(file, lines, project.get("requires-python", ""))
+    return replace(_for_pip(file, lines, project.get("requires-python", "")), warnings=warnings)
+
+
+def _settings_around(file: Path) -> Iterator[Mapping[str, Any]]:
+    """Yield the other files with uv's settings for a project: a uv.toml, and the root of its workspace."""
+    own_folder = file.absolute().parent
+    for folder in (own_folder, *own_folder.parents):
+        settings, project = folder / "uv.toml", folder / "pyproject.toml"
+        if settings.is_file():
+            yield {"tool": {"uv": _toml(read_text(settings), settings)}}
+        if folder != own_folder and project.is_file():
+            content = _toml(read_text(project), project)
+            if "workspace" in content.get("tool", {}).get("uv", {}):
+                yield content
+            return
+
+
+def _other_versions(
+    chosen: Mapping[str, list[str]], installed: Mapping[str, str], asked: Iterable[str], file: Path
+) -> Iterator[str]:
+    """Yield a warning for each package of which uv has chosen another version than the program's."""
+    demanded = {re.sub(r"[\s_.-]", "", line.partition(";")[0]).lower() for line in asked}
+    for name, versions in chosen.items():
+        is_demanded = re.sub(r"[_.-]", "", f"{name}=={versions[0]}") in demanded
+        if name in installed and installed[name] not in versions and not is_demanded:
+            yield f"{name} is {installed[name]} here, but {file} gives tasks {' or '.join(versions)}"
 
 
 def _of_yaml(text: str, file: Path) -> Statement:
@@ -172,7 +219,10 @@ def _of_yaml(text: str, file: Path) -> Statement:
     try:
         content = yaml.load(text, yaml.BaseLoader)  # all values stay strings: 3.10 is not 3.1
     except yaml.YAMLError as error:
-        raise _unknown(file) from error
+        mark = getattr(error, "problem_mark", None)
+        place = f" in line {mark.line + 1}" if mark else ""
+        cause = getattr(error, "problem", None) or str(error).partition("\n")[0]
+        raise FormatError(f"{file} has invalid YAML{place}: {cause}.") from error
     if file.name.lower().endswith(".lock"):
         return _for_conda(file, conda_files.of_pixi_lock(content, file))
     if not isinstance(content["dependencies"], list):

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from pymw_packager.errors import FormatError
 from pymw_packager.layers.conda.request import CondaRequest
-from pymw_packager.layers.stated import one_index, poetry
+from pymw_packager.layers.stated import known_keys, one_index, poetry
 
 FROM_HISTORY = "`conda env export --from-history`"
 
@@ -27,6 +27,19 @@ _SUBDIRS = {
     "osx-arm64": "sys_platform == 'darwin' and platform_machine == 'arm64'",
     "win-64": "sys_platform == 'win32' and platform_machine == 'AMD64'",
 }
+# The marker of all other platforms.
+_OTHERS = " and ".join(
+    f"({marker.replace('==', '!=').replace(' and ', ' or ')})" for marker in _SUBDIRS.values()
+)
+# The keys of a workspace or a feature that change which versions pixi chooses.
+_PIXI_CHOICES = frozenset(["constraints", "exclude-newer", "solve-strategy", "pypi-exclude-newer"])
+_OF_TARGETS = ("dependencies", "pypi-dependencies", "tasks", "build-dependencies", "host-dependencies")
+_OF_PYPI_OPTIONS = ("index-url", "extra-index-urls", "find-links", "no-build", "no-build-isolation")
+# fmt: off
+_OF_PYPI_DEPENDENCIES = (
+    "version", "extras", "index", "editable", "git", "rev", "tag", "branch", "subdirectory", "path", "url"
+)
+# fmt: on
 
 
 class CondaFile(NamedTuple):
@@ -74,32 +87,93 @@ def of_pixi(manifest: Mapping[str, Any], lines: Iterable[str], file: Path) -> Co
     tables = [manifest["feature"][name] for name in features]
     if not (isinstance(default, dict) and default.get("no-default-feature")):
         tables.insert(0, manifest)
-    specs, lines = list[str](), [*_pixi_indexes(workspace, file), *lines]
+    known_keys.require(workspace, workspace.keys() - _PIXI_CHOICES, "its workspace", file)
+    indexes = [line for table in (workspace, *tables) for line in _pixi_indexes(table, file)]
+    lines = [*indexes, *lines]
+    specs = list[str]()
     by_subdir: dict[str, tuple[str, ...]] = {}
     variables: dict[str, str] = {}
     for table in tables:
-        specs += _pixi_specs(table, file)
-        lines += [*_pixi_indexes(table, file), *_pixi_lines(table, file, "")]
         variables |= _pixi_variables(table, file)
-        for target, inner in table.get("target", {}).items():
-            if "activation" in inner:
-                raise FormatError(
-                    f"{file} has an activation for {target}, which PyMW cannot follow: remove it."
-                )
-            for subdir in filter(lambda subdir: _is_meant(target, subdir), _SUBDIRS):
-                by_subdir[subdir] = (*by_subdir.get(subdir, ()), *_pixi_specs(inner, file))
-                lines += _pixi_lines(inner, file, _SUBDIRS[subdir])
+        targets = _pixi_targets(table, file)
+        common, of_subdirs = _split(table, targets, "dependencies")
+        specs += _pixi_specs(common, file)
+        for subdir, entries in of_subdirs.items():
+            by_subdir[subdir] = (*by_subdir.get(subdir, ()), *_pixi_specs(entries, file))
+        common, of_subdirs = _split(table, targets, "pypi-dependencies")
+        lines += _pixi_lines(common, file, "")
+        for subdir, entries in of_subdirs.items():
+            lines += _pixi_lines(entries, file, _SUBDIRS[subdir])
+        # A platform that conda lacks has no target, so it gets the entries that targets have replaced.
+        general = table.get("pypi-dependencies", {})
+        lines += _pixi_lines({name: general[name] for name in general if name not in common}, file, _OTHERS)
+    if any(line.startswith("--extra-index-url") for line in indexes):
+        # pixi takes each package from the first index that has it.
+        for line in lines:
+            if not line.startswith("-") and " @ " not in line:
+                one_index.require_installed(line, "extra-index-urls", file)
     channels = [each["channel"] if isinstance(each, dict) else each for each in workspace.get("channels", ())]
     return _file(CondaRequest(tuple(specs), by_subdir), lines, variables, channels, file)
+
+
+def _pixi_targets(table: Mapping[str, Any], file: Path) -> Mapping[str, Any]:
+    """Return the targets of a feature. Raises FormatError if it or they have what PyMW cannot follow."""
+    known_keys.require(table, table.keys() - _PIXI_CHOICES, "its environment", file)
+    targets: Mapping[str, Any] = table.get("target", {})
+    for target, inner in targets.items():
+        if "activation" in inner:
+            raise FormatError(f"{file} has an activation for {target}, which PyMW cannot follow: remove it.")
+        known_keys.require(inner, _OF_TARGETS, f"the target {target}", file)
+    return targets
+
+
+def _split(
+    table: Mapping[str, Any], targets: Mapping[str, Any], key: str
+) -> tuple[dict[str, Any], dict[str, dict[str, Any]]]:
+    """Return a feature's dependencies for all platforms, and the others by subdir.
+
+    As in pixi, a target's entry replaces the general one of that name, and that of an earlier target.
+    """
+    general = table.get(key, {})
+    own: dict[str, dict[str, Any]] = {subdir: {} for subdir in _SUBDIRS}
+    for target, inner in targets.items():
+        for subdir in _SUBDIRS:
+            if _is_meant(target, subdir):
+                own[subdir] |= inner.get(key, {})
+    special = {name for entries in own.values() for name in entries}
+    common = {name: entry for name, entry in general.items() if name not in special}
+    replaced = {name: entry for name, entry in general.items() if name in special}
+    return common, {subdir: replaced | entries for subdir, entries in own.items() if replaced or entries}
+
+
+def _locked_subdirs(lock: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the entries of a pixi.lock's default environment by subdir.
+
+    Since version 7 a platform may have any name, and a subdir several platforms. The one that asks least of a
+    computer fits most volunteers.
+    """
+    platforms = {platform["name"]: platform for platform in lock.get("platforms", ())}
+    environment = lock["environments"]["default"]["packages"]
+
+    def demands(name: str) -> int:
+        return len(platforms.get(name, {}).get("virtual-packages", ()))
+
+    by_subdir: dict[str, Any] = {}
+    for name in sorted(environment, key=demands):
+        by_subdir.setdefault(platforms.get(name, {}).get("subdir", name), environment[name])
+    return by_subdir
 
 
 def of_pixi_lock(lock: Mapping[str, Any], file: Path) -> CondaFile:
     """Read the default environment of a pixi.lock, which names each platform's files."""
     packages = {package.get("conda") or package.get("pypi"): package for package in lock["packages"]}
-    archives, lines, pythons = {}, [], set()
-    for subdir, entries in lock["environments"]["default"]["packages"].items():
+    archives, lines, pythons, warnings = {}, [], set(), set()
+    for subdir, entries in _locked_subdirs(lock).items():
         if subdir not in _SUBDIRS:
             continue
+        for entry in entries:
+            if "conda_source" in entry:
+                warnings.add(f"tasks lack {entry['conda_source']}, which {file} builds from its sources")
         urls = [entry["conda"] for entry in entries if "conda" in entry]
         archives[subdir] = tuple((_archive_path(url, file), packages[url]["sha256"]) for url in urls)
         pythons.update(re.findall(r"/python-(\d+\.\d+)\.", " ".join(urls)))
@@ -109,9 +183,8 @@ def of_pixi_lock(lock: Mapping[str, Any], file: Path) -> CondaFile:
     remedy = "; add the platform with `pixi workspace platform add`"
     python = f"=={pythons.pop()}.*" if len(pythons) == 1 else ""
     request = CondaRequest(archives=archives, is_locked=True, remedy=remedy)
-    return CondaFile(
-        request, lines, python, {}, [], "lock the program's version with `pixi add python=VERSION`"
-    )
+    without_python = "lock the program's version with `pixi add python=VERSION`"
+    return CondaFile(request, lines, python, {}, sorted(warnings), without_python)
 
 
 def _locked_for_pip(package: Mapping[str, Any], marker: str, folder: Path) -> list[str]:
@@ -177,19 +250,17 @@ def _is_meant(target: str, subdir: str) -> bool:
     return target in (subdir, system) or (target == "unix" and system != "win")
 
 
-def _pixi_specs(table: Mapping[str, Any], file: Path) -> Iterator[str]:
-    for name, entry in table.get("dependencies", {}).items():
+def _pixi_specs(entries: Mapping[str, Any], file: Path) -> Iterator[str]:
+    for name, entry in entries.items():
         details = {"version": entry} if isinstance(entry, str) else entry
-        if unknown := details.keys() - {"version", "build", "channel"}:
-            raise FormatError(f"{file} gives {name} the key {unknown.pop()}, which PyMW cannot follow.")
+        known_keys.require(details, ("version", "build", "channel"), name, file)
         spec = f"{name} {details.get('version', '*')} {details.get('build', '')}".strip()
         yield _without_channel(f"{details.get('channel', '')}::{spec}", file)
 
 
 def _pixi_indexes(table: Mapping[str, Any], file: Path) -> Iterator[str]:
     options = table.get("pypi-options", {})
-    if "dependency-overrides" in options:
-        raise FormatError(f"{file} has dependency-overrides, which pip cannot follow: name pixi.lock.")
+    known_keys.require(options, _OF_PYPI_OPTIONS, "pypi-options", file)
     if "index-url" in options:
         yield f"--index-url {options['index-url']}"
     for url in options.get("extra-index-urls", ()):
@@ -198,9 +269,10 @@ def _pixi_indexes(table: Mapping[str, Any], file: Path) -> Iterator[str]:
         yield f"--find-links {poetry.address_of(place, file.parent)}"
 
 
-def _pixi_lines(table: Mapping[str, Any], file: Path, marker: str) -> Iterator[str]:
-    for name, entry in table.get("pypi-dependencies", {}).items():
+def _pixi_lines(entries: Mapping[str, Any], file: Path, marker: str) -> Iterator[str]:
+    for name, entry in entries.items():
         details = {"version": entry} if isinstance(entry, str) else entry
+        known_keys.require(details, _OF_PYPI_DEPENDENCIES, name, file)
         if details.get("editable"):  # its modules are the user's own, and travel with the function
             continue
         if "index" in details:

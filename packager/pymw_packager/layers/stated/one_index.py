@@ -1,7 +1,7 @@
 """Guards a dependency that a project file takes from one certain index.
 
-    [tool.uv.sources]
-    fitter = { index = "lab" }
+    [tool.poetry.dependencies]
+    fitter = { version = "^1", source = "lab" }
 
 pip cannot express that: it takes the newest release from any index, which may be a stranger's. Tasks are safe
 with the installed copy, for which pip is not asked, and with the hashes of a lock file.
@@ -24,6 +24,6 @@ def require_installed(line: str, index: str, file: Path) -> None:
     installed = distributions.installed().get(canonicalize_name(requirement.name))
     if not distributions.is_satisfied(requirement, installed):
         raise FormatError(
-            f"{file} takes {requirement.name} from one certain index, but pip may take a stranger's package "
-            "of that name: install it here first, or name the project's lock file."
+            f"{file} takes {requirement.name} from one certain index ({index}), but pip may take a "
+            "stranger's package of that name: install it here first, or name the project's lock file."
         )

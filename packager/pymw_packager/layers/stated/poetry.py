@@ -5,27 +5,85 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from packaging.requirements import InvalidRequirement, Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
 from packaging.version import Version
 
 from pymw_packager.errors import FormatError
-from pymw_packager.layers.stated import locks, one_index
+from pymw_packager.layers.stated import graph, known_keys, one_index
 
 _CONSTRAINT = re.compile(r"(\^|~=|~|[<>!=]=?)?\s*([\w.*+!-]+)")
 _EXTRA = re.compile(r"""extra\s*==\s*["'][^"']*["']""")
+_OF_SOURCES = ("name", "url", "priority", "default", "secondary")
+# fmt: off
+_OF_DEPENDENCIES = (
+    "version", "extras", "optional", "markers", "platform", "python", "source", "develop",
+    "git", "rev", "tag", "branch", "subdirectory", "path", "url",
+)
+# fmt: on
 
 
 def of_project(poetry: Mapping[str, Any], file: Path) -> Iterator[str]:
     """Yield the main dependencies of the table `[tool.poetry]`. Raises FormatError."""
-    yield from indexes_of(poetry)
+    yield from _indexes(poetry, file)
     for name, table in _needed(_main_dependencies(poetry)):
         yield _requirement(name, table, file)
 
 
-def indexes_of(poetry: Mapping[str, Any]) -> list[str]:
-    """Return pip's options for the sources in the table `[tool.poetry]`."""
-    return [f"--extra-index-url {source['url']}" for source in poetry.get("source", ()) if "url" in source]
+def with_sources(lines: Iterable[str], poetry: Mapping[str, Any], file: Path) -> Iterator[str]:
+    """Yield the dependencies of `[project]` with the addresses and indexes in `[tool.poetry]`.
+
+    Without those, pip would take a stranger's package of the same name. Raises FormatError.
+    """
+    yield from _indexes(poetry, file)
+    entries = {canonicalize_name(name): entry for name, entry in _main_dependencies(poetry).items()}
+    for line in lines:
+        try:
+            requirement = Requirement(line)
+        except InvalidRequirement:  # an option, or an error that pip reports
+            yield line
+            continue
+        entry = entries.get(canonicalize_name(requirement.name))
+        tables = [each for each in (entry if isinstance(entry, list) else [entry]) if isinstance(each, dict)]
+        for table in tables:
+            known_keys.require(table, _OF_DEPENDENCIES, requirement.name, file)
+            one_index.require_installed(line, table.get("source", ""), file)
+        if isinstance(entry, dict):
+            yield from _from_source(requirement, entry, file)
+        elif any(address_of(table, file.parent) for table in tables):
+            raise FormatError(
+                f"{file} has conditions for the source of {requirement.name}: name its lock file."
+            )
+        else:
+            yield line
+
+
+def _from_source(requirement: Requirement, source: Mapping[str, Any], file: Path) -> Iterator[str]:
+    if source.get("develop"):
+        return  # its modules are the user's own, and travel with the function
+    if address := address_of(source, file.parent):
+        extras = f"[{','.join(sorted(requirement.extras))}]" if requirement.extras else ""
+        marker = f" ; {requirement.marker}" if requirement.marker else ""
+        yield f"{requirement.name}{extras} @ {address}{marker}"
+    else:
+        yield str(requirement)
+
+
+def _indexes(poetry: Mapping[str, Any], file: Path) -> list[str]:
+    """Return pip's options for the sources. A primary one replaces PyPI, unless that is listed too."""
+    sources = poetry.get("source", ())
+    for source in sources:
+        known_keys.require(source, _OF_SOURCES, "a source", file)
+    others = [source for source in sources if "url" in source]
+    primary = [source for source in others if _is_primary(source)]
+    replacement = primary[0] if primary and len(others) == len(sources) else None
+    lines = [f"--index-url {replacement['url']}"] if replacement else []
+    return lines + [f"--extra-index-url {source['url']}" for source in others if source is not replacement]
+
+
+def _is_primary(source: Mapping[str, Any]) -> bool:
+    return source.get("priority", "primary") in ("primary", "default") and not source.get("secondary")
 
 
 def _main_dependencies(poetry: Mapping[str, Any]) -> dict[str, Any]:
@@ -74,6 +132,7 @@ def _next_breaking(operator: str, version: str) -> str:
 
 
 def _requirement(name: str, table: Mapping[str, Any], file: Path) -> str:
+    known_keys.require(table, _OF_DEPENDENCIES, name, file)
     if "|" in table.get("version", ""):
         raise FormatError(
             f"{file} has alternatives for {name}, which pip cannot express: "
@@ -141,7 +200,7 @@ def with_groups(lock: Mapping[str, Any], poetry: Mapping[str, Any]) -> dict[str,
     def edges(dependencies: Mapping[str, Any], optional: Collection[str] = ()) -> list[dict[str, Any]]:
         return [_edge(name, table, packages) for name, table in _needed(dependencies, optional)]
 
-    graph = []  # in the form of uv.lock
+    nodes = []
     for package in packages:
         dependencies = package.get("dependencies", {})
         extras = {
@@ -149,8 +208,8 @@ def with_groups(lock: Mapping[str, Any], poetry: Mapping[str, Any]) -> dict[str,
             for extra, lines in package.get("extras", {}).items()
         }
         node = {"name": canonicalize_name(package["name"]), "version": package["version"]}
-        graph.append({**node, "dependencies": edges(dependencies), "optional-dependencies": extras})
-    markers = locks.markers_in(graph, edges(_main_dependencies(poetry)))
+        nodes.append({**node, "dependencies": edges(dependencies), "optional-dependencies": extras})
+    markers = graph.markers_in(nodes, edges(_main_dependencies(poetry)))
     needed = [
         {**packages[number], "groups": ["main"], "markers": marker} for number, marker in markers.items()
     ]
@@ -158,7 +217,7 @@ def with_groups(lock: Mapping[str, Any], poetry: Mapping[str, Any]) -> dict[str,
 
 
 def _edge(name: str, table: Mapping[str, Any], packages: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return a dependency in the form of uv.lock. Of several locked versions, it names the one that fits."""
+    """Return a dependency in the form of graph.py. Of several locked versions, it names the one that fits."""
     edge = {"name": canonicalize_name(name), "extras": table.get("extras", ())}
     # The marker of an optional dependency names its extra, which the edge has decided already.
     if marker := _EXTRA.sub("os_name != ''", _marker(table)):

@@ -74,12 +74,14 @@ class Asked:
         settings: the file's lines that name indexes.
         has_projects: whether the file names folders or repositories, which pip must build.
         needs_pip: whether it has lines besides the `requirements`.
+        resolved: the packages whose dependencies the file lists too, whatever their metadata says.
     """
 
     requirements: list[Requirement] = field(default_factory=list)
     settings: Sequence[str] = ()
     has_projects: bool = False
     needs_pip: bool = False
+    resolved: frozenset[str] = frozenset()
     _limits: list[Requirement] = field(default_factory=list)
     _fixed: set[str] = field(default_factory=set)
     _arguments: list[str] = field(default_factory=list)
@@ -107,6 +109,8 @@ class Asked:
         self.settings = selection.settings
         self.has_projects = bool(selection.projects)
         self.needs_pip = bool(selection.projects or selection.unread)
+        if selection.is_complete:
+            self.resolved = frozenset(canonicalize_name(each.name) for each in selection.requirements)
         self._limits = selection.limits
         self._fixed = selection.fixed
         self._lines = [*selection.settings, *selection.lines, *map(str, selection.limits)]
@@ -125,7 +129,7 @@ class Asked:
         """Return the order for pip: the whole file, and these requirements unless the file has them."""
         in_file = {line.partition(" --")[0] for line in self._lines}
         more = [text for text in absent if text not in in_file and not self._is_stated_wheel(text)]
-        lines = [*self._lines, *more]
+        lines = [*self._lines, *more, *([markers.COMPLETE] if self.resolved else [])]
         # What is at an address may change, but a hash may not.
         has_addresses = len(self._fixed) > sum("--hash" in line for line in lines)
         meaning = None if self.needs_pip or has_addresses else lines

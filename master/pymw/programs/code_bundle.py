@@ -32,6 +32,7 @@ from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Workers
+from pymw.programs.own_modules import replaced
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
@@ -315,6 +316,7 @@ def pickled(
     Raises:
         FunctionError: The function cannot be sent.
     """
+    replaced.warn()
     entry = name_of(function)
     workers = workers or Workers()
     cache = cache or PickleCache()

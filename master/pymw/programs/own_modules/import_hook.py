@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING
 
 from pymw_packager.layers import importers
 
-from pymw.programs.own_modules.own_files import may_be_own
+from pymw.programs.own_modules import replaced
+from pymw.programs.own_modules.own_files import is_installed_library, may_be_own
 
 if TYPE_CHECKING:
     from importlib.abc import Loader  # loads much that `import pymw` does not need
@@ -54,6 +55,8 @@ class Finder:
                 continue
             spec = other.find_spec(name, path, target)
             if spec is not None:
+                if name not in sys.modules and is_installed_library(name, spec.origin or ""):
+                    replaced.note(name, str(spec.origin))
                 self._wrap(name, spec.loader)
                 return spec
         return None
@@ -87,7 +90,9 @@ def begin() -> None:
     for name, module in sys.modules.copy().items():
         spec = getattr(module, "__spec__", None)
         path = getattr(spec, "origin", None)
-        if isinstance(path, str) and path.endswith(".py") and may_be_own(name, path):
+        if isinstance(path, str) and is_installed_library(name, path):
+            replaced.note(name, path, is_late=True)
+        elif isinstance(path, str) and path.endswith(".py") and may_be_own(name, path):
             from pymw.programs.own_modules import imported  # noqa: PLC0415
 
             imported.of(name)

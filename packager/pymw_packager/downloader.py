@@ -37,6 +37,7 @@ class Downloader:
         verifies: whether the server's certificate is checked.
         uses_netrc: whether to send the logins of the user's `.netrc`. A login in a URL is always sent.
         proxy: its URL; None takes the one of the environment.
+        timeout: the user's setting for the seconds of silence to wait for. It only counts above SILENCE.
     """
 
     def __init__(
@@ -48,13 +49,17 @@ class Downloader:
         verifies: bool = True,
         uses_netrc: bool = False,
         proxy: str | None = None,
+        timeout: object = None,
     ) -> None:
         self._mirror = mirror
         self._logins = _netrc() if uses_netrc else None
         files = [*certificates, os.environ.get("REQUESTS_CA_BUNDLE", ""), os.environ.get("SSL_CERT_FILE", "")]
         verify = _trusted(frozenset(filter(os.path.isfile, files))) if verifies else False
+        silence = SILENCE
+        with suppress(ValueError):
+            silence = max(silence, float(str(timeout)))
         try:
-            self._http = httpx.Client(verify=verify, follow_redirects=True, timeout=SILENCE, proxy=proxy)
+            self._http = httpx.Client(verify=verify, follow_redirects=True, timeout=silence, proxy=proxy)
         except (ImportError, ValueError, httpx.InvalidURL) as error:  # a proxy that httpx cannot use
             raise downloads.failed(address, str(error).rstrip("."), mirror) from error
 

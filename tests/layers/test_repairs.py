@@ -103,6 +103,13 @@ def test_metadata_and_programs_that_a_task_has_done_without_are_named(master, tm
     assert message.endswith(f"packages=['speedup'], files={[str(tmp_path / 'lab-tool')]}")
 
 
+def test_a_healthy_task_is_not_advised_to_add_a_developer_s_tool(master, index, site, caplog):
+    source = {"frames/__init__.py": late_imports.FRAMES}
+    install(site, index.add("frames", files=source, needs=["speedup ; extra == 'docs'"]))
+    assert master.submit(add, 1).result(SOON) == (2, False)
+    assert caplog.messages == []
+
+
 @pytest.mark.parametrize("package", ["", *more("lab_folder.")])
 def test_the_note_sends_one_of_the_program_s_modules(package, tmp_path, monkeypatch, caplog):
     file = tmp_path / "project" / package.strip(".") / "lab_models.py"

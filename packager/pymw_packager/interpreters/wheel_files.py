@@ -25,6 +25,10 @@ DATA, SCRIPTS = ".data/data/", ".data/scripts/"
 
 _PROPRIETARY = re.compile(r"proprietary|confidential", re.IGNORECASE)
 _OPENING = 200  # characters; the whole text of a licence, such as the GPL, may speak of proprietary programs
+# The start of a script, as an installer has rewritten it.
+PYTHON_LINE = re.compile(
+    rb"\A#!(/bin/sh\n'''exec' .*python.*\n' '''|.*python[\d.]*w?(\.exe)?\"?)\r?$", re.MULTILINE
+)
 
 
 class Metadata:

@@ -2,7 +2,7 @@
 
 The installed environment is the lock file. Five rules follow from that:
 
-    1. A package is its files.                    distributions.py
+    1. A package is its files.                    distributions.py, added_files.py
     2. Nothing is resolved again.                 choosing.py; resolving.py gets only what is not installed
     3. Public is proved.                          releases.py, public_index.py; ../private_files.py
     4. Complete, or not sent.                     planner.py

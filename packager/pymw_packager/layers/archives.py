@@ -69,7 +69,7 @@ def of_files(members: Mapping[str, bytes]) -> Layer:
 
 def is_x86(platform: Platform) -> bool:
     """Return whether a platform's machine code is Intel's."""
-    return not platform.name.startswith(("arm", "aarch", "windows_arm"))
+    return platform.zig_target.startswith("x86")
 
 
 def _groups(packages: Sequence[Package]) -> list[list[Package]]:

@@ -181,6 +181,15 @@ class Distribution:
         """The names of its top-level modules."""
         return record_file.top_level_modules(self._listing)
 
+    @property
+    def lists_all_files(self) -> bool:
+        """Whether its RECORD has all that was installed. It lacks what distributors add."""
+        return bool(self._record) and not self.is_editable and self._installer not in _DISTRIBUTORS
+
+    def lists(self, name: str) -> bool:
+        """Return whether its RECORD has a file below site-packages."""
+        return f"\n{name}," in self._listing or f'\n"{name}",' in self._listing
+
     def provides(self, module: str) -> bool:
         """Return whether it has this module, or a part of this namespace package."""
         for folder in self._import_folders:
@@ -224,6 +233,11 @@ class Distribution:
         return [name for name in self._differing if name not in self._overwritten]
 
     @property
+    def has_edited_script(self) -> bool:
+        """Whether one of its scripts has changed since it was installed."""
+        return any(name.startswith(wheel_files.SCRIPTS) for name in self.edited)
+
+    @property
     def overwritten_by(self) -> set[str]:
         """The distributions that have replaced some of its modules, as the variants of OpenCV do."""
         return {
@@ -243,11 +257,21 @@ class Distribution:
         return wheel_files.recorded_hashes(self._record)
 
     @cached_property
+    def _installed_hashes(self) -> dict[str, str]:
+        """The hashes in its RECORD, by the names of `files`."""
+        hashes = dict(self._recorded)
+        for entry, sha256 in self._recorded.items():
+            if entry.startswith("../"):
+                for name, _ in _outside_site_packages(str(self.folder.parent), entry, set()):
+                    hashes[name] = sha256
+        return hashes
+
+    @cached_property
     def _differing(self) -> list[str]:
         return [
             name
             for name, file in self._present.items()
-            if self._recorded.get(name) and self._recorded[name] != file.sha256
+            if self._installed_hashes.get(name, "") not in ("", file.sha256)
         ]
 
     @cached_property
@@ -256,7 +280,7 @@ class Distribution:
         owners = {}
         for name in self._differing:
             for other in self._neighbours.values():
-                if f"\n{name}," in other._listing and other._recorded.get(name) == self._present[name].sha256:
+                if other.lists(name) and other._recorded.get(name) == self._present[name].sha256:
                     owners[name] = other.name
         return owners
 

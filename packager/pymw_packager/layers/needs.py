@@ -3,14 +3,17 @@
 import re
 import sys
 from collections.abc import Collection, Iterable, Mapping, Set
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
 from packaging.requirements import InvalidRequirement, Requirement
 from packaging.utils import canonicalize_name
+from packaging.version import InvalidVersion, Version
 
+from pymw_packager import cache, hashing
 from pymw_packager.errors import UsageError
-from pymw_packager.layers import distributions, importers
+from pymw_packager.layers import added_files, distributions, importers
 from pymw_packager.layers.conda import records
 from pymw_packager.layers.distributions import Distribution
 from pymw_packager.layers.wanted import Request, Wanted
@@ -37,7 +40,7 @@ def find(request: Request) -> Wanted:
     if isinstance(request.environment, str):
         from pymw_packager.layers import stated  # noqa: PLC0415  slow to import
 
-        statement = stated.read(Path(request.environment))
+        statement = stated.read(Path(request.environment), _versions(installed))
         conda = statement.conda and records.with_installed_versions(statement.conda, installed)
         return replace(wanted, statement=statement, conda=conda)
     roots = [*named.values(), *map(Requirement, imported | optional)]
@@ -46,18 +49,30 @@ def find(request: Request) -> Wanted:
     return _with_reported(wanted, request.reported, closure(installed, roots))
 
 
+def _versions(installed: Installed) -> Mapping[str, str]:
+    """Return the valid versions of the packages that are from an index."""
+    versions = {}
+    for name, distribution in installed.items():
+        with suppress(InvalidVersion):
+            if not distribution.origin:
+                versions[name] = str(Version(distribution.version))
+    return versions
+
+
 def _with_reported(wanted: Wanted, reported: Collection[str], present: Set[str]) -> Wanted:
     """Add packages as optional ones, which need a proof. They bring no plug-ins and no own projects."""
     installed = wanted.installed
     optional = set(wanted.optional)
+    added = set[str]()
     for name in reported:
         brought = closure(installed, [Requirement(name)]) - present
         # A package also brings those that have replaced some of its files.
         brought |= {other for package in brought for other in installed[package].overwritten_by}
         if brought and not any(installed[other].is_own_project for other in brought):
             optional.add(name)
+            added |= brought - present
     programs = _sorted(name for name in reported if name not in installed)
-    return replace(wanted, optional=_sorted(optional), programs=programs)
+    return replace(wanted, optional=_sorted(optional), reported=frozenset(added), programs=programs)
 
 
 def with_conda(wanted: Wanted) -> Wanted | None:
@@ -181,6 +196,16 @@ def _loaded_by_libraries(installed: Installed, roots: list[Requirement]) -> tupl
             return plug_ins, guessed
 
 
+def incidental(installed: Installed, hosts: Set[str]) -> set[str]:
+    """Return the packages that libraries look for only because a developer or PyMW has installed them."""
+    for_developers, for_users = set[str](), set[str]()
+    for host in hosts & installed.keys():
+        for dependency in installed[host].requirements:
+            is_for_developers = all(map(_FOR_DEVELOPERS.match, _extras_of(dependency)))
+            (for_developers if is_for_developers else for_users).add(name_of(dependency))
+    return (closure(installed, [Requirement(PYMW)]) | for_developers) - for_users
+
+
 def _declared(installed: Installed, hosts: Set[str], others: Iterable[Distribution]) -> set[str]:
     """Return the loaded `others` that are optional dependencies of hosts, or have entry points for them."""
     optional = {
@@ -227,4 +252,21 @@ def identities(request: Request) -> dict[str, list[str]]:
     names = [*wanted.imported, *wanted.optional, *wanted.guessed]
     roots = [*wanted.named.values(), *map(Requirement, names)]
     needed = [wanted.installed[name] for name in sorted(closure(wanted.installed, roots))]
-    return {package.name: [package.version, package.digest] for package in needed if not package.is_editable}
+    return {
+        package.name: [package.version, _digest(package, wanted)]
+        for package in needed
+        if not package.is_editable
+    }
+
+
+def _digest(distribution: Distribution, wanted: Wanted) -> str:
+    """Return a hash of a distribution, and of the files that travel with it because it is named."""
+    added = (
+        added_files.paths(distribution, wanted.installed.values())
+        if distribution.name in wanted.named
+        else {}
+    )
+    if not added:
+        return distribution.digest
+    hashes = [ascii([name, hashing.sha256(path)]) for name, path in added.items()]
+    return cache.digest([distribution.digest, *hashes])

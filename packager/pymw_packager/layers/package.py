@@ -5,7 +5,7 @@ import re
 import shutil
 import zipfile
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
@@ -15,7 +15,7 @@ from pymw_platforms import Platform
 from pymw_packager import private_files
 from pymw_packager.interpreters import wheel_files
 from pymw_packager.interpreters.runtime import Prefix
-from pymw_packager.layers.distributions import Distribution
+from pymw_packager.layers.distributions import Distribution, File
 from pymw_packager.private_files import secret_rules
 
 # Files of a dist-info that describe this installation, not the package. `direct_url.json` may have a login.
@@ -23,9 +23,6 @@ _OF_INSTALLERS = re.compile(
     r"INSTALLER|REQUESTED|RECORD.*|direct_url\.json|uv_\w+\.json|(installed-files|SOURCES)\.txt"
 )
 _WRITTEN_ANEW = ("METADATA", "PKG-INFO", "WHEEL", "entry_points.txt", "requires.txt")
-_PYTHON_LINE = re.compile(
-    rb"\A#!(/bin/sh\n'''exec' .*python.*\n' '''|.*python[\d.]*w?(\.exe)?\"?)\r?$", re.MULTILINE
-)
 
 
 @dataclass(frozen=True)
@@ -38,6 +35,7 @@ class Package:
         is_public: whether it is proved that anyone can download the same files. Others are filtered.
         is_overwritten: whether another package replaces some of its files, and so must be installed later.
         listed: the names of its files that the user has named in `files=`. They are not filtered.
+        added: the files that were put into it after its installation, and have passed the gate, by name.
     """
 
     name: str
@@ -45,6 +43,7 @@ class Package:
     is_public: bool
     is_overwritten: bool = False
     listed: tuple[str, ...] = ()
+    added: Mapping[str, File] = field(default_factory=dict, hash=False)
 
     @cached_property
     def metadata(self) -> wheel_files.Metadata:
@@ -69,14 +68,18 @@ class Package:
     def digest(self) -> str:
         """A hash of all that decides its files in a layer."""
         content = self.source.parent.name if isinstance(self.source, Path) else self.source.digest
-        return " ".join([self.name, content, str(self.is_public), *self.listed, *sorted(self.kept_back)])
+        added = [f"{name} {file.sha256}" for name, file in self.added.items()]
+        return " ".join(
+            [self.name, content, str(self.is_public), *self.listed, *sorted(self.kept_back), *added]
+        )
 
     @cached_property
     def sizes(self) -> Mapping[str, int]:
         """The bytes of each file, by `wheel_files.installed_name`."""
+        added = {name: file.size for name, file in self.added.items()}
         if isinstance(self.source, Path):
-            return wheel_files.sizes(self.source)
-        return {name: file.size for name, file in self.source.files.items()}
+            return {**wheel_files.sizes(self.source), **added}
+        return {name: file.size for name, file in self.source.files.items()} | added
 
     @cached_property
     def kept_back(self) -> dict[str, str]:
@@ -116,6 +119,14 @@ class Package:
 
     def install(self, platform: Platform, prefix: Prefix, work: Path) -> None:
         """Write its files below a prefix, with commands for the platform. `work` is for temporary files."""
+        self._install_release(platform, prefix, work)
+        for name, file in self.added.items():
+            target = prefix.packages / name
+            if not target.exists():  # the wheel of another platform may have it
+                target.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(file.path, target)
+
+    def _install_release(self, platform: Platform, prefix: Prefix, work: Path) -> None:
         from pymw_packager.interpreters import requirements  # noqa: PLC0415  slow to import
 
         if isinstance(self.source, Path):
@@ -176,7 +187,7 @@ class Package:
                 archive.writestr(f"{dist_info}/{name}", content)
             for name in scripts:
                 content = Path(distribution.files[name].path).read_bytes()
-                archive.writestr(stem + name, _PYTHON_LINE.sub(b"#!python", content))
+                archive.writestr(stem + name, wheel_files.PYTHON_LINE.sub(b"#!python", content))
         return wheel
 
 

@@ -10,6 +10,7 @@ import hashlib
 import html
 import io
 import json
+import os
 import re
 import tarfile
 import threading
@@ -31,8 +32,11 @@ from pymw_packager.interpreters import pip, wheel_files
 from pymw_packager.layers import workshop
 from pymw_packager.layers.outage import Outage
 
+MIRROR_VARIABLE = "PYMW_PYPI_MIRROR"
+
 _ACCEPT = {"Accept": "application/vnd.pypi.simple.v1+json, text/html;q=0.1"}
-_LINK = re.compile(r"""<a\s[^>]*?href\s*=\s*["']?([^"'\s>]+)""", re.IGNORECASE)
+_ANCHOR = re.compile(r"""<a\s(?:"[^"]*"|'[^']*'|[^'">])*""", re.IGNORECASE)
+_ATTRIBUTE = re.compile(r"""([\w-]+)(?:\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"']+)))?""")
 _LOGIN = re.compile(r"(?<=://)[^/]*@")
 _FILE_NAME = re.compile(r"\w[\w.+!-]*")
 _WINDOW = 1 << 18  # bytes that one request reads of a wheel; its list of files and its RECORD mostly fit
@@ -45,12 +49,25 @@ class IndexFile(NamedTuple):
     url: str
     sha256: str
     tags: frozenset[Tag]
+    is_yanked: bool = False
+
+
+class _Link(NamedTuple):
+    """A file on a project's page. Its hash follows the URL after `#sha256=`. Yanked means withdrawn."""
+
+    url: str
+    is_yanked: bool
 
 
 class PublicIndex:
-    """The main index. Threads may share it. Its methods raise FetchError if it does not answer."""
+    """The main index. Threads may share it. Its methods raise FetchError if it does not answer.
 
-    def __init__(self) -> None:
+    Args:
+        address: of another index to ask instead, with pip's settings for the network.
+    """
+
+    def __init__(self, address: str = "") -> None:
+        self._instead = address
         self._lock = threading.Lock()
         self._address = ""
         self._downloader: Downloader | None = None
@@ -84,8 +101,9 @@ class PublicIndex:
     def _wheels(self, name: str) -> Iterator[tuple[Version, frozenset[Tag]]]:
         for link in self._links(name):
             with suppress(ValueError):  # an archive of sources
-                _, version, _, tags = parse_wheel_filename(_file_name(link))
-                yield version, tags
+                _, version, _, tags = parse_wheel_filename(_file_name(link.url))
+                if not link.is_yanked:
+                    yield version, tags
 
     def hashes(self, file: IndexFile) -> dict[str, str]:
         """Return the SHA-256 of each member of a file, by name; none if it is damaged, or needs a login."""
@@ -106,9 +124,7 @@ class PublicIndex:
         with self._lock:
             if self._downloader is None:
                 settings = pip.settings()
-                address = _LOGIN.sub("", settings.get("PIP_INDEX_URL") or pip.default_index()).rstrip("/")
-                if "://" not in address:
-                    address = Path(address).expanduser().absolute().as_uri()
+                address = self._instead or main_address()
                 has_index = settings.get("PIP_NO_INDEX", "0").lower() in ("0", "false", "no", "off")
                 self._address = address if has_index else ""
                 trusted_hosts = set(settings.get("PIP_TRUSTED_HOST", "").split())
@@ -118,11 +134,12 @@ class PublicIndex:
                     certificates=[settings.get("PIP_CERT", "")],
                     verifies=trusted_hosts.isdisjoint([urlsplit(address).netloc, urlsplit(address).hostname]),
                     proxy=settings.get("PIP_PROXY") or None,
+                    timeout=settings.get("PIP_TIMEOUT") or settings.get("PIP_DEFAULT_TIMEOUT"),
                 )
             return self._downloader
 
-    def _links(self, name: str) -> list[str]:
-        """Return the URLs on a project's page (PEP 503 and 691); a hash follows after `#sha256=`."""
+    def _links(self, name: str) -> list[_Link]:
+        """Return the files on a project's page (PEP 503, 592 and 691)."""
         downloader = self._connected()
         if not self._address:
             return []
@@ -167,16 +184,38 @@ class PublicIndex:
             return hashes
 
 
-def _links_in_html(page: str, text: str) -> list[str]:
-    return [_joined(page, html.unescape(link)) for link in _LINK.findall(text)]
+def main_address() -> str:
+    """Return the URL of pip's main index, without a login. Raises FetchError."""
+    return _normal(pip.settings().get("PIP_INDEX_URL") or pip.default_index())
 
 
-def _links_in_json(page: str, text: str) -> list[str]:
+def address_of_pypi() -> str:
+    """Return the URL of PyPI, or of the index that the user has declared to be its mirror."""
+    return _normal(os.environ.get(MIRROR_VARIABLE) or pip.default_index())
+
+
+def _normal(address: str) -> str:
+    address = _LOGIN.sub("", address).rstrip("/")
+    return address if "://" in address else Path(address).expanduser().absolute().as_uri()
+
+
+def _links_in_html(page: str, text: str) -> list[_Link]:
+    links = []
+    for anchor in _ANCHOR.findall(text):
+        attributes = {name.lower(): "".join(values) for name, *values in _ATTRIBUTE.findall(anchor)}
+        if "href" in attributes:
+            url = _joined(page, html.unescape(attributes["href"]))
+            links.append(_Link(url, "data-yanked" in attributes))
+    return links
+
+
+def _links_in_json(page: str, text: str) -> list[_Link]:
     try:
-        return [
-            f"{_joined(page, file['url']).partition('#')[0]}#sha256={file['hashes'].get('sha256', '')}"
-            for file in json.loads(text)["files"]
-        ]
+        links = []
+        for file in json.loads(text)["files"]:
+            url = _joined(page, file["url"]).partition("#")[0]
+            links.append(_Link(f"{url}#sha256={file['hashes'].get('sha256', '')}", bool(file.get("yanked"))))
+        return links
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise downloads.failed(page, "its answer is not a list of files", downloads.FOR_PIP) from error
 
@@ -194,13 +233,13 @@ def _file_name(link: str) -> str:
     return unquote(link.partition("#")[0].partition("?")[0].rpartition("/")[2])
 
 
-def _of_version(links: list[str], version: str) -> Iterator[IndexFile]:
+def _of_version(links: list[_Link], version: str) -> Iterator[IndexFile]:
     try:
         wanted = Version(version)
     except InvalidVersion:
         return
     for link in links:
-        name = _file_name(link)
+        name = _file_name(link.url)
         if not _FILE_NAME.fullmatch(name):
             continue
         tags = frozenset[Tag]()
@@ -212,9 +251,9 @@ def _of_version(links: list[str], version: str) -> Iterator[IndexFile]:
         except ValueError:  # an egg, or an installer for Windows
             continue
         if listed == wanted:
-            url, fragment = urldefrag(link)
+            url, fragment = urldefrag(link.url)
             sha256 = fragment.removeprefix("sha256=") if fragment.startswith("sha256=") else ""
-            yield IndexFile(name, _LOGIN.sub("", url), sha256, tags)
+            yield IndexFile(name, _LOGIN.sub("", url), sha256, tags, link.is_yanked)
 
 
 class _NoRangesError(Exception):

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 # A program that starts again finds all answers in the cache, and should not wait for httpx to be imported.
 # ruff: noqa: PLC0415
 
+_FIRST_LINES = (b"#!python", b"#!pythonw", b"#!python\r", b"#!pythonw\r")  # of a script in a wheel
+
 
 class Proof(Enum):
     """How an installed distribution relates to the public release with its name and version."""
@@ -44,9 +46,14 @@ class Proof(Enum):
 
 
 class Releases:
-    """Compares distributions with indexes. Threads may share it. Its methods raise PackagerError."""
+    """Compares distributions with indexes. Threads may share it. Its methods raise PackagerError.
 
-    def __init__(self) -> None:
+    Args:
+        address: of the index that decides what is public; "" for pip's main index.
+    """
+
+    def __init__(self, address: str = "") -> None:
+        self._address = address
         self._proofs: dict[str, Proof] = {}  # by the distribution's digest
 
     @cached_property
@@ -54,17 +61,30 @@ class Releases:
         """The main index of pip."""
         from pymw_packager.layers.public_index import PublicIndex
 
-        return PublicIndex()
+        return PublicIndex(self._address)
+
+    @cached_property
+    def of_pypi(self) -> Releases:
+        """The same for PyPI, whose word alone counts for a package that a volunteer has asked for.
+
+        pip's main index may have a token in its URL's path, or be reachable only from the campus.
+        """
+        from pymw_packager.layers import public_index
+
+        address = public_index.address_of_pypi()
+        return self if address == public_index.main_address() else Releases(address)
 
     def close(self) -> None:
         """Close the connections."""
         if "index" in vars(self):
             self.index.close()
+        if vars(self).get("of_pypi", self) is not self:
+            self.of_pypi.close()
 
     def proof(self, distribution: Distribution) -> Proof:
         """Return what the main index proves about a distribution. A success is remembered."""
         if distribution.digest not in self._proofs:
-            key = cache.digest(["proof", distribution.digest, pip_variables()])
+            key = cache.digest(["proof of all files", distribution.digest, pip_variables(), self._address])
             remembered = store.recall(key)
             proof = Proof[remembered] if remembered else self._compare(distribution)
             if not remembered and proof is not Proof.NONE:
@@ -76,11 +96,16 @@ class Releases:
         files = self.index.release(distribution.name, distribution.version)
         wheels = [file for file in files if file.tags]
         same_tags = [file for file in wheels if not file.tags.isdisjoint(distribution.tags)]
-        if any(_has_all_files(distribution, self.index.hashes(file)) for file in same_tags):
-            return Proof.SAME
+        for file in same_tags:
+            hashes = self.index.hashes(file)
+            if _has_all_files(distribution, hashes):
+                if _has_all_scripts(distribution, hashes):
+                    return Proof.SAME
+                # Tasks get the index's scripts if only the installer has changed them.
+                return Proof.NONE if distribution.has_edited_script else Proof.REBUILT
         if distribution.is_rebuilt and wheels:
             return self._compare_rebuilt(distribution, wheels)
-        if not same_tags:  # pip has built it here
+        if not same_tags and not distribution.has_edited_script:  # pip has built it here
             sources = [file for file in files if not file.tags]
             if any(_is_built_from(distribution, self.index.hashes(file)) for file in sources):
                 return Proof.SAME
@@ -90,14 +115,18 @@ class Releases:
         """Compare a distributor's build with one of its release's wheels."""
         wheel = min(wheels, key=lambda file: "-win" in file.name)  # those for Windows have other line ends
         hashes = self.index.hashes(wheel)
-        if distribution.is_pure and _has_all_files(distribution, hashes):
+        if (
+            distribution.is_pure
+            and _has_all_files(distribution, hashes)
+            and _has_all_scripts(distribution, hashes)
+        ):
             return Proof.SAME
         return Proof.REBUILT if _has_most_modules(distribution, hashes) else Proof.NONE
 
     def is_public_wheel(self, wheel: Path) -> bool:
         """Return whether the main index gives a wheel of the cache to anyone."""
         sha256 = wheel.parent.name
-        key = cache.digest(["public", sha256, pip_variables()])
+        key = cache.digest(["public", sha256, pip_variables(), self._address])
         if store.recall(key):
             return True
         name, version = _name_and_version(wheel)
@@ -117,12 +146,14 @@ class Releases:
 
         def download() -> Path:
             files = self.index.release(distribution.name, distribution.version)
-            best = _best(files, python.all_ranks)
+            # A withdrawn file counts only if the program's whole release is withdrawn.
+            offered = [file for file in files if not file.is_yanked]
+            best = _best(offered or files, python.all_ranks)
             if best is None:
                 raise _no_wheel(distribution, python, self._other_release(distribution, python))
             return self.index.download(best)
 
-        return _remembered(distribution, python, (), download)
+        return _remembered(distribution, python, ["not yanked", self._address], download)
 
     def _other_release(self, distribution: Distribution, python: TaskPython) -> str:
         """Return the remedy for a missing wheel: the next release with one, or else the last; "" if none."""
@@ -203,11 +234,22 @@ def _best(files: Sequence[IndexFile], ranks: Mapping[Tag, int]) -> IndexFile | N
 def _has_all_files(distribution: Distribution, hashes: Mapping[str, str]) -> bool:
     """Return whether a wheel has each installed file, with the same content."""
     for name, file in distribution.files.items():
-        if name.startswith(wheel_files.SCRIPTS):  # installers rewrite their first line
+        if name.startswith(wheel_files.SCRIPTS):  # see _has_all_scripts
             continue
         if hashes.get(name) != file.sha256:
             return False
     return bool(hashes) or not distribution.files
+
+
+def _has_all_scripts(distribution: Distribution, hashes: Mapping[str, str]) -> bool:
+    """Return whether a wheel has each installed script, except for the first line that installers rewrite."""
+    for name, file in distribution.files.items():
+        if name.startswith(wheel_files.SCRIPTS) and hashes.get(name) != file.sha256:
+            content = Path(file.path).read_bytes()
+            originals = [wheel_files.PYTHON_LINE.sub(line, content) for line in _FIRST_LINES]
+            if hashes.get(name) not in [hashlib.sha256(each).hexdigest() for each in originals]:
+                return False
+    return True
 
 
 def _has_most_modules(distribution: Distribution, hashes: Mapping[str, str]) -> bool:

@@ -1,7 +1,8 @@
 """Answers what PyMW must know before it adds a package that a task has reported as missing.
 
 The report may come from a stranger. So unlike a package that the program imports, such a package never
-travels because it is the user's own project: only a proof counts, for it and for each of its dependencies.
+travels because it is the user's own project: only PyPI's or conda-forge's proof counts,
+for it and for each of its dependencies.
 """
 
 import re
@@ -12,6 +13,7 @@ from functools import cached_property
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from pymw_packager.errors import FetchError
 from pymw_packager.layers import distributions, needs
 from pymw_packager.layers.conda import records
 from pymw_packager.layers.distributions import Distribution
@@ -63,6 +65,11 @@ class Catalogue:
                 plug_ins.setdefault(entry.name.lower(), []).append((package, entry.group))
         return plug_ins
 
+    def worth_naming(self, packages: Iterable[str], present: Set[str]) -> list[str]:
+        """Return those of the packages that may matter to a task which has succeeded without them."""
+        incidental = needs.incidental(self._installed, present)
+        return [name for name in packages if name not in incidental]
+
     def sizes_with_dependencies(self, package: str, present: Set[str]) -> dict[str, int]:
         """Return the installed bytes of a package and of each dependency that is not present.
 
@@ -89,7 +96,12 @@ class Catalogue:
             return False
         if any(record.has(distribution) for record in self._of_conda.values()):
             return True
-        return releases.proof(distribution) is not Proof.NONE
+        if releases.proof(distribution) is Proof.NONE:  # first, so that PyPI does not learn private names
+            return False
+        try:
+            return releases.of_pypi.proof(distribution) is not Proof.NONE
+        except FetchError:  # where only the institute's index can be reached, waiting does not help
+            return False
 
 
 def _size(distribution: Distribution) -> int:

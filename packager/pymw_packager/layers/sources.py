@@ -10,17 +10,18 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from packaging.requirements import Requirement
 from packaging.specifiers import InvalidSpecifier, SpecifierSet
 from packaging.utils import parse_wheel_filename
 
+from pymw_packager import private_files
 from pymw_packager.errors import FetchError, NetworkError, NoWheelError
 from pymw_packager.executables.missing_libraries import libraries_among
 from pymw_packager.interpreters import wheel_tags
-from pymw_packager.layers import links, needs, pythons
+from pymw_packager.layers import added_files, links, needs, pythons
 from pymw_packager.layers.distributions import Distribution
 from pymw_packager.layers.package import Package
 from pymw_packager.layers.releases import Proof, Releases
@@ -91,6 +92,27 @@ class Sources:
             NoWheelError: it does not exist for the platform.
             PackagerError: the index does not answer, or the disk is full.
         """
+        added = added_files.paths(distribution, self._wanted.installed.values())
+        if added and distribution.name in self._wanted.named:
+            return self._with_added(self._travelling(distribution), added)
+        source = self._of_release(distribution)
+        if not added:
+            return source
+        named = [str(requirement) for requirement in self._wanted.named.values()]
+        return _warning(source, added_files.warning_of_missing(distribution.name, added, named))
+
+    def _with_added(self, source: Source, added: Mapping[str, Path]) -> Source:
+        """Add the files that were put into a package after its installation."""
+        assert source.package is not None
+        files, kept_back = added_files.sendable(added, self._wanted.package_files)
+        if files:
+            source = _warning(source, added_files.notice_of_sent(source.package.name, files))
+        if kept_back:
+            source = _warning(source, private_files.warning(kept_back))
+        assert source.package is not None
+        return replace(source, package=replace(source.package, added=files))
+
+    def _of_release(self, distribution: Distribution) -> Source:
         built_in = self._destination.built_in.get(distribution.name)
         # An app version knows only names and versions. They mean the same files if the release is public.
         if built_in == distribution.version and self._is_known_public(distribution):
@@ -116,7 +138,14 @@ class Sources:
 
     def is_public(self, distribution: Distribution) -> bool:
         """Return whether the main index gives a distribution's release to anyone. Raises PackagerError."""
-        return not distribution.is_own_project and self._releases.proof(distribution) is not Proof.NONE
+        return (
+            not distribution.is_own_project
+            and self._judge(distribution).proof(distribution) is not Proof.NONE
+        )
+
+    def _judge(self, distribution: Distribution) -> Releases:
+        """Return the index that decides whether a distribution is public, and that has its wheels."""
+        return self._releases.of_pypi if distribution.name in self._wanted.reported else self._releases
 
     def _is_known_public(self, distribution: Distribution) -> bool:
         """As `is_public`, but False while the index is out of reach."""
@@ -154,7 +183,7 @@ class Sources:
         if distribution.is_own_project:
             return Proof.NONE
         try:
-            proof = self._releases.proof(distribution)
+            proof = self._judge(distribution).proof(distribution)
         except FetchError:
             if not self._destination.is_rehearsal:
                 raise
@@ -172,7 +201,10 @@ class Sources:
 
     def _is_proved(self, distribution: Distribution) -> bool:
         try:
-            return not distribution.is_own_project and self._releases.proof(distribution) is Proof.SAME
+            return (
+                not distribution.is_own_project
+                and self._judge(distribution).proof(distribution) is Proof.SAME
+            )
         except FetchError:
             return False
 
@@ -181,7 +213,7 @@ class Sources:
         if proof is Proof.NONE:
             wheel = self._releases.private_wheel(distribution, self._python, self._settings)
         else:
-            wheel = self._releases.public_wheel(distribution, self._python)
+            wheel = self._judge(distribution).public_wheel(distribution, self._python)
         warnings = []
         if proof is Proof.REBUILT:
             warnings.append(f"{name} {version} was built for this computer, so tasks get the index's build")
@@ -240,6 +272,11 @@ class Sources:
         for name in needs.closure(installed, [Requirement(distribution.name)]):
             libraries.update(libraries_among(installed[name].files, platform))
         return not links.Links([package], platform).lacking(libraries)
+
+
+def _warning(source: Source, text: str) -> Source:
+    """Return a source with one more warning."""
+    return replace(source, warning="; ".join(filter(None, [source.warning, text])))
 
 
 def _warning_of_stand_in(distribution: Distribution, built_in: str, error: Exception) -> str:

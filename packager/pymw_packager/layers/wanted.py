@@ -69,6 +69,7 @@ class Wanted:
         statement: the file that states the packages. Then `imported` is only compared with it.
         conda: the conda environment that is the task's Python.
         of_conda: the installed distributions that this environment has.
+        reported: the distributions that tasks get only because a volunteer has reported a lack.
         programs: the reported packages that only conda knows. pip is never asked for them.
         package_files: as in the request. The filter does not keep them back.
     """
@@ -81,6 +82,7 @@ class Wanted:
     statement: Statement | None = None
     conda: CondaRequest | None = None
     of_conda: frozenset[str] = frozenset()
+    reported: frozenset[str] = frozenset()
     programs: tuple[str, ...] = ()
     package_files: frozenset[str] = frozenset()
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 MAX_BYTES = 500_000_000  # of all packages that are added to one function, as they are installed here
 
-NOT_PUBLIC = "it is not proved to be public"
+NOT_PUBLIC = "it is not proved to be public on PyPI or conda-forge"
 TOO_LARGE = f"it adds at most {MAX_BYTES // 10**6} MB to a function"
 NO_EFFECT = "the project's computers would not get it that way"
 

@@ -153,6 +153,8 @@ class Repairer:
         self._seen.update((function, lack) for lack in reported)
         causes = self._computer.causes(reported, reports.packages_of(end))
         packages = causes.packages
+        if packages:
+            packages = self._computer.catalogue.worth_naming(packages, reports.packages_of(end))
         if task.options.runtime or task.options.environment is False:  # the user wants none
             packages = []
         if causes.modules or packages or causes.programs:

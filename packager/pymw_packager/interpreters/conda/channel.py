@@ -92,6 +92,9 @@ class Mirror:
             certificates=[str(verify)],
             verifies=str(verify).lower() not in ("false", "no", "0", "<false>"),
             uses_netrc=True,
+            timeout=os.environ.get(
+                "CONDA_REMOTE_READ_TIMEOUT_SECS", settings.get("remote_read_timeout_secs")
+            ),
         )
 
     def __enter__(self) -> "Mirror":

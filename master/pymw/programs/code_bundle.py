@@ -316,7 +316,6 @@ def pickled(
     Raises:
         FunctionError: The function cannot be sent.
     """
-    replaced.warn()
     entry = name_of(function)
     workers = workers or Workers()
     cache = cache or PickleCache()
@@ -359,6 +358,7 @@ def _read_program(
     cache: PickleCache,
 ) -> tuple[Snapshot, PackedSettings]:
     """Return what a function reaches, and the settings that concern it."""
+    replaced.warn()
     may_guess = workers.is_private
     snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
     sent_settings = PackedSettings(settings, workers, snapshot)

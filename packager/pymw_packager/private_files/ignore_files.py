@@ -36,11 +36,6 @@ def is_ignored(name: str, path: Path | None) -> bool:
     return bool(current and is_elsewhere and _verdict(current, name))
 
 
-def line_for(name: str) -> str:
-    """Return the line that matches only this path below the folder of an ignore file."""
-    return "/" + re.sub(r"([\[\]*?])", r"[\1]", name)
-
-
 def _is_ignored_at(path: str) -> bool:
     folder, name = os.path.split(path)
     while True:

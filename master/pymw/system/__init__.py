@@ -1,1 +1,1 @@
-"""Files, locks, the terminal, Ctrl-C and the end of a program: what depends on the operating system."""
+"""Files, forks, Ctrl-C and the end of a program: what depends on the operating system."""

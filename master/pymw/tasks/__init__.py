@@ -1,1 +1,1 @@
-"""One task: its future, options, files, and how an attempt at it ended."""
+"""One task: its options, keys and agreement, and how an attempt at it ended."""

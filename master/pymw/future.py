@@ -11,7 +11,7 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import CancelledError
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -61,6 +61,8 @@ class Future(concurrent.futures.Future[T]):
         repairs: How many of these attempts lacked a package that PyMW then added. They cost no retry.
         worker: The worker that has the task, as the interface names it.
         end: How the task ended; an empty Ending before.
+        carried: For each parcel of the call, the SHA-256 of its files by their names.
+        writes: With files=True, the places in which the call says that it writes; otherwise None.
     """
 
     __slots__ = (
@@ -74,6 +76,7 @@ class Future(concurrent.futures.Future[T]):
         "attempts",
         "bundle",
         "call",
+        "carried",
         "end",
         "key",
         "options",
@@ -84,6 +87,7 @@ class Future(concurrent.futures.Future[T]):
         "submitted",
         "work",
         "worker",
+        "writes",
     )
 
     def __init__(
@@ -108,6 +112,8 @@ class Future(concurrent.futures.Future[T]):
         self.repairs = 0
         self.worker: Any = None
         self.end = _nothing
+        self.carried: tuple[Mapping[str, str], ...] = ()
+        self.writes: Any = None
         self._reports: Reports | None = None
 
     # The base class finds these instead of its attributes.

@@ -12,7 +12,7 @@ from pymw.interfaces import boinc
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout
 from pymw_worker import lacks
-from pymw_worker.places import MISSED
+from pymw_worker.file_watch import MISSED
 
 from tests.bench.waiting import wait_for
 from tests.embedded.conftest import http, new_client, project  # noqa: F401

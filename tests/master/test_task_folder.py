@@ -15,6 +15,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw.dispatching import file_hints
 from pymw.dispatching.output_files import OutputFiles
+from pymw.dispatching.returning.differences import Differences, Workers
+from pymw.dispatching.returning.file_report import FileReport
 from pymw.future import Future, Owner
 from pymw.tasks import ending
 from pymw.tasks.options import Options
@@ -134,13 +136,17 @@ def test_outputs_may_be_named_by_absolute_paths_in_the_program_s_folder(home):
 
 def test_a_stranger_can_write_only_what_outputs_names(home):
     files = OutputFiles(home / "pymw_files")
-    task = Future(None, None, None, Options().changed(outputs=["*.csv", "*/config"], in_place=True), Owner())
+    options = Options().changed(outputs=["*.csv", "*/config"], in_place=True)
+    task = Future(SimpleNamespace(name="write"), None, None, options, Owner())
     files.count(task)
     for name in ("good.csv", "program.py", ".git/config", "pymw_runs/config"):
         (files.place(task) / "files" / name).parent.mkdir(parents=True, exist_ok=True)
         (files.place(task) / "files" / name).touch()
-    assert files.keep(task, ending.Ending(ending.VALUE)).files == {"good.csv": home / "good.csv"}
+    end = files.keep(task, ending.Ending(ending.VALUE), FileReport())
+    assert end.files == {"good.csv": home / "good.csv"}
     files.close()
+    assert {path.name for path in Path("pymw_files").rglob("*") if path.is_file()} == {"config.untrusted"}
+    shutil.rmtree("pymw_files")
     assert sorted(path.name for path in home.iterdir()) == ["a", "b", "data", "figures", "good.csv"]
 
 
@@ -174,7 +180,8 @@ def test_a_path_that_a_volunteer_s_sandbox_refuses_gives_the_hint(home, name, li
         f"its sandbox does not allow: {PermissionError(13, 'Permission denied', str(home / name))}"
     )
     task = Future(SimpleNamespace(name="read", function=read), None, None, Options(), Owner())
-    OutputFiles(home / "pymw_files").explain(task, ending.Ending(ending.LOST), error, may_be_here=False)
+    differences = Differences(Workers(may_be_here=False, on_volunteers=False), lambda path: False)
+    differences.tell(task, ending.Ending(ending.LOST), error, FileReport(), [])
     said = "".join(getattr(error, "__notes__", ())) + caplog.text
     assert re.findall(r"(\w+)=\['a/'\]", said) == lines
 

@@ -9,7 +9,7 @@ import pytest
 from pymw.programs import code_bundle
 from pymw.programs.bundles.task_folder import TaskFolders
 from pymw.tasks.options import Options
-from pymw_worker import outputs
+from pymw_worker import file_watch, outputs
 
 from tests.bench import old_tasks
 from tests.bench.soak import more
@@ -62,4 +62,4 @@ def test_a_signed_task_reads_and_returns_files_with_any_letters(
     assert job.value() == 17
     outputs.unpack(str(job.slot / "pymw_files"), str(tmp_path / "back"), job.outcome().files)
     assert (tmp_path / "back" / "σ" / "ä.txt").read_text() == "sentsentsentlarge"
-    assert job.log().stderr == b""
+    assert job.log().stderr.decode() == f"{file_watch.LINE}{file_watch.ANEW} 0 σ/ä.txt\n"

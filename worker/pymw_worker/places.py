@@ -1,4 +1,4 @@
-"""Lets a task find files by the paths that its program uses, and notes those that it does not find.
+"""Lets a task find files by the paths that its program uses, and shows file_watch.py what it does.
 
 A code bundle has each file once, under its short name (`x.txt` for `a/x.txt`). While the function runs, the
 file has the program's relative path, too. A path outside of the task's folder cannot be created on a
@@ -10,23 +10,21 @@ Files from the user's home folder are also at the same place in the task's home,
 The master sends this file with the function, so that app versions of any age can run it.
 """
 
-import errno
 import os
 import posixpath
 import sys
 
-from pymw_worker import names, text
+from pymw_worker import file_watch, names, text
+from pymw_worker.file_watch import below, is_absolute, slashed
 
-VERSION = 2  # a worker that has another one uses the file that comes with the function
-MISSED = "pymw: not in the task's folder: "  # begins a line of stderr, which the master takes out
-_MAX_MISSED = 20
-_MAX_NOTED = 1000
+VERSION = 3  # a worker that has another one uses the file that comes with the function
 _MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
+_MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; the oldest workers allow 1 MiB
+_ENTRY = 100  # bytes of a file in that list, besides its name
 
-_NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
 _LISTING = ("listdir", "scandir")
-_LOOKING = _LISTING + ("stat", "chdir")
-_OF_OS = _LOOKING + tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
+_OF_OS = _LISTING + ("stat", "chdir", "system")
+_OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
 _OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
 # Where these functions are looked up: some modules and classes keep their own references.
 _HOLDERS = (
@@ -38,6 +36,7 @@ _HOLDERS = (
     ("os", "", _OF_OS),
     ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
     ("glob", "_StringGlobber", ("scandir", "lstat", "lexists")),  # since Python 3.13
+    ("glob", "", ("iglob",)),
     ("ctypes", "", ("_dlopen",)),
     ("sqlite3", "", ("connect",)),
     ("ntpath", "", ("exists", "lexists", "isdir", "isfile")),  # on Windows they don't call os.stat
@@ -52,7 +51,7 @@ _loaded = []  # the same, also before and after the call
 
 def is_about_program(message):
     """Return whether an error names a path of the program's computer: other computers lack it, too."""
-    message = _slashed(message.replace(os.environ.get(names.SLOT_VARIABLE, "\0"), ""))
+    message = slashed(message.replace(os.environ.get(names.SLOT_VARIABLE, "\0"), ""))
     return bool([places for places in _loaded if places.is_named_in(message)])
 
 
@@ -68,14 +67,16 @@ class Places(object):
         outputs: Patterns of files that go back to the program's folder.
         in_home: Pairs of a name in the folder and its path from the user's home folder.
         modules: Standard modules with functions for files that the task may import later.
+        room: The bytes that these files may have if the program has not asked for them, so that they must
+            not fail the task; otherwise None.
     """
 
-    def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules):
+    def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules, room):
         if not text.PYTHON_3:
             links, roots, homes, folders, known, outputs, in_home = _read_again(
                 (links, roots, homes, folders, known, outputs, in_home)
             )
-        self._in_home, self._modules = in_home, modules
+        self._in_home, self._modules, self._room = in_home, modules, room
         self._links, self._roots, self._homes = links, roots, homes
         self._folders, self._known, self._outputs = folders, set(known), outputs
         # Other processes are on the program's computer, where its absolute paths work.
@@ -85,7 +86,8 @@ class Places(object):
         # On a volunteer's computer the task has an empty home. Elsewhere it is the user's own.
         home = os.environ.get("HOME")
         self._home = self.is_worker and home == os.environ.get("TMPDIR") and home and _joinable(home)
-        self._made, self._replaced, self._missed, self._listed = [], [], [], set()
+        self._made, self._replaced = [], []
+        self.watch = None
 
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
@@ -111,16 +113,18 @@ class Places(object):
         if self.is_worker:  # it has this one task, and keeps them for the arguments and for new processes
             self._depth = 0
         else:
-            self._leave()
+            self._leave(False)
 
         def call(*args, **kwargs):
             process = os.getpid()
             self._enter(self._folders)
+            if self._depth == 1 and self._folder:
+                self.watch.begin()
             try:
                 return called(*args, **kwargs)
             finally:
                 if os.getpid() == process:
-                    self._leave()
+                    self._leave(True)
 
         call.__name__ = call.__qualname__ = str(getattr(function, "__name__", "call"))
         call.__module__ = module
@@ -133,15 +137,26 @@ class Places(object):
             return
         if not self._folder:
             folder = _quietly(_current_folder)
-            if not folder or (not self.is_worker and (not self._known or _slashed(folder) in self._homes)):
+            if not folder or (not self.is_worker and (not self._known or slashed(folder) in self._homes)):
                 return  # this is the program's own folder, or was until the program removed it
             self._folder = folder
             for name, path in self._links:
                 self._link(os.path.join(folder, name), os.path.join(folder, path))
+            self.watch = self._new_watch()
             self._replace_functions()
             _active[:] = [self]
         for name in folders:
             self._make_folder(os.path.join(self._folder, name))
+
+    def _new_watch(self):
+        ours = [sys.prefix, sys.exec_prefix, getattr(sys, "base_prefix", sys.prefix)]
+        if self.is_worker:  # its layers are beside the slot, or in the client's folder
+            slot = slashed(_joinable(os.environ[names.SLOT_VARIABLE]))
+            ours += ["/slots/" in slot and slot.rsplit("/slots/", 1)[0] or slot, os.environ.get("TMPDIR")]
+            ours += [folder for folder in sys.path if not below(self._homes[0], [_text(folder) or "/"])]
+        ours = [_text(folder) for folder in ours if folder and folder != "/"]
+        home = self.is_worker and _text(os.environ.get("HOME") or os.path.expanduser("~")) or None
+        return file_watch.Watch(_text(self._folder), list(self._homes), home, ours)
 
     def _fill_home(self):
         """Put files into the task's home. They stay for all calls of a job: it is a temporary folder."""
@@ -151,7 +166,7 @@ class Places(object):
         for variable, path in _IN_HOME.items():
             os.environ[variable] = os.path.join(os.environ["HOME"], *path.split("/"))
 
-    def _leave(self):
+    def _leave(self, has_called):
         self._depth -= 1
         if self._depth or not self._folder:
             return
@@ -159,7 +174,8 @@ class Places(object):
         for holder, name, before, ours in self._replaced:
             if getattr(holder, name) == ours:
                 setattr(holder, name, before)
-        _quietly(self._report)
+        if has_called:
+            _quietly(self._report)
         if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's own files into the folder
             sys.modules["pymw_parcels"].remove()
         for path, state in self._made[::-1]:  # or they would count as output files
@@ -168,7 +184,7 @@ class Places(object):
             elif _quietly(_state, path) == state:
                 _quietly(os.remove, path)
         self._folder = ""
-        self._made, self._replaced, self._missed, self._listed = [], [], [], set()
+        self._made, self._replaced = [], []
 
     def _make_folder(self, path):
         if not os.path.lexists(path):
@@ -197,7 +213,10 @@ class Places(object):
                 before = getattr(holder, name, None)
                 if before is not None and not isinstance(before, _Redirected):
                     self._replace(holder, name, _Redirected(before, module, name))
-        if self._roots and sys.platform != "wasi":
+        path_class = getattr(sys.modules.get("pathlib"), "Path", None)
+        for name, prefix in path_class and (("glob", ""), ("rglob", "**/")) or ():
+            self._replace(path_class, name, _globbing(getattr(path_class, name), prefix))
+        if (self._roots or self._outputs) and sys.platform != "wasi":
             import subprocess
 
             self._replace(subprocess.Popen, "__init__", _starting(subprocess.Popen.__init__))
@@ -210,9 +229,9 @@ class Places(object):
     def find(self, given):
         """Return the path to use in the place of one that the task has given."""
         path = _text(given)
-        if not path or not self._known or self._below(path, [_slashed(self._folder)]):
+        if not path or not self._known or below(path, [slashed(self._folder)]):
             return given
-        if not (path.startswith("../") or (self.is_worker and _is_absolute(path))):
+        if not (path.startswith("../") or (self.is_worker and is_absolute(path))):
             return given
         return self._place_of_input(path) or self._place_of_output(path) or given
 
@@ -224,7 +243,7 @@ class Places(object):
             rest = "/" + last + rest
         if root not in self._roots:
             return None
-        if not _is_absolute(path) and _current_folder() != self._folder:  # it means another file there
+        if not is_absolute(path) and _current_folder() != self._folder:  # it means another file there
             return None
         place = os.path.normpath(os.path.join(self._folder, self._roots[root] + rest))
         if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
@@ -235,7 +254,7 @@ class Places(object):
 
     def _place_of_output(self, path):
         """Return the place of one of the program's folders, or of a file that goes back there; or None."""
-        name = self._below(path, self._homes)
+        name = below(path, self._homes)
         if name and (name in self._known or self._is_output(name)):
             return os.path.normpath(os.path.join(self._folder, name))
         return None
@@ -243,7 +262,7 @@ class Places(object):
     def is_named_in(self, message):
         """Return whether a text has an absolute path in the program's folder, or of a file that was sent."""
         paths = [home + "/" for home in self._homes] + list(self._roots)
-        return bool([path for path in paths if _is_absolute(path) and path.strip("/") and path in message])
+        return bool([path for path in paths if is_absolute(path) and path.strip("/") and path in message])
 
     def _is_output(self, name):
         if not self._outputs or not os.path.isdir(os.path.dirname(os.path.join(self._folder, name))):
@@ -252,50 +271,34 @@ class Places(object):
 
         return bool(outputs.chosen({name: None}, self._outputs, {}))
 
-    def _below(self, path, folders):
-        """Return a path's name in one of these folders, or None."""
-        for folder in folders:
-            if (path + "/").startswith(folder.rstrip("/") + "/"):
-                return path[len(folder) :].lstrip("/") or "."
-        return None
-
-    def note(self, given, is_listed):
-        """Note a path that the task has not found, or has listed."""
-        path = _text(given)
-        if path and _is_absolute(path):
-            inside = self._below(path, [_slashed(self._folder)])
-            in_home = self._home and self._below(path, [_slashed(self._home)])
-            if inside == ".":  # libraries list the task's folder by this path, because it is in sys.path
-                return
-            path = inside or (in_home and "~/" + in_home) or self._name_in_program(path)
-        if not path or path.endswith((".py", ".pyc")):
-            return
-        if not is_listed:
-            self._missed.append(path)
-            del self._missed[:-_MAX_NOTED]
-        elif len(self._listed) < _MAX_NOTED and not path.startswith("~/"):
-            self._listed.add(path)
-
-    def _name_in_program(self, path):
-        """Return a path's name in the program's folder, or None. A client's folder may be in there, too."""
-        slot = _slashed(_joinable(os.environ.get(names.SLOT_VARIABLE, "")))
-        if slot and self._below(path, [slot.rsplit("/slots/", 1)[0]]):
-            return None
-        return self._below(path, self._homes)
-
     def _report(self):
-        """Tell the master what the task has looked for in vain; only the master knows what exists there."""
-        paths = []
-        for path in self._missed[::-1]:  # the last ones are the likely cause of an exception
-            place = path.startswith("~/") and os.path.expanduser(path) or os.path.join(self._folder, path)
-            if len(paths) < _MAX_MISSED and path not in paths and not os.path.exists(place):
-                paths.append(path)
-        paths += [path for path in sorted(self._listed) if _is_empty(os.path.join(self._folder, path))]
-        for path in paths[:_MAX_MISSED]:
-            # Without a worker the program may show this line at once.
-            if "\n" not in path and (self.is_worker or os.path.exists(os.path.join(self._homes[0], path))):
-                line = MISSED + path + "\n"
-                sys.stderr.write(text.PYTHON_3 and line or text.to_bytes(line))
+        changes = self.watch.changes()
+        for short, path in self._links:  # the two names of a file change together
+            for name in list(changes):
+                rest = below(name, [short])
+                if rest and posixpath.normpath(path + "/" + rest) in changes:
+                    del changes[name]
+        if self._room is not None:
+            self._remove_unsendable(changes)
+        self.watch.report(changes, self.is_worker)
+
+    def _remove_unsendable(self, changes):
+        """Remove the outputs that would fail the task: too large or too many, or with unusable names."""
+        from pymw_worker import outputs
+
+        paths = dict([(name, os.path.join(self._folder, name)) for name in changes])
+        paths = outputs.chosen(paths, self._outputs, {})
+        sized = [(os.path.getsize(path), name) for name, path in paths.items() if os.path.isfile(path)]
+        room, list_room, folded = self._room, _MAX_LIST, set()
+        for size, name in sorted(sized):
+            entry = _ENTRY + len(text.to_bytes(name))
+            is_usable = _can_be_sent(name, paths[name]) and name.lower() not in folded
+            if is_usable and size <= room and entry <= list_room:
+                room, list_room = room - size, list_room - entry
+                folded.add(name.lower())
+            else:
+                os.remove(paths[name])
+                changes[name] = file_watch.UNSENT, size
 
 
 class _Home(object):
@@ -355,26 +358,43 @@ class _Redirected(object):
     def __call__(self, *args, **kwargs):
         if not _active or kwargs.get("dir_fd") is not None:
             return self._function(*args, **kwargs)
-        places, is_listing = _active[0], self._name in _LISTING
+        places = _active[0]
+        if self._name in ("iglob", "system"):
+            return self._with_text(places, args, kwargs)
         count = self._name in ("rename", "replace") and 2 or 1
         given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
-        path = (args or (is_listing and ".",))[0]
         try:
             result = self._function(*args, **kwargs)
         except EnvironmentError:
-            if sys.exc_info()[1].errno in _NOT_FOUND and self._reads(args, kwargs):
-                places.note(path, False)
+            self._show(places.watch, args, kwargs, sys.exc_info()[1].errno or 0)
             raise
-        if is_listing:
-            places.note(path, True)
-        if self._name == "scandir" and given and given[0] is not path:
+        self._show(places.watch, args, kwargs, None)
+        if self._name == "scandir" and given and given[0] is not args[0]:
             return _Entries(result, given[0])
         return result
 
-    def _reads(self, args, kwargs):
-        if self._name in _LOOKING:
-            return True
-        return "open" in self._name and "r" in str((args[1:] or (kwargs.get("mode", "r"),))[0])
+    def _show(self, watch, args, kwargs, error):
+        """Tell the Watch of a call that has ended."""
+        paths = list(args[:1]) + [kwargs[key] for key in ("file", "path", "database") if key in kwargs]
+        path = _text((paths + [None])[0] or (self._name in _LISTING and "."))
+        if path and self._name in ("rename", "replace") and args[1:] and _text(args[1]):
+            watch.use("open", path, "r", error)
+            if error is None:
+                watch.use("open", _text(args[1]), "w", None)
+        elif path:
+            mode = (args[1:] or (kwargs.get("mode", kwargs.get("flags", "r")),))[0]
+            watch.use(self._name, path, mode, error)
+
+    def _with_text(self, places, args, kwargs):
+        """Call a function that takes a pattern, or a line for the shell."""
+        if self._name == "system":
+            _show_command(places, args[:1])
+        elif _text((args + (None,))[0]):
+            pattern = _text(args[0])
+            if not kwargs.get("recursive"):
+                pattern = pattern.replace("**", "*")
+            _show_pattern(places, posixpath.join(_text(kwargs.get("root_dir")) or "", pattern))
+        return self._function(*args, **kwargs)
 
     def __getattr__(self, name):
         return getattr(self._function, name)
@@ -428,9 +448,48 @@ def _starting(initialize):
     def start(self, args, *more, **options):
         if _active and isinstance(args, (list, tuple)):
             args = [_active[0].find(word) for word in args]
+        if _active and not options.get("cwd"):
+            _show_command(_active[0], isinstance(args, (list, tuple)) and args or [args])
         initialize(self, args, *more, **options)
 
     return start
+
+
+def _globbing(search, prefix):
+    """Return a method of pathlib.Path that also shows its pattern to the Watch."""
+
+    def glob(self, pattern, *more, **options):
+        if _active and _text(pattern):
+            folder = file_watch.escaped(_text(self))
+            _show_pattern(_active[0], posixpath.join(folder, prefix + _text(pattern)))
+        return search(self, pattern, *more, **options)
+
+    return glob
+
+
+def _show_pattern(places, pattern):
+    folder, rest = pattern, ""
+    while file_watch.escaped(folder) != folder:
+        folder, last = posixpath.split(folder)
+        rest = "/" + last + rest
+    places.watch.glob(posixpath.normpath(_text(places.find(folder or ".")) + rest))
+
+
+def _show_command(places, words):
+    for word in words:
+        if isinstance(word, str) and ">" in word:
+            for function, path, mode in places.watch.redirections(word):
+                places.watch.use(function, _text(path), mode, None)
+
+
+def _can_be_sent(name, path):
+    from pymw_worker import errors, outputs
+
+    try:
+        outputs.check({text.to_text(name): path})
+    except errors.FormatError:
+        return False
+    return os.access(path, os.R_OK)
 
 
 def _text(path):
@@ -439,7 +498,7 @@ def _text(path):
         path = path.__fspath__()
     if not isinstance(path, (str, text.TEXT)) or not path:
         return None
-    return posixpath.normpath(_slashed(_joinable(path)))
+    return posixpath.normpath(slashed(_joinable(path)))
 
 
 def _joinable(path):
@@ -466,25 +525,9 @@ def _read_again(value):
     return [_read_again(part) for part in value]
 
 
-def _slashed(path):
-    return path.replace("\\", "/")
-
-
-def _is_absolute(path):
-    return path.startswith("/") or path[1:3] == ":/"
-
-
 def _state(path):
     status = os.stat(path)
     return status.st_size, int(status.st_mtime * 1000)
-
-
-def _is_empty(folder):
-    """Return whether a folder has no files, except modules."""
-    for _, _, files in os.walk(folder):
-        if [name for name in files if not name.endswith((".py", ".pyc"))]:
-            return False
-    return os.path.isdir(folder)
 
 
 def _second_name(source, target):

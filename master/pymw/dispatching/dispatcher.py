@@ -37,6 +37,8 @@ from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
 from pymw.dispatching.output_files import FOLDER, OutputFiles
+from pymw.dispatching.returning import file_report
+from pymw.dispatching.returning.differences import Differences, Workers
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
@@ -89,7 +91,9 @@ class Dispatcher(Owner):
         self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
-        self._folders = TaskFolders(interface.on_volunteers)
+        self._folders = TaskFolders(interface.has_runtimes)
+        workers = Workers(interface.in_place or interface.in_process, interface.on_volunteers)
+        self._differences = Differences(workers, self._files.in_place.has_written)
         self._findings = TaskFindings()
         self._repairer: Repairer | None = None
         if interface.has_runtimes:  # elsewhere tasks have the program's own packages
@@ -327,14 +331,13 @@ class Dispatcher(Owner):
             task.started = end.started
         if end.stderr:
             self._findings.take(task.work.name, task.work.function, end)
-        if "left" in end.facts:
-            self._files.warn(task, end)
+        report = file_report.take(end)
+        lacking = self._differences.lacking(task, report) if report else []
         if task.options.outputs:
-            end = self._files.keep(task, end)
+            end = self._files.keep(task, end, report)
         value, error = results.value_of(end, self._read)
-        if end.stderr or error is not None:
-            may_be_here = self._interface.in_place or self._interface.in_process
-            self._files.explain(task, end, error, may_be_here, self._interface.on_volunteers)
+        if report or error is not None:
+            self._differences.tell(task, end, error, report, lacking)
         end.advise(error)
         return value, error, end
 
@@ -410,7 +413,8 @@ class Dispatcher(Owner):
         options, work = task.options, task.work
         # Tasks of the worker, which has the runtimes, always run in another folder.
         if task.bundle is not None and (options.files or options.outputs or self._interface.has_runtimes):
-            task.bundle = self._folders.placed(task.bundle, options, work if work.shares_jobs else None)
+            group = work if work.shares_jobs else None
+            task.bundle = self._folders.placed(task.bundle, options, group, task.writes)
         if not self.may_have_values:
             self._interface.check(task)
 

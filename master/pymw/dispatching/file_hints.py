@@ -16,18 +16,15 @@ from pathlib import Path, PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
 from pymw_worker import outputs, text
-from pymw_worker.places import MISSED
 
 from pymw import terminal
 from pymw.dispatching import wanted_files
 from pymw.dispatching.wanted_files import Named
 from pymw.errors import CommandFailed, LoadError
 from pymw.programs.bundles.task_folder import is_hidden
-from pymw.tasks.ending import Ending
 from pymw.tasks.file_names import last_link, name_in_home, relative_name
 from pymw.tasks.options import Options
 
-_MISSED = re.compile(f"{re.escape(MISSED)}(.*)\n")
 # Programs and compiled libraries name the file only in their message.
 _NOT_FOUND = re.compile(
     r"no such file|not found|no files? found|(not|n't) (find|load|read)|bad input file|not exist|non-existent"
@@ -53,20 +50,6 @@ class _Failure(NamedTuple):
     trace: str
     missed: list[str]
     of_call: Named
-
-
-def take_missed(end: Ending) -> list[str]:
-    """Remove the paths that a task failed to find from its stderr, and return them."""
-    missed = _MISSED.findall(end.stderr)
-    end.stderr = _MISSED.sub("", end.stderr)
-    return missed[:_MAX_NAMES]
-
-
-def are_here(missed: Iterable[str]) -> bool:
-    """Return whether the program has one of the paths that a task has missed; libraries try many."""
-    with suppress(OSError, ValueError):  # a name may be no path at all
-        return any(map(_here, missed))
-    return False
 
 
 def explain(
@@ -231,19 +214,24 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool, of_call: Na
     sent = [Path(path) for _, path in options.listed_files]
     if options.sends_named_files:
         sent += of_call.inside
-    lacking = [path for path in paths if not _is_among(path, sent)]
+    lacking = [path for path in paths if not is_among(path, sent)]
     if not lacking:
         return _for_compiled_code([path for path in paths if path.is_absolute()], options)
-    if not options.files and all(_is_among(path, of_call.inside) for path in lacking):
-        line = "files=True"
-    else:
-        line = _files_line(list(dict.fromkeys(map(_to_send, lacking))), options, as_flags)
+    line = inputs_line(lacking, options, as_flags, of_call)
     shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
     cause = f"The program has {shown}, but the task runs in another directory."
     return f"{cause} If workers may read it, send it with {line}"
 
 
-def _is_among(path: Path, others: Iterable[Path]) -> bool:
+def inputs_line(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
+    """Return the option that gives a task these paths."""
+    if not options.files and all(is_among(path, of_call.inside) for path in lacking):
+        return "files=True"
+    return _files_line(list(dict.fromkeys(map(_to_send, lacking))), options, as_flags)
+
+
+def is_among(path: Path, others: Iterable[Path]) -> bool:
+    """Return whether a path is one of the others, or below one."""
     return any(path.resolve().is_relative_to(other.resolve()) for other in others)
 
 

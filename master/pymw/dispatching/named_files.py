@@ -282,6 +282,7 @@ class NamedFiles:
             return
         for parcel in own:
             parcel.calls += 1
+        task.carried = tuple(parcel.digests for parcel in own)
         stored = list(getattr(task.call, "stored", ()))
         task.call = parcels.added(task.call, own, is_for_python_2=task.bundle.python.startswith("2."))
         if not self._interface.completes_calls:

@@ -2,43 +2,35 @@
 
 Each attempt at a task writes to a separate folder on the same disk. When it has succeeded, one rename gives
 this folder its final name: so no folder mixes files of two attempts, or has only half of a task's files.
-With the option in_place, each file is renamed to its path in the program's folder instead.
+With the option in_place, the files go to their paths in the program's folder instead (in_place.py).
 """
 
 from __future__ import annotations
 
 import contextlib
-import filecmp
 import itertools
-import os
 import re
 import shutil
 import threading
 from collections.abc import Callable, Iterator
-from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
-from weakref import WeakKeyDictionary, ref
+from weakref import WeakKeyDictionary
 
 from pymw_packager.temporary_folder import TemporaryFolder
-from pymw_packager.warn_once import WarnOnce
-from pymw_worker import outcome, outputs
-from pymw_worker.moved_paths import MISMATCH
 
-from pymw import terminal
-from pymw.dispatching import file_hints
-from pymw.dispatching.wanted_files import Named, NamedByTasks
-from pymw.errors import InterfaceError, LoadError
+from pymw.dispatching.returning.file_report import FileReport
+from pymw.dispatching.returning.in_place import ProgramFolder, sync
+from pymw.errors import InterfaceError
 from pymw.future import Future
-from pymw.programs.bundles.task_folder import is_hidden
-from pymw.programs.command import Command
-from pymw.programs.user_function import UserFunction
 from pymw.system import files
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 FOLDER = "pymw_files"
 _PLACES = "attempts"
+_KEPT = "kept"  # versions of files that could not take their place, or have lost it
 
 Task = Future[Any]
 
@@ -60,16 +52,13 @@ class OutputFiles:
         self._lock = threading.Lock()
         self._counted: WeakKeyDictionary[Task, int] = WeakKeyDictionary()
         self._counter: Iterator[int] | None = None
+        self._kept_counter: Iterator[int] | None = None
         self._places: dict[Task, Path] = {}
         self._place_names = itertools.count(1)
         self._temporary: TemporaryFolder | None = None
         self._has_made_folder = False
-        self._warnings = WarnOnce()  # by function, and the option that it lacks
-        self._named = NamedByTasks()
-        self._missed: WeakKeyDictionary[UserFunction, list[str]] = WeakKeyDictionary()
         self._homes: WeakKeyDictionary[Task, Path] = WeakKeyDictionary()  # of tasks with in_place
-        self._writers: dict[Path, ref[Task]] = {}  # of the files that are in place
-        self._writing = threading.Lock()
+        self.in_place = ProgramFolder()
 
     def count(self, task: Task) -> None:
         """Number a task in order of submission; with in_place, record the current folder instead."""
@@ -98,7 +87,7 @@ class OutputFiles:
                 self._places[task] = self._temporary.path / _PLACES / str(next(self._place_names))
             return self._places[task]
 
-    def keep(self, task: Task, end: Ending) -> Ending:
+    def keep(self, task: Task, end: Ending, report: FileReport) -> Ending:
         """Give the files of a task their final names; return how the task has ended then.
 
         A task whose files are missing has failed.
@@ -117,9 +106,11 @@ class OutputFiles:
             )
             if self._number is not None:  # survives a power failure, so the files that it names must too
                 for name in names:
-                    _sync(place / "files" / name)
+                    sync(place / "files" / name)
             if task.options.in_place:
-                return self._put_in_place(task, end, place / "files", names)
+                arrived = {name: place / "files" / name for name in names}
+                new_folder = partial(self._folder_to_keep, task)
+                return self.in_place.put(task, end, report, arrived, self._homes[task], new_folder)
             folder = self._rename(place / "files", task) if names else self.folder
             end.files = {name: folder / name for name in names}
         except OSError as error:
@@ -130,48 +121,16 @@ class OutputFiles:
                 shutil.rmtree(place, ignore_errors=True)
         return end
 
-    def _put_in_place(self, task: Task, end: Ending, source: Path, names: list[str]) -> Ending:
-        """Move files to the program's folder, unless one of them must not be written. Raises OSError."""
-        if end.status == ending.EXCEPTION and task.attempts <= task.options.retries:
-            return end  # another attempt follows
-        home, patterns = self._homes[task], task.options.outputs
-        # A stranger may send any name.
-        names = [
-            name
-            for name in outputs.chosen(dict.fromkeys(names), patterns, {})
-            if not is_hidden(name, patterns)
-        ]
-        with self._writing:
-            for name in names:
-                if problem := self._obstacle(task, source / name, home, name):
-                    message = f"the output file {terminal.in_a_line(name)} cannot be put in place: {problem}"
-                    return replace(
-                        end, status=ending.UNRETURNABLE, data=None, type=outcome.BAD_FILES, message=message
-                    )
-            for name in names:
-                (home / name).parent.mkdir(parents=True, exist_ok=True)
-                outputs.move(str(source / name), str(home / name))
-            end.files = {name: home / name for name in names}
-            self.remember(task, end)
-        return end
-
-    def _obstacle(self, task: Task, source: Path, home: Path, name: str) -> str:
-        """Return why a file must not be written; "" if it may. Raises OSError."""
-        target = home / name
-        for path in (target, *target.parents[: name.count("/")]):
-            # resolve() also sees the junctions of Windows.
-            if path.is_symlink() or path.resolve() != path.parent.resolve() / path.name:
-                return f"{path} is a link; leave out in_place, and take the file from future.files"
-            if path.exists() and not (path.is_file() if path == target else path.is_dir()):
-                return f"{path} is in the way"
-        writer = self._writers.get(target)
-        if writer is not None and writer() is not task and target.exists() and not _is_same(source, target):
-            return "another task has written it with other contents; give each task its own names"
-        return ""
-
-    def remember(self, task: Task, end: Ending) -> None:
-        """Note the files that a task has put in place, perhaps in an earlier program of the run."""
-        self._writers.update(dict.fromkeys((end.files or {}).values(), ref(task)))
+    def _folder_to_keep(self, task: Task) -> Path:
+        """Create a folder for files that must not be lost. Nothing ever removes it. Raises OSError."""
+        kept = self.folder / _KEPT
+        with self._lock:
+            self._kept_counter = self._kept_counter or itertools.count(1 + _last_number(kept))
+            for number in self._kept_counter:
+                with contextlib.suppress(FileExistsError):
+                    (kept / f"{_name(task.work.name)}-{number}").mkdir(parents=True)
+                    return kept / f"{_name(task.work.name)}-{number}"
+        raise AssertionError
 
     def drop(self, task: Task, end: Ending | None = None) -> None:
         """Remove the files of a discarded attempt. If `keep` was called, pass its result as `end`."""
@@ -192,63 +151,6 @@ class OutputFiles:
                 if self._has_made_folder:
                     with contextlib.suppress(OSError):  # there are files in it
                         self.folder.rmdir()
-
-    def warn(self, task: Task, end: Ending) -> None:
-        """Warn once for each function whose tasks write files that the program has not asked for."""
-        if end.status not in (ending.VALUE, ending.EXCEPTION):  # no option would bring them back
-            return
-        topic = task.work.name, "outputs"
-        if self._warnings.has_warned(topic):
-            return
-        names = end.facts["left"].split("\n")[:100]
-        remedy = file_hints.outputs_line(names, task.options, _is_from_shell(task))
-        self._warnings.warn(
-            f"{task.work.name} wrote {terminal.in_a_line(names[0])} to its current directory. Such files are "
-            "lost with interfaces that give each task a separate directory (generic, boinc): to get them, "
-            f"set {remedy}",
-            topic,
-        )
-
-    def explain(
-        self,
-        task: Task,
-        end: Ending,
-        error: BaseException | None,
-        may_be_here: bool,
-        on_volunteers: bool = False,
-    ) -> None:
-        """Say which option a task lacks that has missed files: in its exception, or in one warning.
-
-        Args:
-            task: A task that has ended.
-            end: How it has ended.
-            error: Its exception.
-            may_be_here: Whether tasks without files run in the program's folder.
-            on_volunteers: Whether they run on other computers.
-        """
-        options = task.options
-        if task.done() or (may_be_here and not (options.files or options.outputs)):
-            return
-        if MISMATCH in end.stderr:
-            end.stderr = end.stderr.replace(MISMATCH, "")
-            self._warnings.warn(
-                f"a value of {task.work.name} has a worker's path in the place of yours: pass relative paths"
-            )
-        missed = file_hints.take_missed(end)
-        if missed:
-            self._missed[task.work] = missed
-        elif on_volunteers and task.work.shares_jobs:  # only the first call of a job gets its stderr
-            missed = self._missed.get(task.work, [])
-        # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
-        raised = error if end.status == ending.EXCEPTION or isinstance(error, LoadError) else None
-        topic = task.work.name, "files"
-        if raised is not None or (not self._warnings.has_warned(topic) and file_hints.are_here(missed)):
-            named = Named()
-            with contextlib.suppress(Exception):  # the program may be changing the variables that it reads
-                named = self._named.of(task, on_volunteers)
-            hint = file_hints.explain(raised, end.traceback, options, missed, _is_from_shell(task), named)
-            if hint:
-                self._warnings.warn(f"{task.work.name} has looked for files in vain. {hint}", topic)
 
     def remove(self, function: str, number: int) -> None:
         """Remove the folder of a task that a killed program left in its run. Raises OSError."""
@@ -274,21 +176,6 @@ class OutputFiles:
 
 def _name(function: str) -> str:
     return re.sub(r"\W+", "_", function).strip("_")[:50] or "task"
-
-
-def _is_same(first: Path, second: Path) -> bool:
-    filecmp.clear_cache()  # it trusts sizes and times
-    return filecmp.cmp(first, second, shallow=False)
-
-
-def _is_from_shell(task: Task) -> bool:
-    return isinstance(task.work.function, Command) and task.work.function.is_from_shell
-
-
-def _sync(path: Path) -> None:
-    """Wait until a file's contents are on the disk. Raises OSError."""
-    with contextlib.suppress(PermissionError), path.open("r+b") as file:  # Windows syncs only writable files
-        os.fsync(file.fileno())
 
 
 def _last_number(folder: Path) -> int:

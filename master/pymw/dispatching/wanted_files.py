@@ -113,12 +113,16 @@ def in_home(names: Iterable[str], listed: list[Path], words: frozenset[str]) -> 
     return [path for path in paths if path not in wider]
 
 
-def _to_send_for(name: str, words: frozenset[str]) -> Path | None:
+def places_in_home(name: str) -> list[Path]:
+    """Return the paths that a name in a volunteer's home may stand for."""
     parts = PurePosixPath(name).parts
-    if ".." in parts or "\\" in name or PurePosixPath(name).is_absolute():
-        return None
-    for base in _BASES:
-        path = Path.home().joinpath(base, *parts)
+    if ".." in parts or "\\" in name or PurePosixPath(name).is_absolute() or not parts:
+        return []
+    return [Path.home().joinpath(base, *parts) for base in _BASES]
+
+
+def _to_send_for(name: str, words: frozenset[str]) -> Path | None:
+    for path in places_in_home(name):
         depth = _depth_of_folder(path.relative_to(Path.home()).parts, words)
         if depth and path.exists() and not _may_be_secret(path):
             return _part_to_send(path, depth)

@@ -122,7 +122,7 @@ class RunDispatcher(Dispatcher):
             key, function = self._function(bundle, task.options)
         call_key = hashlib.sha256(key + fingerprint.of_call(args, kwargs) + files).digest()[:_SIZE]
         with self._naming:
-            if task.options.outputs and not self._has_files:
+            if (task.options.outputs or task.writes) and not self._has_files:
                 self._prepare_files()
             # Counting only equal calls keeps the keys independent of the order of submission.
             equal_calls = self._equal.get(call_key, 0)
@@ -211,7 +211,7 @@ class RunDispatcher(Dispatcher):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
             return False
         if task.options.in_place:
-            self._files.remember(task, end)
+            self._files.in_place.remember(task, end)
         end.status = ending.VALUE
         value, error = results.value_of(end, self._read)
         is_refused = isinstance(error, UntrustedResult) and error.asked

@@ -7,7 +7,7 @@ import os
 import sys
 from pathlib import Path
 
-_SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
+SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
 
 
 def spellings(folder: Path) -> list[Path]:
@@ -26,9 +26,7 @@ def program_folders() -> dict[Path, str]:
     if script and not _is_installed(Path(script)):
         for folder in (Path(os.path.abspath(script)).parent, Path(script).resolve().parent):  # noqa: PTH100
             is_inside = folder.is_relative_to(current)
-            folders.setdefault(
-                folder, folder.relative_to(current).as_posix() if is_inside else _SCRIPT_FOLDER
-            )
+            folders.setdefault(folder, folder.relative_to(current).as_posix() if is_inside else SCRIPT_FOLDER)
     # In a program that runs in /, "/etc/hosts" would count as one of its files.
     return {folder: name for folder, name in folders.items() if folder != folder.parent}
 

@@ -192,7 +192,8 @@ def test_tasks_in_threads_of_one_process_have_their_own_files(tmp_path: Path) ->
         ThreadsOfOthers() as threads,
         pymw.Master(ExecutorInterface(threads, 4), outputs="*.txt", files_to=tmp_path) as master,
     ):
-        futures = [master.submit(leave_two, number) for number in range(12)]
+        many = master.for_many_calls()  # packs the function before these threads hide its module
+        futures = [many.submit(leave_two, number) for number in range(12)]
         for number, future in enumerate(futures):
             assert future.exception(SOON) is None
             assert sorted(future.files) == sorted(["all.txt", f"{number}.txt"])

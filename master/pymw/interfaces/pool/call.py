@@ -12,7 +12,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from pymw_worker import durable, outcome, text, values
+from pymw_worker import durable, file_watch, outcome, text, values
 from pymw_worker.errors import FormatError, Unreturnable
 from pymw_worker.task_process import function
 
@@ -56,6 +56,8 @@ def run(
             output_files.watch(digest)
             report = _outcome(code, call)
             left = output_files.stop_watching()
+            if file_watch.reports:
+                streams.keep(1, file_watch.reports.pop())
         if wanted is not None and report[0] in (ending.VALUE, ending.EXCEPTION):
             left = [] if output_files.keep(wanted, code.inputs()) else left
     except codes.Missing:

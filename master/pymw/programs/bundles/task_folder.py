@@ -16,12 +16,13 @@ import fnmatch
 import os
 import re
 import sys
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from pymw_worker import bundle, container, outputs, places
+from pymw_worker import bundle, container, file_watch, outputs, places
 
 from pymw.errors import FunctionError
 from pymw.programs.bundles import data_files
@@ -37,21 +38,25 @@ _OF_PYMW = ("pymw", "cloudpickle")
 _MAX_FOLDERS = 10_000
 _MAX_CACHED_BUNDLES = 1000
 _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
-# Code with these names may miss a file without raising an exception.
+# Code with these names may miss a file without raising an exception, or find one that volunteers lack.
 _LOOKS_FOR_FILES = re.compile(
     rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
+    rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b"
 )
-# Defines `wrap`. A worker of an earlier release has no places.py or another one, and gets its source.
+# Defines `wrap`. A worker of an earlier release lacks these modules or has others, and gets their sources.
 _SETUP = """
 import sys
-try:
-    from pymw_worker import places
-except ImportError:
-    places = None
-if getattr(places, "VERSION", None) != {version}:
-    import pymw_worker
-    places = pymw_worker.places = sys.modules["pymw_worker.places"] = type(sys)("pymw_worker.places")
-    exec({source!a}, places.__dict__)
+import pymw_worker
+for name, version, source in {modules!a}:
+    try:
+        __import__("pymw_worker." + name)
+    except ImportError:
+        pass
+    if getattr(getattr(pymw_worker, name, None), "VERSION", None) != version:
+        module = sys.modules["pymw_worker." + name] = type(sys)("pymw_worker." + name)
+        setattr(pymw_worker, name, module)
+        exec(source, module.__dict__)
+places = pymw_worker.places
 in_places = places.Places(*{layout!a})
 wrap = in_places.load()
 """
@@ -86,6 +91,22 @@ class _Outputs(NamedTuple):
     patterns: tuple[str, ...]
 
 
+class Unasked(NamedTuple):
+    """The outputs of a call that come back because of `files=True`.
+
+    Attributes:
+        patterns: All of them, as the option `outputs` has them.
+        certain: Those that the code is known to write; it hands the others to a library or a program.
+        folders: The program's folders that the task needs, and that its inputs do not bring.
+        room: The bytes that they may have together.
+    """
+
+    patterns: tuple[str, ...] = ()
+    certain: tuple[str, ...] = ()
+    folders: tuple[str, ...] = ()
+    room: int = 0
+
+
 class _Layout(NamedTuple):
     """The arguments of pymw_worker.places.Places, which documents them."""
 
@@ -97,25 +118,28 @@ class _Layout(NamedTuple):
     outputs: tuple[str, ...]
     in_home: list[tuple[str, str]]
     modules: list[str]
+    room: int | None
 
 
 class TaskFolders:
-    """Prepares the bundles of one master; `on_volunteers`, its tasks have an empty home folder."""
+    """Prepares the bundles of one master; with `has_worker`, its tasks run in the volunteers' worker."""
 
-    def __init__(self, on_volunteers: bool = False) -> None:
-        self._on_volunteers = on_volunteers
+    def __init__(self, has_worker: bool = False) -> None:
+        self._has_worker = has_worker
         self._folders_by_group: WeakKeyDictionary[Any, dict[_Outputs, tuple[str, ...]]] = WeakKeyDictionary()
         self._looks_by_digest: dict[str, bool] = {}
         self._bundles: WeakValueDictionary[tuple[Any, ...], CodeBundle] = WeakValueDictionary()
 
-    def placed(self, code: CodeBundle, options: Options, group: object = None) -> CodeBundle:
+    def placed(
+        self, code: CodeBundle, options: Options, group: object = None, unasked: Unasked | None = None
+    ) -> CodeBundle:
         """Return a bundle whose function finds the program's files elsewhere. Raises FunctionError.
 
         The tasks of one group, such as a map, get the same folders, so that they keep sharing their bundle.
         """
         patterns = options.outputs if options.in_place else ()
         # A library may look for its data in the user's home, and raise any exception if it is not there.
-        may_miss_home = self._on_volunteers and not options.runtime and _libraries(code)
+        may_miss_home = self._has_worker and not options.runtime and _libraries(code)
         if not (options.files or patterns or may_miss_home or self._looks_for_files(code)):
             return code
         try:
@@ -123,12 +147,28 @@ class TaskFolders:
         except FileNotFoundError:  # the current folder was removed
             return code
         folders = self._folders_for(wanted, group)
-        key = code.digest, options.files, wanted, folders
+        room = None
+        if unasked is not None:
+            folders = tuple(sorted({*folders, *self._folders_of_call(wanted.home, unasked, group)}))
+            if unasked.patterns:  # these differ from call to call, and the calls must share their bundle
+                wanted, room = _Outputs(wanted.home, ("**",)), unasked.room
+        key = code.digest, options.files, wanted, folders, room
         wrapped = self._bundles.get(key)
         if wrapped is None:
-            wrapped = _wrapped(code, _layout(code, options, wanted, folders))
+            layout = _layout(code, options, wanted, folders)._replace(room=room)
+            if self._looks_for_files(code):
+                layout.modules.extend(["glob", "pathlib"])
+            wrapped = _wrapped(code, layout)
             self._bundles[key] = wrapped
         return wrapped
+
+    def _folders_of_call(self, home: Path, unasked: Unasked, group: object) -> tuple[str, ...]:
+        """Return the program's folders in which a call's outputs may be."""
+        # A search for each call of a map would list the folder of all their outputs again and again.
+        wide = [pattern for pattern in unasked.certain if _may_have_folders(home, pattern)]
+        with suppress(FunctionError):  # too many; the task's note then names the option
+            return (*unasked.folders, *self._folders_for(_Outputs(home, tuple(wide)), group))
+        return unasked.folders
 
     def _folders_for(self, wanted: _Outputs, group: object) -> tuple[str, ...]:
         if group is None:
@@ -209,8 +249,10 @@ def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple
     if options.files or wanted.patterns:
         known_folders.add(".")
     homes = [spelling.as_posix() for spelling in spellings(wanted.home)]
-    modules = sorted(_libraries(code).intersection(_COMPILED)) if roots else []
-    return _Layout(links, roots, homes, folders, sorted(known_folders), wanted.patterns, in_home, modules)
+    modules = sorted(_libraries(code).intersection(_COMPILED)) if roots or wanted.patterns else []
+    return _Layout(
+        links, roots, homes, folders, sorted(known_folders), wanted.patterns, in_home, modules, None
+    )
 
 
 def _roots_of_program(current: Path) -> dict[str, str]:
@@ -250,6 +292,12 @@ def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
             if not (home / folder).is_symlink():
                 prefixes.append(f"{folder}/")
     return tuple(sorted(folders))
+
+
+def _may_have_folders(home: Path, pattern: str) -> bool:
+    """Return whether a pattern is a folder, or has wildcards in the place of one."""
+    folder = pattern.rpartition("/")[0]
+    return file_watch.escaped(folder) != folder or os.path.isdir(home / pattern)  # noqa: PTH112  any string
 
 
 def _subfolders(folder: Path) -> list[str]:
@@ -298,9 +346,11 @@ def _opens_files_unseen(code: CodeBundle) -> bool:
 
 
 def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
-    setup = _SETUP.format(
-        version=places.VERSION, source=worker_source("pymw_worker.places"), layout=tuple(layout)
-    )
+    modules = [
+        (module.__name__.rpartition(".")[2], module.VERSION, worker_source(module.__name__))
+        for module in (file_watch, places)
+    ]
+    setup = _SETUP.format(modules=modules, layout=tuple(layout))
     if layout.roots and _opens_files_unseen(code):
         setup += _MOVING.format(
             source=worker_source("pymw_worker.moved_paths"), fixed=_absolute_paths(code, layout)

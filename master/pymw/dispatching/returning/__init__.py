@@ -1,0 +1,10 @@
+"""What comes back from a task: its output files, and its report of what it has asked and done.
+
+    unasked.py       turns the places that a call names for writing into outputs, with files=True
+    file_report.py   reads the task's report, which pymw_worker/file_watch.py writes
+    in_place.py      puts outputs into the program's folder, and never loses a file that is there
+    withheld.py      recognizes the outputs that a tool would run
+    differences.py   compares the report with this computer, and names each difference
+
+All of it may come from a stranger. A report never causes anything to be sent or removed.
+"""

@@ -1,0 +1,293 @@
+"""Compares a task's report with this computer, and names each difference with the option that removes it.
+
+    glob("tables/*.csv")                        the task has found 2 files, and the program has 3
+    Path("~/.config/lab.ini").expanduser()      a volunteer lacks it, and a task on generic has read it
+    os.remove("old.txt")                        the program still has it
+
+The report may come from a stranger. Its names are only looked up and shown, and the answers stay here.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path, PurePosixPath
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker import file_watch, outputs
+
+from pymw.dispatching import file_hints, wanted_files
+from pymw.dispatching.returning.file_report import FileReport, inputs_of
+from pymw.dispatching.returning.naming import Naming
+from pymw.dispatching.returning.unasked import path_of
+from pymw.dispatching.wanted_files import Named, NamedByTasks
+from pymw.errors import LoadError
+from pymw.future import Future
+from pymw.programs.bundles.task_folder import is_hidden
+from pymw.programs.command import Command
+from pymw.programs.user_function import UserFunction
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
+from pymw.tasks.file_names import name_in_home, relative_name
+
+Task = Future[Any]
+
+_MAX_PATTERNS = 20  # of one task
+_MAX_VISITED = 100_000  # entries of folders for all of these
+_MAX_LACKING = 100
+_MAX_COMPARED = 10_000  # listings that are remembered
+# Libraries make these again wherever they are missing, and PyMW sends its own.
+_REMADE = re.compile(r"(\A|/)\.?(matplotlib|fontconfig|fonts|numba|pymw)(/|\Z)")
+
+
+class Workers(NamedTuple):
+    """Where tasks run: whether those without files do in the program's folder, and whether on volunteers."""
+
+    may_be_here: bool
+    on_volunteers: bool
+
+
+class Differences:
+    """Compares the reports of one master's tasks.
+
+    Args:
+        workers: Where they run.
+        is_output: Returns whether a task has put a file in place.
+    """
+
+    def __init__(self, workers: Workers, is_output: Callable[[Path], bool]) -> None:
+        self._workers = workers
+        self._is_output = is_output
+        self._warnings = WarnOnce()
+        self._naming = Naming()
+        self._named = NamedByTasks()
+        self._missed: WeakKeyDictionary[UserFunction, list[str]] = WeakKeyDictionary()
+        self._compared: set[tuple[str, str, int]] = set()
+
+    def lacking(self, task: Task, report: FileReport) -> list[Path]:
+        """Return the program's paths that a task has looked for in vain. Call it before its files arrive."""
+        paths: list[Path] = []
+        for name in report.missed:
+            with suppress(OSError, ValueError, RuntimeError):  # a name may be no path at all
+                paths += [path for path in _meanings(name) if _has_data(path)][:1]
+        with suppress(OSError, ValueError):
+            paths += self._not_listed(task, report)
+        return list(dict.fromkeys(paths))[:_MAX_LACKING]
+
+    def tell(
+        self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
+    ) -> None:
+        """Name the differences in warnings, and in a note of the task's exception."""
+        if task.done():
+            return
+        is_here = self._workers.may_be_here and not (task.options.files or task.options.outputs)
+        with suppress(OSError, ValueError):
+            if is_here:
+                self._advise_outputs(task, report)
+                return
+            if end.status in (ending.VALUE, ending.EXCEPTION):
+                self._tell_changes(task, end, report)
+                self._tell_outside(task, report)
+            # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
+            if end.status == ending.EXCEPTION or isinstance(error, LoadError):
+                self._explain(task, end, error, report, lacking)
+            elif lacking:
+                self._tell_lacking(task, lacking, "has looked in vain for", "which this computer has")
+        if report.missed:
+            self._missed[task.work] = report.missed
+        if report.has_moved_path:
+            self._warnings.warn(
+                f"a value of {task.work.name} has a worker's path in the place of yours: pass relative paths"
+            )
+
+    def _not_listed(self, task: Task, report: FileReport) -> Iterator[Path]:
+        """Yield the paths that the task's listings and patterns would have found here, too."""
+        budget = iter(range(_MAX_VISITED))
+        for pattern, count in islice(report.of_kind(file_watch.LISTED).items(), _MAX_PATTERNS):
+            question = task.work.name, pattern, count
+            if question in self._compared:  # every call of a map may list the same large folder
+                continue
+            if len(self._compared) < _MAX_COMPARED:
+                self._compared.add(question)
+            names = _matches(pattern, budget)
+            if len(names) <= count:
+                continue
+            inputs = inputs_of(task)
+            had = {str(path) for name in inputs for path in (name, *PurePosixPath(name).parents)}
+            # What other tasks write meanwhile is a matter of chance in any pool.
+            names = [name for name in names if name in had or not self._is_output(path_of(name, Path.cwd()))]
+            if len(names) > count:
+                yield from (path_of(name, Path()) for name in names if name not in had)
+
+    def _explain(
+        self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
+    ) -> None:
+        missed = report.missed
+        if not missed and self._workers.on_volunteers and task.work.shares_jobs:
+            missed = self._missed.get(task.work, [])  # only the first call of a job gets its report
+        missed = [name for name in missed if not file_watch.is_absolute(name) or Path(name) in lacking]
+        missed = missed[: file_watch.MAX_MISSED] + [str(path) for path in lacking if not path.is_absolute()]
+        as_flags, named = _is_from_shell(task), self._named_by(task)
+        if hint := file_hints.explain(error, end.traceback, task.options, missed, as_flags, named):
+            self._warnings.warn(f"{task.work.name} has looked for files in vain. {hint}", task.work.name)
+
+    def _tell_lacking(self, task: Task, paths: list[Path], verb: str, clause: str) -> None:
+        topic = task.work.name, verb
+        by_name = {_shown(path): path for path in paths}
+        names = self._naming.new(topic, by_name)
+        if not names:
+            return
+        named = self._named_by(task)
+        harmless = [path for name in names for path in _to_suggest(by_name[name], named)]
+        after = f", {clause}"
+        if harmless:
+            line = file_hints.inputs_line(harmless, task.options, _is_from_shell(task), named)
+            after += f". If workers may read it, send it with {line}"
+        self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
+
+    def _tell_outside(self, task: Task, report: FileReport) -> None:
+        """Name the files that a task has used only because it runs on the program's computer."""
+        listed = [Path(path) for _, path in task.options.listed_files]
+
+        def counts(name: str) -> bool:
+            # Without the option files, a path elsewhere is as likely one of a disk that all workers share.
+            is_of_user = name.startswith("../") or name_in_home(name) or task.options.files
+            return bool(is_of_user) and not _REMADE.search(name_in_home(name) or "")
+
+        written = list(filter(counts, report.of_kind(file_watch.WRITTEN_OUTSIDE)))
+        self._naming.warn(
+            (task.work.name, file_watch.WRITTEN_OUTSIDE),
+            f"{task.work.name} wrote or removed ",
+            [name if name.startswith("../") else _shown(Path(name)) for name in written],
+            " outside of its directory. Such files never come back from volunteers: use a relative path "
+            "below the program's directory",
+        )
+        read = [name for name in report.of_kind(file_watch.READ_OUTSIDE) if file_watch.is_absolute(name)]
+        if read and not self._workers.on_volunteers:
+            inputs = inputs_of(task)
+            paths = [Path(name) for name in read if counts(name) and relative_name(name) not in inputs]
+            paths = [path for path in paths if path.is_file() or f"{path.as_posix()}/" in read]
+            paths = [path for path in paths if not file_hints.is_among(path, listed)]
+            self._tell_lacking(task, paths[:_MAX_LACKING], "has read", "which volunteers would lack")
+
+    def _tell_changes(self, task: Task, end: Ending, report: FileReport) -> None:
+        """Name what a task has written or removed in its folder, and the program does not see."""
+        function, options = task.work.name, task.options
+        # Those that match have come back, or are unchanged, or have had their own warning.
+        wanted = outputs.chosen(dict.fromkeys(report.written), options.outputs, {})
+        left = [name for name in report.written if name.endswith("/") or name not in wanted]
+        left = [name for name in left if not (name.endswith("/") and _exists(name))]
+        if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
+            left = list(filter(_exists, left))
+        self._tell_left(task, left)
+        self._naming.warn(
+            (function, file_watch.UNSENT),
+            f"{function} wrote ",
+            report.of_kind(file_watch.UNSENT),
+            ", which did not come back: a task's files must fit into the option disk, be "
+            "fewer than 8,000, and have names that Windows can store",
+        )
+        self._naming.warn(
+            (function, file_watch.REMOVED),
+            f"{function} removed or renamed ",
+            filter(_exists, report.of_kind(file_watch.REMOVED)),
+            " only in its own directory. Tasks never remove your files: let the program do that",
+        )
+
+    def _tell_left(self, task: Task, names: list[str]) -> None:
+        topic = task.work.name, "left"
+        if names := self._naming.new(topic, names):
+            remedy = file_hints.outputs_line(names[:_MAX_LACKING], task.options, _is_from_shell(task))
+            self._naming.warn(
+                topic,
+                f"{task.work.name} wrote ",
+                names,
+                " to its current directory. Such files are lost with interfaces that give each task a "
+                f"separate directory (generic, boinc): to get them, set {remedy}",
+            )
+
+    def _advise_outputs(self, task: Task, report: FileReport) -> None:
+        """Say once what a task that runs in the program's folder would need elsewhere."""
+        if report.left and task.writes is None and not self._warnings.has_warned((task.work.name, "left")):
+            self._warnings.warn("", (task.work.name, "left"), lambda _: self._tell_left(task, report.left))
+
+    def _named_by(self, task: Task) -> Named:
+        with suppress(Exception):  # the program may be changing the variables that it reads
+            return self._named.of(task, self._workers.on_volunteers)
+        return Named()
+
+
+def _meanings(name: str) -> list[Path]:
+    """Return the paths on this computer that a task may have meant."""
+    if name.startswith("~/"):
+        return [] if _REMADE.search(name) else wanted_files.places_in_home(name.removeprefix("~/"))
+    return [Path(name) if file_watch.is_absolute(name) else path_of(name, Path())]
+
+
+def _has_data(path: Path) -> bool:
+    if not path.is_dir():
+        return path.is_file()
+    # Libraries ask for hidden folders, and for those above their files, only to learn where they are.
+    is_general = Path.cwd().is_relative_to(path.resolve()) or Path.home().is_relative_to(path.resolve())
+    return not is_general and not is_hidden(path.name, ()) and any(path.iterdir())
+
+
+def _to_suggest(path: Path, named: Named) -> list[Path]:
+    """Return what to send for a path; nothing for hidden files, which may hold keys."""
+    in_home = None if relative_name(str(path)) else name_in_home(path)
+    if in_home:
+        paths = wanted_files.in_home([in_home], [], named.words)
+        return [path] if paths and path.is_file() and not in_home.startswith(".cache/") else paths
+    return [] if is_hidden(relative_name(str(path)) or path.resolve().as_posix(), ()) else [path]
+
+
+def _matches(pattern: str, budget: Iterator[int]) -> list[str]:
+    """Return the program's files and folders that match a pattern, by their names in a task."""
+    parts = pattern.split("/")
+    names = []
+    prefixes = [""]
+    while prefixes:
+        prefix = prefixes.pop()
+        depth = prefix.count("/")
+        for entry in _entries(prefix, parts[depth] if "**" not in parts[: depth + 1] else "*", budget):
+            name = prefix + entry
+            if entry != ".." and (not file_watch.is_listed(entry) or is_hidden(entry, ())):
+                continue
+            if file_watch.fits(name, pattern):
+                names.append(name)
+            path = path_of(name, Path())
+            if "**" in parts[: depth + 1]:
+                may_hold = not path.is_symlink() and not (path / "pyvenv.cfg").exists()
+            else:
+                may_hold = depth + 1 < len(parts) and file_watch.fits(entry, parts[depth])
+            if may_hold and path.is_dir():
+                prefixes.append(f"{name}/")
+    return sorted(names)
+
+
+def _entries(prefix: str, wanted: str, budget: Iterator[int]) -> Iterable[str]:
+    """Return the names in a folder that may match one part of a pattern."""
+    if file_watch.escaped(wanted) == wanted:
+        return [wanted] if wanted and _exists(prefix + wanted) else []
+    with suppress(OSError), os.scandir(path_of(prefix, Path())) as entries:
+        return [entry.name for entry, _ in zip(entries, budget, strict=False)]
+    return []
+
+
+def _exists(name: str) -> bool:
+    return os.path.lexists(path_of(name, Path()))
+
+
+def _shown(path: Path) -> str:
+    in_home = name_in_home(path)
+    name = relative_name(str(path)) or (f"~/{in_home}" if in_home and path.is_absolute() else path.as_posix())
+    return name + "/" * path.is_dir()
+
+
+def _is_from_shell(task: Task) -> bool:
+    return isinstance(task.work.function, Command) and task.work.function.is_from_shell

@@ -1,0 +1,320 @@
+"""Puts a task's output files into the program's folder, without losing a byte that is there.
+
+    the task …                                            and if the program has that file …
+    has only appended to it                               the new bytes are appended
+    had its present contents, or has written it anew      it is replaced
+    has written it in a way that cannot be watched        it is replaced, and the old version is kept
+    has failed, or depended on contents that it lacked    it stays, and the task's version is kept
+
+Every step is a rename or an append, so a program that is killed leaves no damaged file.
+"""
+
+from __future__ import annotations
+
+import filecmp
+import hashlib
+import os
+import shutil
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NamedTuple
+from weakref import ref
+
+from pymw_worker import file_watch, outcome, outputs
+
+from pymw import terminal
+from pymw.dispatching.returning import withheld
+from pymw.dispatching.returning.file_report import FileReport, inputs_of
+from pymw.dispatching.returning.naming import Naming
+from pymw.dispatching.returning.unasked import path_of, unasked_of
+from pymw.future import Future
+from pymw.programs.bundles.task_folder import is_hidden
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
+
+Task = Future[Any]
+
+_PIECE = 1 << 20  # bytes
+_UNTRUSTED = ".untrusted"  # no tool runs a file with this suffix
+
+
+class _Action(Enum):
+    MOVE = auto()
+    APPEND = auto()
+    MOVE_KEEPING_OLD = auto()
+    SKIP = auto()  # a later task has replaced it, as it would have in the program itself
+    WITHHOLD = auto()  # the task's other files arrive
+    REFUSE = auto()  # none of them does
+
+
+class _Step(NamedTuple):
+    """What happens to one file, and the reason that the user is given."""
+
+    action: _Action
+    reason: str = ""
+
+
+class _Writer(NamedTuple):
+    """The task that has last put a file in place, and the Unix times of its submission and of that."""
+
+    task: ref[Task]
+    submitted: float
+    written: float
+
+
+@dataclass
+class _Delivery:
+    """The files of one attempt, by their names in the task; ProgramFolder.put describes the fields."""
+
+    task: Task
+    end: Ending
+    report: FileReport
+    arrived: Mapping[str, Path]
+    home: Path
+    new_folder: Callable[[], Path]
+    steps: dict[str, _Step] = field(default_factory=dict)
+
+    @cached_property
+    def inputs(self) -> dict[str, str]:
+        return inputs_of(self.task)
+
+    @cached_property
+    def kept(self) -> Path:
+        return self.new_folder()
+
+    def target(self, name: str) -> Path:
+        return path_of(name, self.home)
+
+    def place_to_keep(self, name: str) -> Path:
+        """Return the path for a version that has no place in the program's folder. Raises OSError."""
+        is_untrusted = self.steps[name].reason in (withheld.CODE, withheld.HIDDEN)
+        path = self.kept / (name + _UNTRUSTED * is_untrusted)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        return path
+
+
+class ProgramFolder:
+    """Takes the files of one master's tasks. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._writers: dict[Path, _Writer] = {}
+        self._lock = threading.Lock()
+        self._naming = Naming()
+
+    def has_written(self, path: Path) -> bool:
+        """Return whether a task has put this file in place."""
+        return path in self._writers
+
+    def remember(self, task: Task, end: Ending) -> None:
+        """Note the files that a task has put in place, perhaps in an earlier program of the run."""
+        writer = _Writer(ref(task), task.submitted, time.time())
+        self._writers.update(dict.fromkeys((end.files or {}).values(), writer))
+
+    def put(
+        self,
+        task: Task,
+        end: Ending,
+        report: FileReport,
+        arrived: Mapping[str, Path],
+        home: Path,
+        new_folder: Callable[[], Path],
+    ) -> Ending:
+        """Put a task's files in place; return how it has ended then. Raises OSError.
+
+        Args:
+            task: A task with the option in_place.
+            end: How its attempt has ended.
+            report: The report of that attempt.
+            arrived: Where its files are, by their names.
+            home: The program's current folder when it has submitted the task.
+            new_folder: Creates a folder for the versions that must be kept.
+        """
+        if end.status == ending.EXCEPTION and task.attempts - task.repairs <= task.options.retries:
+            return end  # another attempt follows
+        chosen = outputs.chosen(arrived, task.options.outputs, {})  # a stranger may send any name
+        delivery = _Delivery(task, end, report, chosen, home, new_folder)
+        with self._lock:
+            delivery.steps = {name: self._step(delivery, name) for name in sorted(chosen)}
+            if any(step.action is _Action.REFUSE for step in delivery.steps.values()):
+                return _refused(delivery)
+            end.files = {}
+            for name, step in delivery.steps.items():
+                _carry_out(delivery, name, step.action)
+                if step.action not in (_Action.WITHHOLD, _Action.SKIP):
+                    end.files[name] = delivery.target(name)
+            self.remember(task, end)
+            _create_folders(delivery)
+        self._warn(delivery)
+        return end
+
+    def _step(self, delivery: _Delivery, name: str) -> _Step:
+        """Decide what happens to one file. Raises OSError."""
+        source, target = delivery.arrived[name], delivery.target(name)
+        is_asked_for = unasked_of(delivery.task) is None
+        if reason := withheld.reason(name, source, delivery.task.options.outputs, is_asked_for):
+            return _Step(_Action.WITHHOLD, reason)
+        if obstacle := _obstacle(target, name):
+            return _Step(_Action.REFUSE if is_asked_for else _Action.WITHHOLD, obstacle)
+        if not target.exists():
+            return _Step(_Action.MOVE)
+        if not is_asked_for and os.name != "nt" and _is_program(target):
+            return _Step(_Action.WITHHOLD, withheld.CODE)
+        is_appended = _has_only_appended(delivery, name)
+        if not is_appended and _is_same(source, target):
+            return _Step(_Action.MOVE)
+        if delivery.end.status != ending.VALUE:
+            return _Step(_Action.REFUSE, "the task has failed")
+        step = _Step(_Action.APPEND) if is_appended else self._replacing(delivery, name)
+        if step.action is _Action.MOVE and not _is_certain(delivery.task, name):
+            return _Step(_Action.MOVE_KEEPING_OLD, "the function only hands that path to other code")
+        return step
+
+    def _replacing(self, delivery: _Delivery, name: str) -> _Step:
+        """Decide whether a task that has succeeded may replace a file. Raises OSError."""
+        task, target = delivery.task, delivery.target(name)
+        kind, had = delivery.report.writing(name).kind, delivery.inputs.get(name)
+        if had is not None and had == _sha256(target):
+            return _Step(_Action.MOVE)
+        if kind != file_watch.ANEW and had is not None:
+            return _Step(_Action.REFUSE, "it has changed since the task got it, so that change would be lost")
+        if kind == file_watch.UPDATED:
+            return _Step(
+                _Action.REFUSE,
+                "the task has looked for it without having it, so its contents would be lost; "
+                "remove it, or send it with files=",
+            )
+        writer = self._writers.get(target)
+        if writer is not None and writer.task() is not task:
+            shared = "another task has written it with other contents; give each task its own names"
+            if unasked_of(task) is None:
+                return _Step(_Action.REFUSE, shared)
+            if kind == file_watch.ANEW and had is None and writer.written > task.submitted:
+                return _Step(_Action.SKIP if writer.submitted > task.submitted else _Action.MOVE, shared)
+        if had is not None:
+            return _Step(_Action.MOVE_KEEPING_OLD, "it has changed since the task got it")
+        if kind != file_watch.ANEW:
+            return _Step(_Action.MOVE_KEEPING_OLD, "PyMW cannot see whether the task meant to add to it")
+        return _Step(_Action.MOVE)
+
+    def _warn(self, delivery: _Delivery) -> None:
+        function = delivery.task.work.name
+        for step in dict.fromkeys(step for step in delivery.steps.values() if step.reason):
+            names = [name for name, other in delivery.steps.items() if other == step]
+            if step.action is _Action.WITHHOLD:
+                after = f", which is kept in {delivery.kept} instead, because {step.reason}"
+                if step.reason in (withheld.CODE, withheld.HIDDEN):
+                    patterns = [*delivery.task.options.outputs, *filter(_is_hidden, names[:3])]
+                    after += f". If you trust the workers, set outputs={patterns!r}, in_place=True"
+            elif step.action is _Action.MOVE_KEEPING_OLD:
+                after = f". The old version is kept in {delivery.kept}, because {step.reason}"
+            else:
+                after = f", but {step.reason}"
+            self._naming.warn((function, step.action), f"{function} wrote ", names, after)
+
+
+def _refused(delivery: _Delivery) -> Ending:
+    """Keep all of a task's files aside, and return an ending that says where. Raises OSError."""
+    kept = {name: delivery.place_to_keep(name) for name in delivery.steps}
+    for name, path in kept.items():
+        outputs.move(str(delivery.arrived[name]), str(path))
+    name, step = next(pair for pair in delivery.steps.items() if pair[1].action is _Action.REFUSE)
+    message = terminal.in_a_line(
+        f"the output file {name} cannot be put in place: {step.reason}. "
+        f"Yours is unchanged, and the task's files are in {delivery.kept}"
+    )
+    end = replace(delivery.end, files=kept)
+    if end.status == ending.EXCEPTION:
+        return replace(end, advice=f"{end.advice}\nT{message[1:]}".strip())
+    return replace(end, status=ending.UNRETURNABLE, data=None, type=outcome.BAD_FILES, message=message)
+
+
+def _carry_out(delivery: _Delivery, name: str, action: _Action) -> None:
+    """Raises OSError."""
+    source, target = delivery.arrived[name], delivery.target(name)
+    if action is _Action.WITHHOLD:
+        outputs.move(str(source), str(delivery.place_to_keep(name)))
+    elif action is _Action.APPEND:
+        with source.open("rb") as new, target.open("ab") as file:
+            new.seek(delivery.report.writing(name).size_before)
+            shutil.copyfileobj(new, file, _PIECE)
+    elif action is not _Action.SKIP:
+        if action is _Action.MOVE_KEEPING_OLD:
+            sync(Path(shutil.copy2(target, delivery.place_to_keep(name))))
+        if target.exists():
+            sync(source)  # or a power failure could leave neither version
+            shutil.copymode(target, source)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        outputs.move(str(source), str(target))
+
+
+def _create_folders(delivery: _Delivery) -> None:
+    """Create the empty folders that a task has left among its outputs. Raises OSError."""
+    names = [name.rstrip("/") for name in delivery.report.of_kind(file_watch.CHANGED) if name.endswith("/")]
+    for name in outputs.chosen(dict.fromkeys(names), delivery.task.options.outputs, {}):
+        is_plain = all(part.replace("-", "_").isidentifier() or part.isdigit() for part in name.split("/"))
+        if is_plain and not _is_hidden(name) and not _obstacle(delivery.target(name), name):
+            with suppress(OSError):  # the warning about what the task has left names it then
+                delivery.target(name).mkdir(parents=True)
+
+
+def _obstacle(target: Path, name: str) -> str:
+    """Return why nothing can be written to a path; "" if it can. Raises OSError."""
+    for path in (target, *target.parents[: name.count("/")]):
+        # resolve() also sees the junctions of Windows.
+        if path.is_symlink() or path.resolve() != path.parent.resolve() / path.name:
+            return f"{path} is a link"
+        if path.exists() and not (path.is_file() if path == target else path.is_dir()):
+            return f"{path} is in the way"
+    return ""
+
+
+def _has_only_appended(delivery: _Delivery, name: str) -> bool:
+    """Return whether a file consists of what the task got, if anything, and what it has appended."""
+    kind, size = delivery.report.writing(name)
+    if kind != file_watch.APPENDED:
+        return False
+    # After a checkpoint, the file may have lines of the task's own from before.
+    return not size or delivery.inputs.get(name) == _sha256(delivery.arrived[name], size)
+
+
+def _is_certain(task: Task, name: str) -> bool:
+    """Return whether the user or the code says that this file is written."""
+    unasked = unasked_of(task)
+    return unasked is None or bool(outputs.chosen({name: None}, unasked.certain, {}))
+
+
+def _is_hidden(name: str) -> bool:
+    return is_hidden(name, ())
+
+
+def _is_program(path: Path) -> bool:
+    """Return whether a file is a script or a program. On some disks every file is marked as executable."""
+    return os.access(path, os.X_OK) and bool(withheld.reason("file", path, (), is_asked_for=False))
+
+
+def _is_same(first: Path, second: Path) -> bool:
+    filecmp.clear_cache()  # it trusts sizes and times
+    return filecmp.cmp(first, second, shallow=False)
+
+
+def _sha256(path: Path, size: int | None = None) -> str:
+    """Return the digest of a file, or of its first bytes. Raises OSError."""
+    digest = hashlib.sha256()
+    remaining = path.stat().st_size if size is None else size
+    with path.open("rb") as file:
+        while piece := file.read(min(remaining, _PIECE)):
+            digest.update(piece)
+            remaining -= len(piece)
+    return digest.hexdigest()
+
+
+def sync(path: Path) -> None:
+    """Wait until a file's contents are on the disk. Raises OSError."""
+    with suppress(PermissionError), path.open("r+b") as file:  # Windows syncs only writable files
+        os.fsync(file.fileno())

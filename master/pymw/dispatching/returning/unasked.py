@@ -1,0 +1,79 @@
+"""With `files=True`, asks for the files that a call says it writes.
+
+    def plot(path):
+        figure(path).savefig(f"figures/{path.stem}.png")
+
+Its tasks run as if they had `outputs="figures/*.png", in_place=True`, but their keys in a run stay the same,
+and nothing that the user has not asked for can fail them by its size or its name.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from pymw.future import Future
+from pymw.programs.bundles.task_folder import Unasked, is_hidden
+from pymw.tasks.file_names import SCRIPT_FOLDER, program_folders
+
+_NOT_A_PATTERN = re.compile(r"\A/|[:\\]|(\A|/)\.\.(/|\Z)")
+
+
+def expected(
+    task: Future[Any], certain: Iterable[str], possible: Iterable[str], folders: Iterable[str], room: int
+) -> Unasked:
+    """Return the outputs of a new task that has its inputs.
+
+    Args:
+        task: The task.
+        certain: Patterns of the places in which it writes.
+        possible: Those that it hands to code which may write them.
+        folders: The folders that it creates or tests for.
+        room: The bytes of files that can come back from one task; 0 if none can.
+    """
+    certain = tuple(sorted(filter(_names_a_place, certain)))
+    patterns = tuple(sorted({*certain, *filter(_names_a_place, possible)}))
+    home = Path.cwd()
+    needed = {parent for pattern in patterns for parent in _parents(pattern)}
+    needed.update(filter(_names_a_place, folders))
+    # Leaving these out lets the calls for different folders share one code bundle.
+    needed -= {parent for parcel in task.carried for name in parcel for parent in _parents(name)}
+    existing = [name for name in sorted(needed) if os.path.isdir(path_of(name, home))]  # noqa: PTH112
+    visible = tuple(name for name in existing if not is_hidden(name, ()))
+    return Unasked(patterns if room and not task.options.outputs else (), certain, visible, room)
+
+
+def ask_for(task: Future[Any]) -> None:
+    """Give a task the options for its outputs, after it has got its key."""
+    if unasked_of(task) is not None:
+        task.options = task.options.changed(outputs=task.writes.patterns, in_place=True)
+
+
+def unasked_of(task: Future[Any]) -> Unasked | None:
+    """Return a task's outputs if `files=True` has chosen them; None if it has none, or the user's."""
+    unasked: Unasked | None = task.writes
+    return unasked if unasked is not None and unasked.patterns else None
+
+
+def path_of(name: str, home: Path) -> Path:
+    """Return the program's path for a name in a task's folder, given its current folder."""
+    first, _, rest = name.partition("/")
+    if first == SCRIPT_FOLDER:
+        for folder, folder_name in program_folders().items():
+            if folder_name == SCRIPT_FOLDER:
+                return folder / rest
+    return home / name
+
+
+def _names_a_place(pattern: str) -> bool:
+    """Return whether a pattern is more than wildcards, which would let a stranger write anywhere."""
+    named_part = pattern.removeprefix(f"{SCRIPT_FOLDER}/")
+    is_specific = named_part != SCRIPT_FOLDER and re.search(r"[^\W_]", named_part)
+    return bool(is_specific) and pattern.isprintable() and not _NOT_A_PATTERN.search(pattern)
+
+
+def _parents(name: str) -> list[str]:
+    return [str(parent) for parent in PurePosixPath(name).parents[:-1]]

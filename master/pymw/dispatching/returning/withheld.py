@@ -1,0 +1,71 @@
+"""Recognizes the output files that must not reach the program's folder unless `outputs` names them.
+
+    def simulate(seed):
+        save(f"results/{name_of(seed)}")    # a volunteer returns results/conftest.py, which pytest runs
+
+The user has not asked for what `files=True` brings back, so that never includes code. And wildcards in
+`outputs` never match the hidden files with which tools are configured.
+"""
+
+from __future__ import annotations
+
+import fnmatch
+import re
+from pathlib import Path
+
+from pymw.programs.bundles.task_folder import is_hidden
+
+_HEAD = 512  # bytes
+_SUFFIXES = """
+    py pyc pyo pyw pyd pyx pxd pyi pyz ipy ipynb pth egg whl egg-link r rmd qmd rnw rprofile jl m mlx do ado
+    sh bash zsh csh fish ksh command bat cmd ps1 psm1 vbs vbe wsf hta scr com exe msi dll so dylib o a lib jar
+    class js mjs cjs ts rb pl pm php lua tcl el vim gdb c cc cpp cxx h hpp cu f f90 for rs go java mk cmake
+    smk nf wdl cwl sbatch slurm pbs desktop lnk url scf reg service app docm xlsm pptm xlam code-workspace
+    sas sty cls pkl pickle pck dill joblib pt ckpt rdata
+"""
+_OF_CODE = frozenset(_SUFFIXES.split())
+# Tools run these, or the commands in them.
+_NAMES = """
+    makefile* gnumakefile snakefile dockerfile* justfile rakefile vagrantfile jenkinsfile cmakelists.txt
+    pyproject.toml setup.cfg tox.ini pytest.ini mypy.ini pyvenv.cfg pixi.toml uv.toml pipfile* *.lock
+    requirements*.txt environment.y*ml package.json *compose.y*ml dvc.yaml nextflow.config latexmkrc
+    matplotlibrc desktop.ini autorun.inf pymw_project.toml
+""".split()  # noqa: SIM905
+_OF_PACKAGES = re.compile(r"(\A|/)(site-packages|node_modules|[^/]*\.(dist-info|egg-info|git|app))/")
+# Scripts, programs for Linux, Windows and macOS, and pickles, which run code when they are loaded.
+_STARTS = re.compile(
+    rb"#! ?/|\x7fELF|MZ[\x00-\x1f\x7f-\xff]|[\xce\xcf]\xfa\xed\xfe|\xca\xfe\xba\xbe|\x80[\x02-\x05]"
+)
+_OLD_PICKLE = re.compile(rb"\A[(\]}0-9dlpq\n\x00-\x08]*c[\w.]+\n[\w.]+\n(p\d|q.|\()")
+# The hidden files of formats that are folders: Zarr, and Hadoop's checksums beside Parquet.
+_HIDDEN_DATA = re.compile(r"\.(zarray|zattrs|zgroup|zmetadata|[^/]+\.crc)")
+
+HIDDEN = "tools read their settings from hidden files"
+CODE = "a stranger may have written it, and it is code or would run some when it is loaded"
+
+
+def reason(name: str, path: Path, patterns: tuple[str, ...], is_asked_for: bool) -> str:
+    """Return why a file must stay out of the program's folder; "" if it need not. Raises OSError.
+
+    Args:
+        name: Its name in the task.
+        path: Where it has arrived.
+        patterns: Those that it may match.
+        is_asked_for: Whether the user has written these patterns.
+    """
+    folder, _, last = name.rpartition("/")
+    is_data = _HIDDEN_DATA.fullmatch(last) and folder
+    if is_hidden(folder if is_data else name, patterns if is_asked_for else ()):
+        return HIDDEN
+    return "" if is_asked_for or not _is_code(name.lower(), path) else CODE
+
+
+def _is_code(name: str, path: Path) -> bool:
+    last = name.rpartition("/")[2]
+    if "." in last and last.rpartition(".")[2] in _OF_CODE:
+        return True
+    if _OF_PACKAGES.search(name) or any(fnmatch.fnmatchcase(last, pattern) for pattern in _NAMES):
+        return True
+    with path.open("rb") as file:
+        head = file.read(_HEAD)
+    return bool(_STARTS.match(head) or _OLD_PICKLE.match(head))

@@ -60,6 +60,10 @@ class Platform:
         bits: size of a pointer, 32 or 64.
         machines: what ``platform.machine()`` may say there, in lower case.
         accepted_by: which BOINC clients ask for app versions of this platform.
+        host_pattern: a regular expression for the computers whose widest platform this is, as a stock server
+            describes them: system, its version, the processor's vendor and model. Case is ignored, and the
+            first platform in `all_platforms` that matches counts. Without one, only jobs show the platform.
+        also_runs: the other platforms that those computers may have, the widest first.
         zig_target: Zig's ``-target`` for the launcher.
         zig_cpu: Zig's ``-mcpu``: the oldest processor that it runs on.
         suffix: of executables: ``.exe`` or nothing.
@@ -77,6 +81,8 @@ class Platform:
     bits: int
     machines: tuple[str, ...]
     accepted_by: str
+    host_pattern: str = ""
+    also_runs: tuple[str, ...] = ()
     zig_target: str
     zig_cpu: str
     suffix: str = ""

@@ -154,7 +154,7 @@ class FakeServer:
         for (workunit,) in cancelled:
             self._database.change(
                 f"UPDATE result SET server_state = {OVER}, outcome = {DIDNT_NEED}"
-                f" WHERE workunitid = %s AND server_state = {UNSENT}",
+                f" WHERE workunitid = %s AND server_state <= {UNSENT}",
                 (workunit,),
             )
             self._change("workunit", workunit, assimilate_state=READY)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import io
+import itertools
 import json
 import random
 import subprocess
 import sys
 import time
+import unicodedata
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -28,11 +30,13 @@ from pymw.boinc.protocol.waiting_reasons import SENT, Reason
 from pymw.errors import ProjectError
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.layers.targets import Target
-from pymw_server.stock import applications, computers, feeder, plan_classes, scheduler, variants
+from pymw_server.stock import applications, computers, feeder, jobs_table, plan_classes, scheduler, variants
 from pymw_server.stock.assimilator.conventions import Log
 from pymw_server.stock.assimilator.upkeep import Upkeep
 from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.database import Database
 from pymw_server.stock.layers import documents
+from pymw_server.stock.layers.binding import Binding
 from pymw_server.stock.setup import platform_apps
 
 from tests.bench.waiting import wait_for
@@ -195,13 +199,119 @@ def test_jobs_that_are_held_back_tell_why_those_before_them_are_stuck(
     project: StockProject, backend: ServerBackend
 ) -> None:
     attach(project, LINUX)
-    submit(backend, "pymw_huge", [LINUX], 10, memory=10**12)
+    submit(backend, "pymw_huge", [LINUX], 300, memory=10**12)
     submit(backend, "pymw_small", [LINUX], 10)
     look_after(project)
     queued = Reason("queue", "")
-    reasons = backend._explained({"pymw_huge_9": queued, "pymw_small_9": queued})
-    assert "an earlier task of this program: it needs 1 TB of memory" in reasons["pymw_huge_9"].text
+    reasons = backend._explained({"pymw_huge_299": queued, "pymw_small_9": queued})
+    assert "an earlier task of this program: it needs 1 TB of memory" in reasons["pymw_huge_299"].text
     assert reasons["pymw_small_9"] == queued
+
+
+def unsent(project: StockProject) -> list[str]:
+    """The results that the feeder sorts in each of its queries."""
+    return [name for (name,) in project.database.rows("SELECT name FROM result WHERE server_state = 2")]
+
+
+def test_a_program_is_not_blocked_by_many_kinds_of_jobs_that_fit_no_computer(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    attach(project, LINUX)
+    submit(backend, "pymw_huge", [LINUX], 300)
+    project.database.change("UPDATE workunit SET rsc_memory_bound = 1e12 + id")
+    submit(backend, "pymw_small", [LINUX], 10)
+    look_after(project)
+    assert unsent(project) == ["pymw_small_0", "pymw_small_1"]
+
+
+def test_a_new_assimilator_hands_out_held_jobs_and_skips_the_ended_ones(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    submit(backend, "pymw_a", [LINUX], 40)
+    look_after(project)
+    assert not unsent(project)
+    # BOINC's web RPCs end only the unsent results of a job.
+    project.database.change("UPDATE workunit SET error_mask = 16 ORDER BY id LIMIT 30")
+    attach(project, LINUX)
+    look_after(project)
+    assert unsent(project) == ["pymw_a_30", "pymw_a_31"]
+    assert project.database.rows("SELECT COUNT(*) FROM result WHERE server_state = 5") == [(30,)]
+
+
+def test_a_pass_that_is_interrupted_at_any_statement_loses_no_job(
+    project: StockProject, backend: ServerBackend, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    attach(project, LINUX)
+    submit(backend, "pymw_a", [LINUX], 4)
+    look_after(project)
+    for last in itertools.count():
+        project.database.change("UPDATE workunit w JOIN app a ON a.name = 'pymw_layers' SET w.appid = a.id")
+        project.database.change("UPDATE result r JOIN workunit w SET r.appid = w.appid, r.server_state = 2")
+        with closing(Database(project.home.database)) as database:
+            changes, change = itertools.count(), database.change
+
+            def die(*arguments, changes=changes, change=change, last=last):
+                if next(changes) == last:
+                    raise SystemExit
+                return change(*arguments)
+
+            monkeypatch.setattr(database, "change", die)
+            binding = Binding(project.home, database)
+            binding.count_computers()
+            with suppress(SystemExit):
+                binding.bind(50)
+                break
+        look_after(project)
+        assert unsent(project) == ["pymw_a_0", "pymw_a_1"]
+        assert bound(project) == [(f"pymw_on_{LINUX}", [LINUX])] * 2
+    assert last > 5
+
+
+def test_batch_acceleration_adds_no_result_to_a_job_that_is_only_held(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    submit(backend, "pymw_a", [LINUX])
+    look_after(project)
+    ((target,),) = project.database.rows("SELECT target_nresults FROM workunit")
+    project.database.change("UPDATE workunit SET target_nresults = target_nresults + 1, priority = 1")
+    project.database.change(
+        "INSERT INTO result (name, workunitid, appid, server_state) SELECT 'more', id, appid, 2 FROM workunit"
+    )
+    attach(project, LINUX)
+    look_after(project)
+    assert unsent(project) == ["pymw_a_0"]
+    assert project.database.rows("SELECT target_nresults FROM workunit") == [(target,)]
+
+
+def test_a_rare_platform_is_seen_among_many_computers(project: StockProject, backend: ServerBackend) -> None:
+    project.insert("host", rpc_time=int(time.time()) - 3600, **HOSTS[WINDOWS])
+    project.insert_all("host", [{"rpc_time": int(time.time()), **HOSTS[LINUX]}] * 1500)
+    submit(backend, "pymw_a", [WINDOWS])
+    look_after(project)
+    assert bound(project) == [(f"pymw_on_{WINDOWS}", [WINDOWS])]
+
+
+def test_jobs_with_layers_leave_half_of_the_feeder_as_soon_as_others_wait(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    project.insert_all("host", [{"rpc_time": int(time.time()), **HOSTS[LINUX]}] * 100)
+    submit(backend, "pymw_a", [LINUX], 100)
+    look_after(project)
+    assert len(bound(project)) == 80
+    project.insert("workunit", name="their_job", appid=project.insert("app", name="theirs"))
+    assert look_after(project)
+    assert len(unsent(project)) == 50 + 1
+
+
+def test_a_deleted_computer_was_last_heard_of_when_it_got_its_job(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    attach(project, LINUX)
+    workunit = project.insert("workunit", name="pymw_a_0", appid=project.app, min_quorum=1)
+    sent = int(time.time()) - 3 * 86400
+    project.insert("result", name="r", workunitid=workunit, server_state=4, hostid=99, sent_time=sent)
+    reasons = jobs_table.waiting_reasons_of(project.database.rows, ["pymw_a_0"], [LINUX], {})
+    assert "not heard of for 3" in reasons["pymw_a_0"].text
 
 
 def test_layers_that_would_overflow_the_scheduler_are_refused(backend: ServerBackend) -> None:
@@ -444,7 +554,7 @@ def test_damaged_lists_and_statuses_do_no_harm(value: object, chance: random.Ran
     status = json.loads(project_status.Status(stuck={"a": "b"}).data())
     for part in (chance.choice([listing, listing["platforms"], listing["platforms"][LINUX][0]]), status):
         part[chance.choice(sorted(part))] = value
-    assert project_status.parse(json.dumps(status).encode()).problem.isprintable()
+    assert "Cc" not in map(unicodedata.category, project_status.parse(json.dumps(status).encode()).problem)
     try:
         read = layer_list.parse(json.dumps(listing).encode())
     except ValueError:

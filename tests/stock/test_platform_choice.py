@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import random
+from collections import Counter
 from dataclasses import replace
 
 import pytest
 from pymw_server.stock.computers import Computer, platforms_of
-from pymw_server.stock.layers.choice import HELD, PATIENCE, Chooser, Queue, WaitingJob
+from pymw_server.stock.layers.choice import PATIENCE, Chooser, Pool
+from pymw_server.stock.layers.turns import TURN
+from pymw_server.stock.layers.waiting_jobs import HELD, Kind, Queue, WaitingJob
 
 SLOTS = 50
 LINUX64, LINUX32 = "x86_64-pc-linux-gnu", "i686-pc-linux-gnu"
@@ -23,29 +26,135 @@ OFFERED = (
 DEBIAN = "Linux Debian Debian GNU/Linux 12 (bookworm) [6.1.0|libc 2.36] GenuineIntel Intel(R) Xeon(R)"
 
 
-def computer(number: int, last_request: float = 0, processors: int = 1) -> list[Computer]:
-    return [Computer(number, last_request, processors, ())]
+KIND = Kind("program")
+
+
+def pool(number: int, last_request: float = 0, processors: int = 1) -> Pool:
+    return Pool.of([Computer(number, last_request, processors, (), memory=8e9)])
+
+
+class Project:
+    """Jobs that may run on all platforms, and the chooser that moves them."""
+
+    def __init__(self, apps, kinds=()):
+        self.chooser = Chooser(lambda job: apps)
+        self.offered, self.held, self.new = [], {}, []
+        self.numbers = iter(range(10**9))
+        self.reads = self.withdrawals = 0
+        self.submit(kinds)
+
+    def submit(self, kinds):
+        for kind in kinds:
+            self.put(WaitingJob(next(self.numbers), kind))
+
+    def put(self, job):
+        if job.app != HELD:
+            self.offered.append(job)
+            return
+        if job.kind not in self.held:
+            self.new.append(job.kind)
+        self.held.setdefault(job.kind, {})[job.id] = job
+
+    def __contains__(self, kind):
+        return kind in self.held
+
+    def new_kinds(self):
+        new, self.new = self.new, []
+        return new
+
+    def jobs(self, kind):
+        for number in sorted(self.held.get(kind, ())):
+            self.reads += 1
+            yield self.held[kind][number]
+
+    def choose(self, pools, now, running=None):
+        """Make a pass; return how many jobs each application has."""
+        self.offered.sort(key=lambda job: job.id)
+        for job, app in self.chooser.choose(self.offered, self, pools, running or {}, SLOTS, now):
+            if job.app == HELD:
+                del self.held[job.kind][job.id]
+                if not self.held[job.kind]:
+                    del self.held[job.kind]
+            else:
+                self.offered.remove(job)
+                self.withdrawals += 1
+            self.put(replace(job, app=app))
+        assert len(self.offered) <= SLOTS
+        return Counter(job.app for job in self.offered)
+
+    def take(self, fits):
+        taken = [job for job in self.offered if fits(job)]
+        self.offered = [job for job in self.offered if job not in taken]
+        return taken
+
+    def places(self):
+        return Counter(job.kind.program for job in self.offered)
 
 
 def test_platforms_get_what_their_computers_take() -> None:
-    jobs = [WaitingJob(number, "kind", ("a", "b", "none")) for number in range(300)]
-    computers = {"a": computer(1, processors=4), "b": computer(2), "none": []}
-    chosen = list(Chooser().choose(jobs, computers, {Queue("kind", "b"): 10}, SLOTS, 0).values())
-    assert [chosen.count(app) for app in ("a", "b", "none")] == [8, 12, 0]
-    assert HELD not in chosen[:20]
+    project = Project(("a", "b", "none"), [KIND] * 300)
+    pools = {"a": pool(1, processors=4), "b": pool(2)}
+    assert project.choose(pools, 0, {Queue(KIND, "b"): 10}) == {"a": 8, "b": 12}
+    assert sorted(job.id for job in project.offered) == list(range(20))
 
 
 def test_a_further_result_goes_where_another_computer_is() -> None:
-    job = WaitingJob(1, "kind", ("a", "b"), "a", tried=frozenset({1}))
-    assert Chooser().choose([job], {"a": computer(1), "b": computer(2)}, {}, SLOTS, 0) == {1: "b"}
+    project = Project("ab")
+    project.put(WaitingJob(1, KIND, "a", tried={1}))
+    assert project.choose({"a": pool(1), "b": pool(2)}, 0) == {"b": 1}
 
 
 def test_a_job_moves_only_to_computers_that_have_asked() -> None:
-    chooser, jobs = Chooser(), [WaitingJob(1, "kind", ("a", "b"), "a")]
+    project = Project("ab")
+    project.put(WaitingJob(1, KIND, "a"))
     for now, asked, expected in ((0, -1, "a"), (1, 1, "a"), (PATIENCE, -1, "a"), (PATIENCE, 1, "b")):
-        assert chooser.choose(jobs, {"a": computer(1), "b": computer(2, asked)}, {}, SLOTS, now) == {
-            1: expected
-        }
+        assert project.choose({"a": pool(1), "b": pool(2, asked)}, now) == {expected: 1}
+
+
+def test_a_job_goes_only_where_a_computer_is_large_enough() -> None:
+    project = Project("ab", [Kind("program", memory=memory) for memory in (10e9, 10e9, 20e9)])
+    assert project.choose({"a": pool(1), "b": pool(2)._replace(memory=16e9)}, 0) == {"b": 2}
+
+
+def test_programs_share_the_places_however_many_kinds_they_have_and_then_come_to_rest() -> None:
+    project, pools = (
+        Project("a", [Kind("many", disk=number) for number in range(300)]),
+        {"a": pool(1, -1, 99)},
+    )
+    project.choose(pools, 0)
+    assert project.places() == {"many": SLOTS}
+    project.submit([Kind("one")] * 100 + [Kind("two", disk=number % 2) for number in range(100)])
+    project.choose(pools, 1)
+    assert sorted(project.places().values()) == [16, 17, 17]
+    withdrawals = project.withdrawals
+    for now in range(2, 300, 10):
+        project.take(lambda job: job.kind.program == "one" and job.id % 20 == 0)
+        project.choose(pools, now)
+    assert project.withdrawals == withdrawals
+
+
+@pytest.mark.parametrize("programs", [1, 300])
+def test_jobs_that_nobody_takes_leave_most_places_to_those_that_are_taken(programs: int) -> None:
+    """Nothing in the database tells that they fit no computer."""
+    unfit = [Kind(f"program{number % programs}", deadline=1 + number) for number in range(300)]
+    good = Kind("program0")
+    project, seen = Project("a", unfit + [good] * 3000), set()
+    for now in range(0, int(45 * TURN), 30):
+        project.choose({"a": pool(1, now - 1, 99)}, now)
+        seen.update(job.kind for job in project.offered)
+        taken = project.take(lambda job: job.kind == good)
+        project.submit([good] * len(taken))
+    assert len(taken) == 0.8 * SLOTS
+    assert seen >= set(unfit)
+
+
+def test_a_pass_reads_about_as_many_jobs_as_it_hands_out() -> None:
+    kinds = [
+        Kind(f"program{number % 500}", memory=1e12 * (number % 2), disk=number) for number in range(5000)
+    ]
+    project = Project("a", kinds * 2)
+    assert project.choose({"a": pool(1, processors=99)}, 0).total() > 0
+    assert project.reads <= 3 * SLOTS
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -55,20 +164,21 @@ def test_all_jobs_that_fit_are_taken_and_the_feeder_never_fills(seed: int) -> No
     intervals = {app: chance.choice([1, 3, 8]) for app in "abcd"}
     phases = {app: chance.randrange(interval) for app, interval in intervals.items()}
     takers = chance.sample("abcd", chance.randint(1, 3))
-    kinds = ["unfit"] * chance.choice([0, 70]) + chance.choices(["one", "other"], k=chance.randint(1, 20))
-    jobs = [WaitingJob(number, kind, tuple("abcd")) for number, kind in enumerate(kinds)]
-    computers = {app: computer(number, -1, chance.randint(1, 16)) for number, app in enumerate("abcd")}
-    chooser = Chooser()
+    programs, deadlines = chance.choice([1, 3, 70]), chance.choice([1, 120])
+    unfit = [Kind(str(number % programs), deadline=1 + number % deadlines) for number in range(120)]
+    fitting = chance.choices([Kind("0"), Kind("other")], k=chance.randint(1, 20))
+    project = Project("abcd", chance.choice([[], unfit]) + fitting)
+    pools = {app: pool(number, -1, chance.randint(1, 16)) for number, app in enumerate("abcd")}
+    left = len(fitting)
     for turn in range(200):
-        chosen = chooser.choose(jobs, computers, {}, SLOTS, 10.0 * turn)
-        jobs = [replace(job, app=chosen[job.id]) for job in jobs]
-        assert sum(job.app != HELD for job in jobs) <= SLOTS
-        for app in (app for app in "abcd" if turn % intervals[app] == phases[app]):
-            computers[app] = [replace(computers[app][0], last_request=10.0 * turn + 1)]
-            jobs = [job for job in jobs if job.app != app or app not in takers or job.kind == "unfit"]
-        if all(job.kind == "unfit" for job in jobs):
+        project.choose(pools, 10.0 * turn)
+        asking = [app for app in "abcd" if turn % intervals[app] == phases[app]]
+        pools.update((app, pools[app]._replace(last_request=10.0 * turn + 1)) for app in asking)
+        apps = set(asking) & set(takers)
+        left -= len(project.take(lambda job, apps=apps: job.app in apps and not job.kind.deadline))
+        if not left:
             return
-    pytest.fail(f"nobody has taken {[job for job in jobs if job.kind != 'unfit']}")
+    pytest.fail(f"nobody has taken {left} jobs")
 
 
 @pytest.mark.parametrize(
@@ -91,6 +201,10 @@ def test_all_jobs_that_fit_are_taken_and_the_feeder_never_fills(seed: int) -> No
         (DEBIAN.replace("6.1.0", "6.1.0-18-686-pae"), [], False, [LINUX32]),
         (DEBIAN.replace("6.1.0", "3.10.0-686.el7.x86_64"), [], False, [LINUX64]),
         ("Linux Raspbian 11 [6.1.21-v7l+|libc 2.31] ARM BCM2711", [], False, ["arm-unknown-linux-gnueabihf"]),
+        ("Linux Deepin 20 [5.10.0|libc 2.28] Shanghai KaiXian KX-U6780A", [], False, [LINUX64]),
+        ("Linux Ubuntu 24.04 [6.8.0-31-generic|libc 2.39] unknown sifive,u74-mc", [], True, []),
+        ("Linux Debian 13 [6.12.9-riscv64|libc 2.41]", [], True, []),
+        ("Linux Debian 13 [6.12.9|libc 2.41] Unheard-of", [LINUX64], False, [LINUX64]),
         ("FreeBSD 14.1-RELEASE GenuineIntel", [], True, []),
         ("FreeBSD 14.1-RELEASE GenuineIntel", [LINUX64], False, [LINUX64]),
     ],

@@ -6,29 +6,20 @@ import re
 from collections import defaultdict
 from collections.abc import Collection
 from dataclasses import dataclass
+from functools import lru_cache
+
+import pymw_platforms
 
 from pymw_server.stock.database import Database
 
-# The first pattern that matches "system, its version, processor" gives the platforms, the widest first.
-_KINDS = (
-    (r"windows.*\barm", ("windows_arm64", "windows_x86_64", "windows_intelx86")),
-    (r"windows.*x86 edition", ("windows_intelx86",)),
-    (r"windows", ("windows_x86_64", "windows_intelx86")),
-    (r"darwin.*apple", ("arm64-apple-darwin", "x86_64-apple-darwin")),
-    (r"darwin", ("x86_64-apple-darwin", "i686-apple-darwin")),
-    # The version of Linux ends with [the kernel's release|libc], and most 32-bit kernels are named so.
-    (r"linux.*\[[^|]*(i686|-686(-pae)?\|)", ("i686-pc-linux-gnu",)),
-    (r"linux.*\[[^|]*(armv[67]|armmp|-v7l?\b)", ("arm-unknown-linux-gnueabihf",)),
-    (r"linux.*(intel|amd|centaur|hygon)", ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu")),
-    (r"linux", ("aarch64-unknown-linux-gnu", "arm-unknown-linux-gnueabihf")),
-)
 _GRACE = 15  # seconds in which a new job reaches the feeder
-_ACTIVE = """
-SELECT id, rpc_time, p_ncpus, CONCAT_WS(' ', os_name, os_version, p_vendor, p_model) FROM host
-WHERE rpc_time > UNIX_TIMESTAMP() - 86400 ORDER BY rpc_time DESC LIMIT 1000"""
-_PROVEN = """
-SELECT DISTINCT h.host_id, p.name FROM host_app_version h JOIN app_version v ON v.id = h.app_version_id
-JOIN platform p ON p.id = v.platformid WHERE h.host_id IN %s"""
+_IS_ACTIVE = "h.rpc_time > UNIX_TIMESTAMP() - 86400"
+_ACTIVE = f"""
+SELECT id, rpc_time, p_ncpus, m_nbytes, d_free, CONCAT_WS(' ', os_name, os_version, p_vendor, p_model)
+FROM host h WHERE {_IS_ACTIVE}"""
+_PROVEN = f"""
+SELECT DISTINCT h.id, p.name FROM host h JOIN host_app_version had ON had.host_id = h.id
+JOIN app_version v ON v.id = had.app_version_id JOIN platform p ON p.id = v.platformid WHERE {_IS_ACTIVE}"""
 
 
 @dataclass(frozen=True)
@@ -39,6 +30,7 @@ class Computer:
         last_request: a unix time.
         platforms: those that it may have, the widest first. It runs at least the last one.
         has_declined: whether it has ever asked while jobs with layers were waiting.
+        memory, disk: its bytes of memory and of free disk; 0 if unknown.
     """
 
     id: int
@@ -46,6 +38,8 @@ class Computer:
     processors: int
     platforms: tuple[str, ...]
     has_declined: bool = False
+    memory: float = 0.0
+    disk: float = 0.0
 
 
 def active(
@@ -54,7 +48,7 @@ def active(
     waiting_since: float | None = None,
     earlier: Collection[Computer] = (),
 ) -> list[Computer]:
-    """Return the computers that have asked most recently. Raises ProjectError.
+    """Return the computers that have asked in the last day. Raises ProjectError.
 
     Args:
         database: the project's.
@@ -67,16 +61,17 @@ def active(
     if not rows:
         return []
     proven = defaultdict[int, set[str]](set)
-    for host, platform in database.rows(_PROVEN, ([row[0] for row in rows],)):
+    for host, platform in database.rows(_PROVEN):
         proven[host].add(platform)
     declining = {each.id for each in earlier if each.has_declined}
     computers = []
-    for host, last_request, processors, description in rows:
+    for host, last_request, processors, memory, disk, description in rows:
         if waiting_since is not None and last_request > waiting_since + _GRACE:
             declining.add(host)
         has_declined = host in declining
         platforms = platforms_of(description, offered, proven[host], has_declined)
-        computers.append(Computer(host, last_request, max(1, processors), platforms, has_declined))
+        computer = Computer(host, last_request, max(1, processors), platforms, has_declined, memory, disk)
+        computers.append(computer)
     return computers
 
 
@@ -94,8 +89,7 @@ def platforms_of(
         proven: those of the app versions that it has had, of any application.
         has_declined: whether it has asked while jobs were waiting.
     """
-    matches = (platforms for pattern, platforms in _KINDS if re.search(pattern, description, re.IGNORECASE))
-    candidates: tuple[str, ...] = next(matches, ())
+    candidates = _described_platforms(description)
     if proven and set(proven).isdisjoint(candidates):  # the description has misled
         candidates = tuple(sorted(proven))
     candidates = tuple(name for name in candidates if name in offered)
@@ -103,3 +97,12 @@ def platforms_of(
         if name in proven:
             return candidates[: position + 1]
     return candidates if has_declined else candidates[:1]
+
+
+@lru_cache(maxsize=1 << 15)
+def _described_platforms(description: str) -> tuple[str, ...]:
+    """Return the platforms that a description suggests, the widest first; none for an unknown processor."""
+    for platform in pymw_platforms.all_platforms():
+        if platform.host_pattern and re.search(platform.host_pattern, description, re.IGNORECASE):
+            return platform.name, *platform.also_runs
+    return ()

@@ -37,6 +37,9 @@ SELECT w.name, a.name, w.rsc_memory_bound, w.rsc_disk_bound, UNIX_TIMESTAMP(r.mo
 FROM result r FORCE INDEX (ind_res_st) JOIN workunit w ON w.id = r.workunitid JOIN app a ON a.id = w.appid
 WHERE r.server_state = {State.UNSENT:d} AND a.deprecated = 0 AND w.error_mask = 0 AND w.transitioner_flags = 0
 ORDER BY r.id LIMIT %s"""
+_HAVE_UNSENT = f"""
+SELECT 1 FROM app a JOIN result r ON r.appid = a.id AND r.server_state = {State.UNSENT:d}
+WHERE a.name IN %s LIMIT 1"""
 _VERSIONS = """
 SELECT DISTINCT a.name, v.plan_class FROM app_version v JOIN app a ON a.id = v.appid
 WHERE v.deprecated = 0 AND a.deprecated = 0 ORDER BY a.name, v.plan_class"""
@@ -109,6 +112,27 @@ def slots_of_one_app(home: ServerHome, database: Database) -> int:
     return max(1, home.feeder_slots // max(1, len(applications.offered(database))))
 
 
+def slots_for_layers(home: ServerHome, database: Database) -> int:
+    """Return how many slots jobs with layers may take: half, if other jobs wait. Raises ProjectError.
+
+    With its factory settings the feeder refills its slots only every five seconds, so they limit the rate.
+    """
+    others = [name for name in applications.offered(database) if not applications.is_platform_app(name)]
+    is_shared = others and database.rows(_HAVE_UNSENT, (others,))
+    # Some always stay free, so that a new job of another application gets one at once.
+    share = 0.5 if is_shared else 0.8
+    return max(1, int(share * home.feeder_slots))
+
+
+def shortage(memory: float, disk: float, most_memory: float, most_disk: float) -> str:
+    """Return why a job's needs exceed the largest computer; "" if they don't. All are bytes, 0 if unknown."""
+    if most_memory and memory > most_memory:
+        return f"it needs {size(memory)} of memory, and no computer has over {size(most_memory)}"
+    if most_disk and disk > most_disk:
+        return f"it needs {size(disk)} of disk, and no computer has over {size(most_disk)} free"
+    return ""
+
+
 def jam(home: ServerHome, database: Database) -> Jam:
     """Find the jobs that no computer gets. Raises ProjectError."""
     results = [_Unsent(*row) for row in database.rows(_UNSENT, (10 * home.feeder_slots,))]
@@ -148,10 +172,8 @@ class _Causes:
         if result.app not in self._sendable:
             lost = [each for each in self._lost if each.app == result.app]
             return describe(lost) or f"the application {result.app} has no version"
-        if self._memory and result.memory > self._memory:
-            return f"it needs {size(result.memory)} of memory, and no computer has over {size(self._memory)}"
-        if self._disk and result.disk > self._disk:
-            return f"it needs {size(result.disk)} of disk, and no computer has over {size(self._disk)} free"
+        if cause := shortage(result.memory, result.disk, self._memory, self._disk):
+            return cause
         if result.app not in self._busy_apps and (self._last_idle_request or 0) > result.since + _GRACE:
             if result.is_further:
                 return "it needs another computer, and the idle ones have already had it or cannot run it"

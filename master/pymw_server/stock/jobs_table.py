@@ -39,7 +39,7 @@ _DISAGREEING = f"""
 SELECT w.name, MAX(r.create_time) + w.delay_bound < UNIX_TIMESTAMP() OR NOT EXISTS (
     SELECT 1 FROM host h WHERE h.rpc_time > UNIX_TIMESTAMP() - 86400 AND NOT EXISTS (
         SELECT 1 FROM result had WHERE had.workunitid = w.id AND had.hostid = h.id))
-FROM workunit w JOIN result r ON r.workunitid = w.id AND r.server_state = {State.UNSENT:d}
+FROM workunit w JOIN result r ON r.workunitid = w.id AND r.server_state <= {State.UNSENT:d}
 WHERE {{jobs}} AND w.canonical_resultid = 0 AND w.error_mask = 0
 AND EXISTS (SELECT 1 FROM result d WHERE d.workunitid = w.id AND d.validate_state = {Validity.INCONCLUSIVE:d})
 AND NOT EXISTS (
@@ -52,9 +52,10 @@ Condition = tuple[str, Sequence[str]]  # on workunits `w`, and its arguments
 log = logging.getLogger("pymw")
 
 SILENCE = 3600.0  # seconds: idle clients of a stock project ask less and less often
+# The owner may have deleted a computer. It was last heard of no earlier than when it got the result.
 _RESULTS = """
 SELECT w.name, w.min_quorum, r.server_state, r.outcome, r.validate_state, r.hostid, r.report_deadline,
-    r.received_time, r.exit_status, COALESCE(h.rpc_time, 0), RIGHT(r.stderr_out, 4000)
+    r.received_time, r.exit_status, GREATEST(COALESCE(h.rpc_time, 0), r.sent_time), RIGHT(r.stderr_out, 4000)
 FROM workunit w LEFT JOIN result r ON r.workunitid = w.id LEFT JOIN host h ON h.id = r.hostid
 WHERE w.name IN ({names}) AND w.canonical_resultid = 0 AND w.error_mask = 0 ORDER BY r.id"""
 _ACTIVE = "SELECT id FROM host WHERE rpc_time > %s ORDER BY rpc_time DESC LIMIT 1000"

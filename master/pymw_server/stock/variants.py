@@ -17,6 +17,7 @@ from typing import NamedTuple
 from pymw.boinc.protocol import layer_list, project_facts
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.layer_list import ON, LayerList, ListedLayer
+from pymw.boinc.protocol.statuses import State
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw_packager.names import APP
@@ -35,7 +36,9 @@ _JOBS = """
 SELECT w.id, w.xml_doc FROM workunit w JOIN app a ON a.id = w.appid
 WHERE a.name IN %s AND w.assimilate_state = 0 AND w.error_mask = 0 AND LOCATE(%s, w.xml_doc)"""
 # A job that was tied to an app version is free again: that version is of another application.
-_CONVERT = "UPDATE workunit SET appid = %s, xml_doc = %s, app_version_id = 0 WHERE id = %s"
+_CONVERT = f"""
+UPDATE workunit w LEFT JOIN result r ON r.workunitid = w.id AND r.server_state = {State.UNSENT:d}
+SET w.appid = %s, r.appid = %s, w.xml_doc = %s, w.app_version_id = 0 WHERE w.id = %s"""
 
 
 class _Job(NamedTuple):
@@ -141,4 +144,5 @@ def _convert(home: ServerHome, database: Database, workunit: int, document: str,
     with files.error_context(home.in_download(name), "read"):
         listing = documents.describe(home, name, layer_list.LOGICAL_NAME)
     document = documents.with_inputs(_NAME.sub("", document), [listing])
-    database.change(_CONVERT, (applications.add_layers_app(database), document.encode("latin-1"), workunit))
+    app = applications.add_layers_app(database)
+    database.change(_CONVERT, (app, app, document.encode("latin-1"), workunit))

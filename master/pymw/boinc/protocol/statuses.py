@@ -8,6 +8,7 @@ from enum import IntEnum, IntFlag
 class State(IntEnum):
     """The stage that a result has reached (BOINC's server_state)."""
 
+    INACTIVE = 1  # only on a stock server: not offered to computers yet
     UNSENT = 2
     IN_PROGRESS = 4
     OVER = 5

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from pymw.boinc.protocol import project_status
+from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.errors import ProjectError
@@ -68,6 +69,7 @@ class Upkeep:
             self._chores[:0] = [
                 _Chore("Removing variants", self._remove_variants, 2.0),
                 _Chore("Counting computers", self._binding.count_computers, 3.0),
+                _Chore("Finding held jobs", self._binding.sweep, 0.0),
                 _Chore("Choosing platforms", self._bind, 0.0),
                 _Chore("Looking for cancelled jobs", self._find_withdrawn, 2.0),
                 _Chore("Publishing the status", self._publish, 3.0),
@@ -102,11 +104,12 @@ class Upkeep:
         self._is_feeder_outdated |= variants.retire(self._home, self._database, is_binding=True)
 
     def _bind(self) -> None:
-        # The other half is for other applications, and for PyMW's jobs without layers.
-        self._is_feeder_outdated |= self._binding.bind(max(1, self._home.feeder_slots // 2))
+        self._is_feeder_outdated |= self._binding.bind(feeder.slots_for_layers(self._home, self._database))
 
     def _find_withdrawn(self) -> None:
-        ours = [id_ for name, id_ in applications.ids(self._database).items() if applications.is_ours(name)]
+        ids = applications.ids(self._database)
+        ids.pop(LAYERS_APP, None)  # its jobs may be millions, and are not in the feeder
+        ours = [id_ for name, id_ in ids.items() if applications.is_ours(name)]
         if not ours:
             return
         ((oldest_open,),) = self._database.rows(_OLDEST_OPEN_JOB, (ours,))
@@ -143,7 +146,7 @@ class Upkeep:
             time=time.time(),
             platforms=self._binding.platforms,
             problem=self._health.error or jam.problem,
-            stuck=jam.stuck | self._binding.stuck,
+            stuck=jam.stuck | self._binding.find_stuck(),
             note=feeder.describe(lost),
         )
         path = self._home.facts.with_name(project_status.FILE)

@@ -84,6 +84,25 @@ def test_a_task_that_succeeds_without_a_package_gets_only_a_note(master, caplog)
     assert "add has succeeded without speedup" in message and message.endswith("packages=['speedup']")
 
 
+def test_metadata_and_programs_that_a_task_has_done_without_are_named(master, tmp_path, monkeypatch, caplog):
+    (tmp_path / "lab-tool").touch(0o755)
+
+    def look(name):
+        import importlib.metadata
+        import shutil
+
+        try:
+            return importlib.metadata.version(name)
+        except ImportError:
+            return shutil.which("lab-tool", path=".")
+
+    monkeypatch.setenv("PATH", f"{tmp_path}{os.pathsep}{os.environ['PATH']}")
+    assert master.submit(look, "SpeedUp").result(SOON) is None
+    (message,) = caplog.messages
+    assert "look has succeeded without speedup and lab-tool" in message
+    assert message.endswith(f"packages=['speedup'], files={[str(tmp_path / 'lab-tool')]}")
+
+
 @pytest.mark.parametrize("package", ["", *more("lab_folder.")])
 def test_the_note_sends_one_of_the_program_s_modules(package, tmp_path, monkeypatch, caplog):
     file = tmp_path / "project" / package.strip(".") / "lab_models.py"

@@ -10,7 +10,7 @@ from tests.worker.job import Job, Jobs
 pytestmark = pytest.mark.slow
 
 LOOKS = """
-import importlib.util, multiprocessing, os, pickle, shutil, subprocess, sys
+import importlib.metadata, importlib.util, multiprocessing, os, pickle, shutil, subprocess, sys
 
 class Appended:
     def find_spec(self, name, path, target=None):
@@ -33,6 +33,8 @@ def task():
     attempt(__import__, "no_space.inner")
     attempt(__import__, "winreg")
     importlib.util.find_spec("no_probed")
+    attempt(importlib.metadata.version, "no-metadata")
+    list(importlib.metadata.distributions())
     shutil.which("no-which"), shutil.which("sh")
     attempt(subprocess.run, ["no-started", "--version"])
     attempt(subprocess.run, ["./no/path"])
@@ -56,7 +58,8 @@ def test_the_log_has_each_failed_lookup_although_the_task_has_caught_it(jobs: Jo
     assert job.value() is True
     modules = ["no_caught", "no_space", "no_space.inner", "no_probed"]
     programs = ["no-which", "no-started", "no-piped"]
-    expected = [f"module:{name}" for name in modules] + [f"program:{name}" for name in programs]
+    expected = [f"module:{name}" for name in modules] + ["package:no-metadata"]
+    expected += [f"program:{name}" for name in programs]
     # The environment's .pth files may try imports, too.
     assert [entry for entry in lacking(job) if "no" in entry] == [*expected, "module:no_in_child"]
     assert "module:virtual" not in lacking(job) and "module:winreg" not in lacking(job)

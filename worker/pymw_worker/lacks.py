@@ -1,4 +1,4 @@
-"""Writes and reads the list of the modules and programs that a task has looked for in vain.
+"""Writes and reads the list of the modules, packages and programs that a task has looked for in vain.
 
 The task appends a line to a file in the slot for each, at once: it may crash later, or be one of several
 processes. The supervisor puts the last ones into the log's fact `lacks`, and into a failed job's stderr.
@@ -12,6 +12,7 @@ import re
 from pymw_worker import durable, text
 
 MODULE, PROGRAM = "module", "program"
+PACKAGE = "package"  # whose metadata the task has asked for
 FACT = "lacks"
 LINE = "pymw lacks: "  # begins a line of the worker's stderr
 MAX_ENTRIES = 50
@@ -22,12 +23,13 @@ _MAX_FILE = 1 << 20  # bytes
 # Never a path: a name has no slash, colon or tilde, and does not begin with a dot.
 _NAMES = {
     MODULE: re.compile(r"[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z0-9_]+)*\Z"),
+    PACKAGE: re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*\Z"),
     PROGRAM: re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*\Z"),
 }
 
 
 def is_valid(kind, name):
-    """Return whether a text can be the name of a module or of a program."""
+    """Return whether a text can be the name of a module, a package or a program."""
     return kind in _NAMES and len(name) <= MAX_NAME and bool(_NAMES[kind].match(name))
 
 

@@ -10,6 +10,7 @@ from contextlib import closing
 from functools import cached_property
 
 from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 
 from pymw_packager.layers import distributions, needs
 from pymw_packager.layers.conda import records
@@ -31,6 +32,11 @@ class Catalogue:
     def with_module(self, module: str) -> list[str]:
         """Return the packages that have a module."""
         return sorted(needs.providers(self._installed, [module]))
+
+    def with_name(self, name: str) -> list[str]:
+        """Return the package of this name in any spelling, if it is installed."""
+        normalized = str(canonicalize_name(name))
+        return [normalized] if normalized in self._installed else []
 
     def with_program(self, program: str) -> str:
         """Return the package that has installed a program; "" if none has."""

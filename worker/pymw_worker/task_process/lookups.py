@@ -1,4 +1,4 @@
-"""Notes each module and program that the task looks for in vain (lacks.py has the format).
+"""Notes each module, package and program that the task looks for in vain (lacks.py has the format).
 
     table.to_parquet("out.parquet")     # pandas catches the ImportError, and raises its own
     if not shutil.which("mafft"):       # no exception at all
@@ -86,6 +86,16 @@ class _LastFinder(object):
             _note(lacks.MODULE, name)
             _note(lacks.MODULE, _whole_name(name, sys._getframe(1)))
         return spec
+
+    def find_distributions(self, context=None):
+        """Note a package that importlib.metadata lacks. It runs this generator after the other finders."""
+        name = getattr(context, "name", None)
+        others = [finder for finder in sys.meta_path if not isinstance(finder, _LastFinder)]
+        searches = [finder.find_distributions for finder in others if hasattr(finder, "find_distributions")]
+        if name and not [search for search in searches if list(search(context))]:
+            _note(lacks.PACKAGE, str(name))
+        for nothing in ():
+            yield nothing
 
 
 def _whole_name(name, frame):

@@ -60,6 +60,8 @@ class ThisComputer:
         for kind, name in reported:
             if kind == lacks.PROGRAM:
                 self._add_program(causes, name)
+            elif kind == lacks.PACKAGE:
+                causes.packages += self.catalogue.with_name(name)
             elif kind == PLUG_IN:
                 causes.packages += self.catalogue.with_plug_in(name, present)
             else:

@@ -23,12 +23,14 @@ def of_failure(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> st
     return "\n".join(_lines(task, causes, refused))
 
 
-def of_success(task: Task, modules: list[str], packages: list[str]) -> str:
-    """Return the note for a task that has done without some of the program's modules or packages."""
+def of_success(task: Task, modules: list[str], packages: list[str], programs: list[str]) -> str:
+    """Return the note for a task that has done without some modules, packages or programs."""
     options = [_modules_option(task, modules)] if modules else []
     options += [_packages_option(task, packages)] if packages else []
+    options += [_files_option(task, programs)] if programs else []
+    names = [*modules, *packages, *(Path(path).name for path in programs)]
     return (
-        f"{task.work.name} has succeeded without {_listed([*modules, *packages])}, which it looked for and "
+        f"{task.work.name} has succeeded without {_listed(names)}, which it looked for and "
         f"which this computer has. If that changes its speed or its result, set {', '.join(options)}"
     )
 

@@ -155,8 +155,8 @@ class Repairer:
         packages = causes.packages
         if task.options.runtime or task.options.environment is False:  # the user wants none
             packages = []
-        if causes.modules or packages:
-            self._warnings.warn(notes.of_success(task, causes.modules, packages))
+        if causes.modules or packages or causes.programs:
+            self._warnings.warn(notes.of_success(task, causes.modules, packages, causes.programs))
 
     # The thread.
 

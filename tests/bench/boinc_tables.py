@@ -46,7 +46,7 @@ _OTHERS = {
         os_version:VARCHAR(254) p_vendor:VARCHAR(254) p_model:VARCHAR(254)
     """,
     "host_app_version": "",
-    "user": "name email_addr:VARCHAR(191) authenticator:VARCHAR(191)",
+    "user": "name email_addr:VARCHAR(191) authenticator:VARCHAR(191) project_prefs:BLOB",
     "workunit": "name result_template_file keywords:VARCHAR(254) xml_doc:BLOB",
     "result": "name xml_doc_in:BLOB xml_doc_out:BLOB stderr_out:BLOB",
     "batch": "name:VARCHAR(255) description:VARCHAR(255)",

@@ -314,6 +314,23 @@ def test_a_deleted_computer_was_last_heard_of_when_it_got_its_job(
     assert "not heard of for 3" in reasons["pymw_a_0"].text
 
 
+def test_volunteers_who_have_chosen_pymw_get_its_new_applications_once(project: StockProject) -> None:
+    def choice(*apps: int) -> str:
+        return "<apps_selected>\n" + "".join(f"<app_id>{app}</app_id>\n" for app in apps) + "</apps_selected>"
+
+    def saved() -> str:
+        return project.database.rows("SELECT project_prefs FROM user")[0][0].decode()
+
+    venue = f'<venue name="Büro">{choice(77)}</venue>'
+    project.insert("user", project_prefs=choice(project.app, 77) + venue)
+    added = [each.name for each in offer_layers(project).chosen]
+    ids = [applications.ids(project.database)[name] for name in reversed(added)]
+    assert saved() == choice(*ids, project.app, 77) + venue
+    project.database.change("UPDATE user SET project_prefs = %s", (choice(project.app),))
+    offer_layers(project)
+    assert saved() == choice(project.app)
+
+
 def test_layers_that_would_overflow_the_scheduler_are_refused(backend: ServerBackend) -> None:
     with pytest.raises(ProjectError, match="150 layers, too many"):
         submit(backend, "pymw_a", [LINUX] * 150)

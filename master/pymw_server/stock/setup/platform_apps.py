@@ -19,6 +19,7 @@ from pymw_server.stock import applications, computers, daemons
 from pymw_server.stock.applications import MOST_APPS, MOST_VERSIONS
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import APPS
+from pymw_server.stock.setup import app_choices
 from pymw_server.stock.setup.project_files import FRIENDLY_NAMES
 from pymw_server.stock.xml_edit import XmlText
 
@@ -111,6 +112,8 @@ def offer(database: Database, chosen: Collection[Candidate]) -> None:
         for version in candidate.versions:
             database.change(_COPY_VERSION, (app, *names, version))
         database.change(_OFFER_VERSIONS, (candidate.versions, app))
+        if candidate.name not in applications.offered(database):
+            app_choices.extend(database, applications.ids(database)[candidate.app], app)
         database.change(_OFFER, (candidate.app, app))
 
 

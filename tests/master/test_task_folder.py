@@ -182,8 +182,7 @@ def test_a_path_that_a_volunteer_s_sandbox_refuses_gives_the_hint(home, name, li
     task = Future(SimpleNamespace(name="read", function=read), None, None, Options(), Owner())
     differences = Differences(Workers(may_be_here=False, on_volunteers=False), lambda path: False)
     differences.tell(task, ending.Ending(ending.LOST), error, FileReport(), [])
-    said = "".join(getattr(error, "__notes__", ())) + caplog.text
-    assert re.findall(r"(\w+)=\['a/'\]", said) == lines
+    assert re.findall(r"(\w+)=\['a/'\]", caplog.text) == lines
 
 
 @pytest.mark.parametrize(
@@ -202,9 +201,8 @@ def test_any_way_to_name_the_file_gives_the_hint(home, error, expected):
     Path(".secret").mkdir()
     Path(".secret/key").touch()
     raised = error(home)
-    hint = file_hints.explain(
-        raised, '  File "generic.py", line 9, in to_csv' * ("save" in str(raised)), Options()
-    ) + "".join(getattr(raised, "__notes__", ()))
+    trace = '  File "generic.py", line 9, in to_csv' * ("save" in str(raised))
+    hint = file_hints.explain(raised, trace, Options())
     assert hint.rpartition(" ")[2] == expected
 
 

@@ -33,6 +33,7 @@ CHANGED = "changed"  # created or changed by code that cannot be watched; a fold
 MORE_ANEW = "more-anew"  # all written files without a line of their own are ANEW
 REMOVED = "removed"
 UNSENT = "unsent"  # written, but too large to be sent back, or with a name that cannot be sent
+UNWRITTEN = "unwritten"  # not written, because the task lacks its folder
 LISTED = "listed"  # a pattern; the number says how many inputs match it
 READ_OUTSIDE = "read-outside"  # found outside of the task's folder, so perhaps only on this computer
 WRITTEN_OUTSIDE = "written-outside"
@@ -119,7 +120,7 @@ class Watch(object):
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
         self._missed, self._incomplete, self._removed = [], set(), set()
-        self._patterns, self._outside = set(), set()
+        self._patterns, self._outside, self._unwritten = set(), set(), set()
 
     def begin(self):
         """Note the state of the folder, when the call has all its inputs."""
@@ -154,6 +155,8 @@ class Watch(object):
             self._write(use, name)
         elif use == UPDATED:  # as with "r+"
             self._ask(_READ, name, False)
+        else:
+            _add(self._unwritten, name)
         if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
             self._incomplete.add(name)  # it can read what it takes for the whole file
 
@@ -200,8 +203,8 @@ class Watch(object):
         if use not in (_READ, _ASK, _LIST):
             if is_found and not _is_from_import():  # libraries write their caches then
                 _add(self._outside, (WRITTEN_OUTSIDE, name))
-            elif is_found and use in (APPENDED, UPDATED):
-                _add(self._outside, (READ_OUTSIDE, name))
+            elif not is_found and use != _REMOVE and not name.startswith("~/"):
+                _add(self._unwritten, below(name, self._homes) or name)
         elif not is_found:
             self._missed.append(name)
             del self._missed[:-_MAX_NOTED]
@@ -275,10 +278,18 @@ class Watch(object):
         for name in set([name for name in self._before if self._before[name]]) | self._removed:
             if name not in after:
                 changes[name] = REMOVED, 0
+        for name in self._unwritten:
+            changes.setdefault(name, (UNWRITTEN, 0))
         return changes
 
-    def report(self, changes, is_worker):
-        """Tell the master what has happened; only the master knows what exists on its computer."""
+    def report(self, changes, aliases, is_worker):
+        """Tell the master what has happened; only the master knows what exists on its computer.
+
+        Args:
+            changes: As the method `changes` returns them.
+            aliases: The second names of inputs, which the program's folder lacks.
+            is_worker: Whether this is the volunteers' worker.
+        """
         by_kind = {}
         for name in sorted(changes):
             by_kind.setdefault(changes[name][0], []).append((changes[name][1], name))
@@ -287,6 +298,7 @@ class Watch(object):
         if len(by_kind.get(ANEW, ())) > _MAX_ANEW and max(others + [0]) <= MAX_LINES:
             lines.append("%s%s 0 .\n" % (LINE, MORE_ANEW))  # first, so that it is lost if others are cut off
         inputs = [name for name in self._patterns and self._before if is_listed(name)]
+        inputs = [name for name in inputs if not below(name, aliases)]
         for pattern in sorted(self._patterns):
             count = len([name for name in inputs if fits(name, pattern)])
             by_kind.setdefault(LISTED, []).append((count, pattern))

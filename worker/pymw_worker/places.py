@@ -289,7 +289,7 @@ class Places(object):
                     del changes[name]
         if self._room is not None:
             self._remove_unsendable(changes)
-        self.watch.report(changes, self.is_worker)
+        self.watch.report(changes, [short for short, _ in self._links], self.is_worker)
 
     def _remove_unsendable(self, changes):
         """Remove the outputs that would fail the task: too large or too many, or with unusable names."""

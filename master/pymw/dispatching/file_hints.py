@@ -60,7 +60,7 @@ def explain(
     as_flags: bool = False,
     of_call: Named = _NOTHING,
 ) -> str:
-    """Add the hint for a task in another folder to its exception; return the hint if that is impossible.
+    """Add the hint for a task in another folder to its exception, and return the hint, which may be "".
 
     Args:
         error: The task's exception, if it has one.
@@ -76,7 +76,6 @@ def explain(
         hint = _hint(_Failure(error, trace, list(missed), of_call), options, as_flags)
         if hint and error is not None and sys.version_info >= (3, 11):
             BaseException.add_note(error, hint)
-            return ""
     return hint
 
 

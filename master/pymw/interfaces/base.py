@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
@@ -195,6 +196,10 @@ class Interface(OriginalMethods, ABC):
 
     def will_publish(self, files: Mapping[str, Path]) -> None:
         """Count files that tasks will get, by their names there, to tell the user what strangers can read."""
+
+    def room_for_outputs(self, options: Options) -> int:
+        """Return the bytes of files that a task can bring back without any risk of failing by them."""
+        return sys.maxsize if self.kind in Interfaces.BUILT_IN_PROCESSES else 0
 
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         """Return the layers that a task gets; the first time, make them. Raises as Environments.plan."""

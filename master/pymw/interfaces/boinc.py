@@ -230,6 +230,11 @@ class BOINCInterface(Interface):
     def will_publish(self, files: Mapping[str, Path]) -> None:
         self._jobs.announcer.add(files)
 
+    def room_for_outputs(self, options: Options) -> int:
+        """Return the option disk; 0 if results must agree, which files with a time in them would prevent."""
+        demand = self._jobs.demand
+        return (options.disk or demand.disk) if demand.min_quorum == 1 and self._backend.sends_files() else 0
+
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         with self._making:
             return self._jobs.environments.plan(bundle, options)

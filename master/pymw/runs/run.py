@@ -19,6 +19,7 @@ from typing import Any
 from pymw import results
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.dispatching.output_files import OutputFiles
+from pymw.dispatching.returning.unasked import unasked_of
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
@@ -122,7 +123,7 @@ class RunDispatcher(Dispatcher):
             key, function = self._function(bundle, task.options)
         call_key = hashlib.sha256(key + fingerprint.of_call(args, kwargs) + files).digest()[:_SIZE]
         with self._naming:
-            if (task.options.outputs or task.writes) and not self._has_files:
+            if (task.options.outputs or unasked_of(task)) and not self._has_files:
                 self._prepare_files()
             # Counting only equal calls keeps the keys independent of the order of submission.
             equal_calls = self._equal.get(call_key, 0)

@@ -96,8 +96,9 @@ class Differences:
             # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
             if end.status == ending.EXCEPTION or isinstance(error, LoadError):
                 self._explain(task, end, error, report, lacking)
-            elif lacking:
+            else:
                 self._tell_lacking(task, lacking, "has looked in vain for", "which this computer has")
+                self._tell_unwritten(task, report)
         if report.missed:
             self._missed[task.work] = report.missed
         if report.has_moved_path:
@@ -133,8 +134,18 @@ class Differences:
         missed = [name for name in missed if not file_watch.is_absolute(name) or Path(name) in lacking]
         missed = missed[: file_watch.MAX_MISSED] + [str(path) for path in lacking if not path.is_absolute()]
         as_flags, named = _is_from_shell(task), self._named_by(task)
+        # Also as a warning: many programs never ask for the values of tasks that only write files.
         if hint := file_hints.explain(error, end.traceback, task.options, missed, as_flags, named):
-            self._warnings.warn(f"{task.work.name} has looked for files in vain. {hint}", task.work.name)
+            self._warnings.warn(f"{task.work.name} has failed. {hint}", task.work.name)
+
+    def _tell_unwritten(self, task: Task, report: FileReport) -> None:
+        names = report.of_kind(file_watch.UNWRITTEN)
+        possible = [name for name in names if os.access(path_of(name, Path()).parent, os.W_OK)]
+        after = ", because it runs in another directory"
+        if inside := [name for name in possible[:_MAX_LACKING] if relative_name(name) == name]:
+            after += f": set {file_hints.outputs_line(inside, task.options, _is_from_shell(task))}"
+        before = f"{task.work.name} could not write "
+        self._naming.warn((task.work.name, file_watch.UNWRITTEN), before, possible, after)
 
     def _tell_lacking(self, task: Task, paths: list[Path], verb: str, clause: str) -> None:
         topic = task.work.name, verb

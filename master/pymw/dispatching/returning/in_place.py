@@ -142,7 +142,7 @@ class ProgramFolder:
         with self._lock:
             delivery.steps = {name: self._step(delivery, name) for name in sorted(chosen)}
             if any(step.action is _Action.REFUSE for step in delivery.steps.values()):
-                return _refused(delivery)
+                return self._refuse(delivery)
             end.files = {}
             for name, step in delivery.steps.items():
                 _carry_out(delivery, name, step.action)
@@ -217,21 +217,22 @@ class ProgramFolder:
                 after = f", but {step.reason}"
             self._naming.warn((function, step.action), f"{function} wrote ", names, after)
 
-
-def _refused(delivery: _Delivery) -> Ending:
-    """Keep all of a task's files aside, and return an ending that says where. Raises OSError."""
-    kept = {name: delivery.place_to_keep(name) for name in delivery.steps}
-    for name, path in kept.items():
-        outputs.move(str(delivery.arrived[name]), str(path))
-    name, step = next(pair for pair in delivery.steps.items() if pair[1].action is _Action.REFUSE)
-    message = terminal.in_a_line(
-        f"the output file {name} cannot be put in place: {step.reason}. "
-        f"Yours is unchanged, and the task's files are in {delivery.kept}"
-    )
-    end = replace(delivery.end, files=kept)
-    if end.status == ending.EXCEPTION:
-        return replace(end, advice=f"{end.advice}\nT{message[1:]}".strip())
-    return replace(end, status=ending.UNRETURNABLE, data=None, type=outcome.BAD_FILES, message=message)
+    def _refuse(self, delivery: _Delivery) -> Ending:
+        """Keep all of a task's files aside, and return an ending that says where. Raises OSError."""
+        kept = {name: delivery.place_to_keep(name) for name in delivery.steps}
+        for name, path in kept.items():
+            outputs.move(str(delivery.arrived[name]), str(path))
+        name, step = next(pair for pair in delivery.steps.items() if pair[1].action is _Action.REFUSE)
+        cause = f" cannot be put in place: {step.reason}. The task's files are in {delivery.kept} instead"
+        # Many programs never ask for the values of tasks that only write files.
+        function = delivery.task.work.name
+        self._naming.warn((function, step.action), f"{function} wrote ", [name], f", which{cause}")
+        message = terminal.in_a_line(f"output file {name}{cause}")
+        end = replace(delivery.end, files=kept)
+        if end.status == ending.EXCEPTION:
+            return replace(end, advice=f"{end.advice}\nThe {message}".strip())
+        lost = outcome.BAD_FILES
+        return replace(end, status=ending.UNRETURNABLE, data=None, type=lost, message=f"the {message}")
 
 
 def _carry_out(delivery: _Delivery, name: str, action: _Action) -> None:

@@ -156,7 +156,7 @@ class TaskFolders:
         wrapped = self._bundles.get(key)
         if wrapped is None:
             layout = _layout(code, options, wanted, folders)._replace(room=room)
-            if self._looks_for_files(code):
+            if options.files or self._looks_for_files(code):
                 layout.modules.extend(["glob", "pathlib"])
             wrapped = _wrapped(code, layout)
             self._bundles[key] = wrapped

@@ -1,0 +1,129 @@
+"""What a task was told about files is compared with the program's computer."""
+
+import logging
+import random
+from pathlib import Path
+from types import SimpleNamespace
+
+import pymw
+import pytest
+from pymw.dispatching.returning import file_report
+from pymw.dispatching.returning.differences import Differences, Workers
+from pymw.future import Future, Owner
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
+from pymw.tasks.options import Options
+from pymw_worker import file_watch
+
+from tests.master.test_in_place import SOON, task_of
+
+pytestmark = pytest.mark.slow
+
+FILES = ["study/tables/a.csv", "study/tables/b.csv", "study/tables/deep/c.csv", "study/notes.txt"]
+FILES += ["me/.config/lab/settings.ini", "me/.netrc", "me/.cache/matplotlib/fonts.json", "disk/grid.dat"]
+
+
+@pytest.fixture(scope="module")
+def root(tmp_path_factory):
+    root = tmp_path_factory.mktemp("laptop")
+    for name in FILES:
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text("[lab]")
+    return root
+
+
+@pytest.fixture(autouse=True)
+def laptop(root, monkeypatch, caplog):
+    monkeypatch.chdir(root / "study")
+    monkeypatch.setenv("HOME", str(root / "me"))
+    caplog.set_level(logging.WARNING, "pymw")
+
+
+@pytest.fixture(scope="module")
+def generic():
+    with pymw.Master("generic", max_workers=1, files=["tables/a.csv"]) as master:
+        yield master
+
+
+def told(lines, caplog):
+    """Return the warnings for a volunteer's task that has succeeded with this stderr."""
+    task = Future(type("Work", (), {"name": "f", "function": None})(), None, None, Options(), Owner())
+    end = Ending(ending.VALUE, stderr=lines)
+    differences = Differences(Workers(may_be_here=False, on_volunteers=True), lambda path: False)
+    report = file_report.take(end)
+    differences.tell(task, end, None, report, differences.lacking(task, report))
+    return SimpleNamespace(warnings=caplog.text, stderr=end.stderr)
+
+
+@pytest.mark.parametrize(
+    ("search", "lacking"),
+    [
+        ("glob.glob('tables/*.csv')", "tables/b.csv,"),
+        ("os.listdir('tables')", "tables/b.csv, tables/deep/,"),
+        ("list(Path().rglob('*.csv'))", "tables/b.csv, tables/deep/c.csv,"),
+        ("os.chdir('tables') or glob.glob('*.csv')", "tables/b.csv,"),
+        ("os.path.exists('notes.txt')", "notes.txt,"),
+        ("glob.glob('tables/a*')", ""),
+        ("list(Path('tables').glob('*.txt'))", ""),
+    ],
+)
+def test_a_search_that_finds_less_than_the_program_would_is_named(generic, search, lacking, caplog):
+    future = generic.submit(task_of(search))
+    assert (future.result(SOON), future.stderr) == (None, "")
+    if lacking:
+        assert f"in vain for {lacking} which" in caplog.text and "files=['tables/a.csv', '" in caplog.text
+    else:
+        assert caplog.text == ""
+
+
+def test_a_write_that_has_failed_is_named_although_the_task_has_caught_the_error(generic, caplog):
+    generic.submit(task_of("try: open('tables/deep/new.csv', 'w')\nexcept OSError: pass")).result(SOON)
+    assert "could not write tables/deep/new.csv" in caplog.text and "outputs=['tables/']" in caplog.text
+
+
+def test_generic_names_the_files_that_only_this_computer_has(generic, root, caplog):
+    body = f"""
+        import configparser
+        configparser.ConfigParser().read(os.path.expanduser('~/.config/lab/settings.ini'))
+        Path('~/.cache/matplotlib/fonts.json').expanduser().read_text()
+        Path('{root}/disk/grid.dat').read_text()
+        Path('{root}/study/tables/a.csv').read_text()
+        Path('{root}/disk/out.dat').write_text('')
+    """
+    generic.submit(task_of(body)).result(SOON)
+    assert f"has read {root}/disk/grid.dat, ~/.config/lab/settings.ini, which volunteers" in caplog.text
+    assert caplog.text.rstrip().endswith("'~/.config/lab/settings.ini']")
+    assert f"wrote or removed {root}/disk/out.dat outside" in caplog.text
+
+
+def test_generic_names_a_file_of_the_home_without_any_option_and_none_that_is_listed(generic, caplog):
+    def settings():
+        return (Path.home() / ".config/lab/settings.ini").read_text()
+
+    generic.options(files=["~/.config/lab/settings.ini"]).submit(settings).result(SOON)
+    assert caplog.text == ""
+    generic.options(files=False).submit(settings).result(SOON)
+    assert "has read ~/.config/lab/settings.ini" in caplog.text
+
+
+@pytest.mark.parametrize("missed", ["~/.config/lab/settings.ini", "~/lab/settings.ini"])
+def test_an_optional_file_that_a_volunteer_s_home_lacks_is_named(missed, caplog):
+    assert "in vain for ~/.config/lab/settings.ini" in told(f"{file_watch.MISSED}{missed}\n", caplog).warnings
+
+
+def test_a_volunteer_cannot_have_a_secret_suggested(caplog):
+    warnings = told(f"{file_watch.MISSED}~/.netrc\n", caplog).warnings
+    assert "~/.netrc" in warnings and "files=" not in warnings
+
+
+def test_any_report_gives_only_printable_warnings_and_changes_nothing(root, caplog):
+    chance = random.Random(73)
+    kinds = ["anew", "appended", "changed", "removed", "unsent", "listed", "read-outside", "written-outside"]
+    starts = [file_watch.MISSED, *(f"{file_watch.LINE}{kind} 0 " for kind in kinds)]
+    pieces = ["tables", "/", "/", "..", "*", "**", "[", "~", ".", "a.csv", "\0", "\x1b", "\\", "é", "x" * 300]
+    before = sorted(root.rglob("*"))
+    for _ in range(300):
+        paths = ["".join(chance.choices(pieces, k=chance.randint(0, 5))) for _ in range(4)]
+        assert told("".join(f"{chance.choice(starts)}{path}\n" for path in paths), caplog).stderr == ""
+    assert caplog.messages and all(message.isprintable() for message in caplog.messages)
+    assert sorted(root.rglob("*")) == before and Path("tables/a.csv").exists()

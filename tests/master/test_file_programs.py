@@ -1,0 +1,168 @@
+"""Generated programs that use files do on generic what a direct call does, or PyMW names the difference."""
+
+import logging
+import os
+import random
+import shutil
+import subprocess
+import sys
+
+import pymw
+import pytest
+from pymw.dispatching.returning.file_report import inputs_of
+
+from tests.bench.soak import rounds
+
+pytestmark = pytest.mark.slow
+
+EXISTING = ["top.txt", "data/one.txt", "data/two.txt", "logs/run.log", "results/last.txt"]
+NEW = ["fresh.txt", "data/three.txt", "logs/other.log", "results/next.txt"]
+DECOYS = ["patients.txt", "label_list.txt", "private/notes.txt", "top.sav"]
+# {a} and {b} are expressions for paths, {folder} is one for a folder, and {word} is unique.
+STATEMENTS = [
+    "seen.append(Path({a}).read_text())",
+    "seen.append(Path({a}).read_text() if os.path.exists({a}) else 'default')",
+    "seen.append(sorted(os.listdir({folder})))",
+    "seen.append(sorted(glob.glob(os.path.join({folder}, '*.txt'))))",
+    "seen.append(sorted(path.name for path in Path({folder}).glob('*.log')))",
+    "with open({a}, 'a') as file: file.write({word})",
+    "with open({a}, 'w') as file: file.write({word})",
+    "Path({a}).write_text(Path({a}).read_text() + {word})",
+    "Path({a}).write_text({word} if Path({b}).exists() else 'none')",
+    "if not os.path.exists({a}): Path({a}).write_text({word})",
+    "shutil.copy({a}, {b})",
+    "os.replace({a}, {b})",
+    "os.remove({a})",
+    "Path({a}).unlink(missing_ok=True)",
+    "os.system('echo ' + {word} + ' >> ' + {a})",
+    "seen.append({{'private': 1, 'patients.txt': 2}}['private'] and f'label_{{len(seen)}}')",
+]
+
+
+def generated(chance, name):
+    """Return the source of a function, and its argument."""
+    argument = chance.choice(EXISTING + NEW)
+
+    def expression(paths):
+        path = chance.choice(paths)
+        folder, _, last = path.rpartition("/")
+        hidden = f"bytes.fromhex({path.encode().hex()!r}).decode()"  # no reading of the code finds this path
+        joined = f"os.path.join({folder!r}, {last!r})"
+        return chance.choices([repr(path), joined, hidden], [5, 2, 1])[0]
+
+    lines = ["seen = []"]
+    for number in range(chance.randint(1, 3)):
+        a, b = (chance.choice(["argument", *3 * [expression(2 * EXISTING + NEW)]]) for _ in range(2))
+        folder, word = expression(["data", "logs", "results"]), repr(f"{name}_{number}")
+        lines.append(chance.choice(STATEMENTS).format(a=a, b=b, folder=folder, word=word))
+    lines.append("raise ValueError(seen)" if chance.random() < 0.2 else "return seen")
+    body = "".join(f"    {line}\n" for line in lines)
+    return f"import glob, os, shutil\nfrom pathlib import Path\ndef {name}(argument):\n{body}", argument
+
+
+def tree(folder):
+    paths = [path for path in folder.rglob("*") if path.is_file()]
+    return {path.relative_to(folder).as_posix(): path.read_text() for path in paths}
+
+
+def called_directly(function, argument):
+    try:
+        return function(argument), None
+    except (OSError, ValueError) as error:
+        return None, str(error)
+
+
+@pytest.fixture(scope="module")
+def kept(tmp_path_factory):
+    return tmp_path_factory.mktemp("kept")
+
+
+@pytest.fixture(scope="module")
+def master(kept):
+    with pymw.Master("generic", max_workers=1, files=True, files_to=kept) as master:
+        yield master
+
+
+@pytest.mark.parametrize("seed", range(rounds(40, 1500)))
+def test_values_and_files_are_equal_or_the_difference_is_named(
+    seed, master, kept, tmp_path, monkeypatch, caplog
+):
+    caplog.set_level(logging.WARNING, "pymw")
+    source, argument = generated(random.Random(seed), f"task{seed}")
+    names = {"__name__": "__main__"}
+    (tmp_path / "source.py").write_text(source)
+    exec(compile(source, str(tmp_path / "source.py"), "exec"), names)
+    for name in EXISTING + DECOYS:
+        (tmp_path / "direct" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "direct" / name).write_text(f"{name} of {seed}\n")
+    shutil.copytree(tmp_path / "direct", tmp_path / "generic")
+    before = tree(tmp_path / "direct")
+
+    monkeypatch.chdir(tmp_path / "direct")
+    value, raised = called_directly(names[f"task{seed}"], argument)
+    monkeypatch.chdir(tmp_path / "generic")
+    future = master.submit(names[f"task{seed}"], argument)
+    error = future.exception(120)
+
+    expected, actual = tree(tmp_path / "direct"), tree(tmp_path / "generic")
+    said = "\n".join([caplog.text, *getattr(error, "__notes__", ())])
+    said += str(error) if isinstance(error, pymw.PyMWError) else ""
+    story = f"{source}{argument!r}\n{error!r}\n{said}"
+    is_equal = str(error) == raised if error else (future.result(), None) == (value, raised)
+    assert is_equal or any(name.partition("/")[0] in said for name in EXISTING + NEW), story
+    for name in expected.keys() | actual.keys():
+        is_kept_aside = name in future.files and str(kept) in said
+        # What a task writes may follow from a named difference in what it has read.
+        is_explained = name in said or is_kept_aside or not is_equal or "in vain" in said
+        assert expected.get(name) == actual.get(name) or is_explained, f"{name}\n{story}"
+    assert not set(DECOYS) & set(inputs_of(future)), story
+    everything = "".join([*actual.values(), *tree(kept).values()])
+    for name, contents in before.items():
+        is_replaced_by_program = raised is None and error is None and contents not in expected.get(name, "")
+        assert contents in everything or is_replaced_by_program, f"{name}\n{story}"
+
+
+KILLED = """
+import os, sys, types
+from pathlib import Path
+from pymw.dispatching.output_files import OutputFiles
+from pymw.dispatching.returning.file_report import FileReport
+from pymw.future import Future, Owner
+from pymw.tasks import ending
+from pymw.tasks.options import Options
+
+def deliver(last_step):
+    files = OutputFiles(Path("pymw_files"))
+    options = Options(outputs="*", in_place=True)
+    task = Future(types.SimpleNamespace(name="task"), None, None, options, Owner())
+    files.count(task)
+    (files.place(task) / "files").mkdir(parents=True)
+    for name in ("anew", "appended", "changed"):
+        Path(name).write_text(f"old {name} ")
+        (files.place(task) / "files" / name).write_text("new")
+    steps = iter(range(last_step))
+    sys.addaudithook(lambda event, _: next(steps, None) is None and os._exit(9))
+    report = FileReport(entries={"anew": {"anew": 0}, "appended": {"appended": 0}})
+    files.keep(task, ending.Ending(ending.VALUE), report)
+    os._exit(0)
+
+for step in range(1000):
+    os.mkdir(str(step))
+    if not os.fork():
+        os.chdir(str(step))
+        deliver(step)
+    if os.waitstatus_to_exitcode(os.wait()[1]) != 9:
+        break
+"""
+
+
+@pytest.mark.only_if(hasattr(os, "fork"), reason="needs fork")
+def test_a_program_that_is_killed_at_any_step_of_a_delivery_loses_nothing(tmp_path):
+    subprocess.run([sys.executable, "-c", KILLED], cwd=tmp_path, check=True, timeout=300)
+    trees = [tree(folder) for folder in sorted(tmp_path.iterdir(), key=lambda folder: int(folder.name))]
+    for files in trees:
+        assert files["anew"] in ("old anew ", "new")
+        assert files["appended"] in ("old appended ", "old appended new")
+        assert files["changed"] in ("old changed ", "new") and "old changed " in files.values()
+    assert len(trees) > 10 and trees[0]["changed"] == "old changed "
+    assert [trees[-1][name] for name in ("anew", "appended", "changed")] == ["new", "old appended new", "new"]

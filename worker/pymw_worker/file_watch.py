@@ -146,19 +146,23 @@ class Watch(object):
             return  # libraries list the task's folder by this path, because it is in sys.path
         if name.startswith(("~/", "../")) or is_absolute(name):
             self._use_outside(use, name, error is None)
-        elif use in (_READ, _ASK, _LIST):
-            self._ask(use, name, error is None)
+        else:
+            self._use_inside(use, name, error is None)
+        if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
+            self._incomplete.add(name)  # it can read what it takes for the whole file
+
+    def _use_inside(self, use, name, is_found):
+        if use in (_READ, _ASK, _LIST):
+            self._ask(use, name, is_found)
         elif use == _REMOVE:
             self._removed.add(name)
             self._write(ANEW, name)  # the old contents no longer matter to what follows
-        elif error is None:
+        elif is_found:
             self._write(use, name)
         elif use == UPDATED:  # as with "r+"
             self._ask(_READ, name, False)
         else:
             _add(self._unwritten, name)
-        if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
-            self._incomplete.add(name)  # it can read what it takes for the whole file
 
     def glob(self, pattern):
         """Note a search with a pattern."""
@@ -167,10 +171,10 @@ class Watch(object):
             _add(self._patterns, name)
 
     def redirections(self, command):
-        """Return (function, path, mode), as for `use`, of each file that a line for the shell writes."""
-        found = _REDIRECTION.findall(command)
+        """Return the path and the mode, as for `use`, of each file that a line for the shell writes."""
+        redirections = _REDIRECTION.findall(command)
         # Other parts of the line may write the same file, so >> proves less than the mode "a".
-        return [("open", "".join(each[1:]), each[0] == ">" and "w" or "r+") for each in found]
+        return [("".join(each[1:]), each[0] == ">" and "w" or "r+") for each in redirections]
 
     def _ask(self, use, name, is_found):
         if not is_found:
@@ -290,32 +294,31 @@ class Watch(object):
             aliases: The second names of inputs, which the program's folder lacks.
             is_worker: Whether this is the volunteers' worker.
         """
-        by_kind = {}
-        for name in sorted(changes):
-            by_kind.setdefault(changes[name][0], []).append((changes[name][1], name))
-        lines = []
-        others = [len(by_kind[kind]) for kind in by_kind if kind != ANEW]
-        if len(by_kind.get(ANEW, ())) > _MAX_ANEW and max(others + [0]) <= MAX_LINES:
-            lines.append("%s%s 0 .\n" % (LINE, MORE_ANEW))  # first, so that it is lost if others are cut off
-        inputs = [name for name in self._patterns and self._before if is_listed(name)]
-        inputs = [name for name in inputs if not below(name, aliases)]
-        for pattern in sorted(self._patterns):
-            count = len([name for name in inputs if fits(name, pattern)])
-            by_kind.setdefault(LISTED, []).append((count, pattern))
-        for kind, name in sorted(self._outside):
-            # A volunteer's files are none of the master's business, and the task has filled its home itself.
-            if self._user_home and not below(self._user_home, self._ours) and not _NOT_DATA.search(name):
-                by_kind.setdefault(kind, []).append((0, name))
-            elif kind == WRITTEN_OUTSIDE and name.startswith("../"):
-                by_kind.setdefault(kind, []).append((0, name))
-        for kind in sorted(by_kind):
-            for number, name in by_kind[kind][: kind == ANEW and _MAX_ANEW or MAX_LINES]:
-                lines.append("%s%s %d %s\n" % (LINE, kind, number, name.replace("\n", "?")))
-        lines += [MISSED + name + "\n" for name in self._still_missed()]
+        entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
+        entries += self._listings(aliases) + self._uses_outside()
+        lines = _lines(entries) + [MISSED + name + "\n" for name in self._still_missed()]
         if not is_worker:
             reports[:] = ["".join(lines)]
         elif lines:
             self._stderr.write(text.PYTHON_3 and "".join(lines) or text.to_bytes("".join(lines)))
+
+    def _listings(self, aliases):
+        if not self._patterns:
+            return []
+        inputs = [name for name in self._before if is_listed(name) and not below(name, aliases)]
+        entries = []
+        for pattern in sorted(self._patterns):
+            entries.append((LISTED, len([name for name in inputs if fits(name, pattern)]), pattern))
+        return entries
+
+    def _uses_outside(self):
+        # A volunteer's files are none of the master's business, and the task has filled its home itself.
+        has_users_home = self._user_home and not below(self._user_home, self._ours)
+        entries = []
+        for kind, name in sorted(self._outside):
+            if (has_users_home or name.startswith("../")) and not _NOT_DATA.search(name):
+                entries.append((kind, 0, name))
+        return entries
 
     def _still_missed(self):
         """Return the paths that the task has lacked; the last ones are the likely cause of an exception."""
@@ -329,6 +332,20 @@ class Watch(object):
             if is_absolute(name) or not os.path.lexists(self._place(name)):
                 missed.append(is_absolute(name) and below(name, self._homes) or name)
         return missed
+
+
+def _lines(entries):
+    """Return the lines for triples of kind, number and path: a limited number of each kind."""
+    counts = {}
+    lines = []
+    for kind, number, name in entries:
+        counts[kind] = counts.get(kind, 0) + 1
+        if counts[kind] <= (kind == ANEW and _MAX_ANEW or MAX_LINES):
+            lines.append("%s%s %d %s\n" % (LINE, kind, number, name.replace("\n", "?")))
+    has_more_anew = counts.pop(ANEW, 0) > _MAX_ANEW
+    if has_more_anew and max(list(counts.values()) + [0]) <= MAX_LINES:
+        lines.insert(0, "%s%s 0 .\n" % (LINE, MORE_ANEW))  # first, so that it is lost if others are cut off
+    return lines
 
 
 def _use_of_open(function, mode):

@@ -487,8 +487,8 @@ def _show_pattern(places, pattern):
 def _show_command(places, words):
     for word in words:
         if isinstance(word, str) and ">" in word:
-            for function, path, mode in places.watch.redirections(word):
-                places.watch.use(function, _text(path), mode, None)
+            for path, mode in places.watch.redirections(word):
+                places.watch.use("open", _text(path), mode, None)
 
 
 def _can_be_sent(name, path):

@@ -22,6 +22,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.dispatching.returning.file_report import FileReport
 from pymw.dispatching.returning.in_place import ProgramFolder, sync
+from pymw.dispatching.returning.unasked import unasked_of
 from pymw.errors import InterfaceError
 from pymw.future import Future
 from pymw.system import files
@@ -98,6 +99,8 @@ class OutputFiles:
             if end.status not in (ending.VALUE, ending.EXCEPTION):
                 return end
             if place is None or not (place / "files").is_dir():
+                if unasked_of(task) is not None:  # a warning names them
+                    return end
                 return Ending(ending.LOST, message="the task's output files are missing")
             names = sorted(
                 path.relative_to(place / "files").as_posix()

@@ -623,7 +623,8 @@ class BOINCInterface(Interface):
             if task.bundle is not None and job.result is not None and "elapsed" in job.by:
                 self._jobs.run_times.note(task.bundle.digest, float(job.by["elapsed"]))
             files = None
-            if task.options.outputs:
+            # In a run, the job may be from a program that did not ask for what files=True brings back now.
+            if task.options.outputs and (job.files is not None or not task.options.sends_named_files):
                 most = task.options.disk or self._jobs.demand.disk
                 files = Outputs(job.files, task.owner.place(task), most)
             end = ending_of(job, self._jobs.limit(task.options), self.read, files)

@@ -14,6 +14,7 @@ from typing import Any
 from pymw_worker import outputs, text
 
 from pymw.dispatching.dispatcher import Settled
+from pymw.dispatching.returning.unasked import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store, sqlite_text
@@ -43,8 +44,11 @@ def find_files(end: Ending, run: Path, options: Options = _NO_OPTIONS) -> bool:
     if _NAMES not in end.facts:  # the program may have learned only since then to ask for them
         left = dict.fromkeys(filter(None, end.facts.get("left", "").split("\n")))
         return not outputs.chosen(left, options.outputs, {})
-    folder = Path.cwd() if options.in_place else run.absolute() / end.facts[_FOLDER]
-    end.files = {name: folder / name for name in end.facts[_NAMES].split("\n")}
+    names = end.facts[_NAMES].split("\n")
+    if options.in_place:
+        end.files = {name: path_of(name, Path.cwd()) for name in names}
+    else:
+        end.files = {name: run.absolute() / end.facts[_FOLDER] / name for name in names}
     return all(path.exists() for path in end.files.values())
 
 

@@ -191,6 +191,8 @@ class Differences:
         function, options = task.work.name, task.options
         # Those that match have come back, or are unchanged, or have had their own warning.
         wanted = outputs.chosen(dict.fromkeys(report.written), options.outputs, {})
+        if end.status == ending.VALUE and end.files is None:  # its job has not asked for any
+            wanted = {}
         left = [name for name in report.written if name.endswith("/") or name not in wanted]
         left = [name for name in left if not (name.endswith("/") and _exists(name))]
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version

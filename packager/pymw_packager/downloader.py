@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import httpx
 
-from pymw_packager import downloads, hashing
+from pymw_packager import downloads, hashing, quiet_http
 from pymw_packager.errors import FetchError
 
 SILENCE = 20.0  # seconds without a byte after which a download fails
@@ -53,6 +53,7 @@ class Downloader:
         self._logins = _netrc() if uses_netrc else None
         files = [*certificates, os.environ.get("REQUESTS_CA_BUNDLE", ""), os.environ.get("SSL_CERT_FILE", "")]
         verify = _trusted(frozenset(filter(os.path.isfile, files))) if verifies else False
+        quiet_http.hide_own_requests()
         try:
             self._http = httpx.Client(verify=verify, follow_redirects=True, timeout=SILENCE, proxy=proxy)
         except (ImportError, ValueError, httpx.InvalidURL) as error:  # a proxy that httpx cannot use

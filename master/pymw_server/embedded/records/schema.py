@@ -345,6 +345,17 @@ CREATE TRIGGER pace_gone AFTER DELETE ON function_tally BEGIN
     DELETE FROM pace WHERE program = OLD.program AND function = OLD.function;
 END;
 """
+# For estimates of the time left: the seconds in which computers worked on a function, the end of the last
+# result that was counted in them, and whether the program has more calls than it has told.
+_TIME_LEFT = """
+CREATE TABLE function_time (
+    program TEXT NOT NULL, function TEXT NOT NULL, busy REAL NOT NULL DEFAULT 0,
+    busy_until REAL NOT NULL DEFAULT 0, is_open INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (program, function)
+) WITHOUT ROWID;
+CREATE TRIGGER function_time_gone AFTER DELETE ON function_tally BEGIN
+    DELETE FROM function_time WHERE program = OLD.program AND function = OLD.function;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -394,6 +405,7 @@ CREATE TABLE IF NOT EXISTS notice (
     # The name of the client's task whose worker has asked for the result; "" if the client has.
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
     "pace": _FORECASTS,
+    "function_time": _TIME_LEFT,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

@@ -29,11 +29,17 @@ MOVED = {
     "pymw.programs.changes.import_hook": "pymw.programs.own_modules.import_hook",
     "pymw.programs.task_keys": "pymw.tasks.task_keys",
     "pymw.results.comparison": "pymw_server.comparison",
+    "pymw.dispatching.named_files": "pymw.files.named_files",
+    "pymw.interfaces.publishing": "pymw.files.publishing",
+    "pymw.programs.bundles.data_files": "pymw.files.data_files",
+    "pymw.programs.data_files": "pymw.files.data_files",
+    "pymw.programs.named_files": "pymw.files",
+    "pymw.tasks.file_names": "pymw.files.file_names",
     "pymw.system.locks": "pymw_packager.locks",
     "pymw.system.temporary_folder": "pymw_packager.temporary_folder",
 }
 _OF_PROGRAMS = {  # by their folder in pymw.programs, which had them at its top
-    "bundles": "data_files older_workers oldest_python runtime_limits several_calls source_text task_folder",
+    "bundles": "older_workers oldest_python runtime_limits several_calls source_text task_folder",
     "changes": "fingerprint hash_seed",
     "graph": "call_arguments",
     "large_data": "mapped_data shared_arguments stored_data written_pages",

@@ -22,9 +22,9 @@ from pymw import terminal
 from pymw.dispatching import wanted_files
 from pymw.dispatching.wanted_files import Named
 from pymw.errors import CommandFailed, LoadError
+from pymw.files.file_names import last_link, name_in_home, relative_name
 from pymw.programs.bundles.task_folder import is_hidden
 from pymw.tasks.ending import Ending
-from pymw.tasks.file_names import last_link, name_in_home, relative_name
 from pymw.tasks.options import Options
 
 _MISSED = re.compile(f"{re.escape(MISSED)}(.*)\n")

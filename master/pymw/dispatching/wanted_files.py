@@ -21,10 +21,10 @@ from weakref import WeakKeyDictionary
 
 from pymw_packager import private_files
 
+from pymw.files import parcels, strings
+from pymw.files.search import Search, endings_among
 from pymw.interfaces.base import Task
 from pymw.programs.command import Command
-from pymw.programs.named_files import parcels, strings
-from pymw.programs.named_files.search import Search, endings_among
 from pymw.programs.own_modules.module_origin import Owner, is_owned_by
 from pymw.programs.user_function import UserFunction
 

@@ -7,10 +7,10 @@ import time
 from collections import deque
 from itertools import islice
 
+from pymw.files import parcels
 from pymw.interfaces.base import Task
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.tasks.options import Options
 from pymw.tasks.pace import Pace
 

@@ -24,9 +24,9 @@ from pymw_worker.supervisor import workspace
 from pymw_worker.task_process import function, large_files, library_settings, program_state
 from pymw_worker.task_process.loading import Loader
 
+from pymw.files.data_files import PATHS
 from pymw.interfaces.pool import user_modules, variables
 from pymw.interfaces.pool.variables import Owner
-from pymw.programs.bundles.data_files import PATHS
 
 if TYPE_CHECKING:
     from pymw_packager.temporary_folder import TemporaryFolder

@@ -25,7 +25,7 @@ PIECES = [
 
 def test_a_comment_that_ends_in_a_backslash_joins_nothing() -> None:
     text = "# like C:\\\nnumpy==2.0 \\\n  --hash=sha256:0\nscipy\n"
-    assert list(markers._logical_lines(text)) == ["numpy==2.0   --hash=sha256:0", "scipy"]
+    assert list(markers.logical_lines(text)) == ["numpy==2.0   --hash=sha256:0", "scipy"]
 
 
 def test_lines_are_pips_own() -> None:
@@ -35,4 +35,4 @@ def test_lines_are_pips_own() -> None:
         text = "".join(seeded.choices(PIECES, k=seeded.randint(1, 12)))
         joined = req_file.join_lines(enumerate(text.splitlines(), 1))
         expected = [line for _, line in req_file.ignore_comments(joined)]
-        assert list(markers._logical_lines(text)) == expected, text
+        assert list(markers.logical_lines(text)) == expected, text

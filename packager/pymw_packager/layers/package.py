@@ -69,9 +69,9 @@ class Package:
         """A hash of all that decides its files in a layer."""
         content = self.source.parent.name if isinstance(self.source, Path) else self.source.digest
         added = [f"{name} {file.sha256}" for name, file in self.added.items()]
-        return " ".join(
-            [self.name, content, str(self.is_public), *self.listed, *sorted(self.kept_back), *added]
-        )
+        # Marked, because the same name in `listed` means the opposite.
+        kept_back = [f"without {name}" for name in sorted(self.kept_back)]
+        return " ".join([self.name, content, str(self.is_public), *self.listed, *kept_back, *added])
 
     @cached_property
     def sizes(self) -> Mapping[str, int]:

@@ -1,0 +1,1 @@
+"""A job that stays: when its task has ended, it asks its project for more jobs (docs/worker.md)."""

@@ -1,0 +1,228 @@
+"""Writes and reads what a worker that stays and its project say to each other (docs/formats.md).
+
+Both sides use this module, and neither trusts the other: whatever is read has the stated types and ranges.
+"""
+
+import re
+
+from pymw_worker import container, text
+from pymw_worker.errors import FormatError
+
+ROUTE = "stay"  # below the project's URL
+
+BEAT = 2.0  # seconds between the asks of a worker whose job is running
+HOLD = 5.0  # seconds for which a project may keep an ask waiting
+SILENCE = 8.0  # seconds without contact after which either side gives the stay up
+
+MOST_BYTES = 8 << 20  # of a message
+MOST_FILES = 7 << 20  # bytes of the input files in an answer
+MOST_INLINE = 1 << 20  # bytes of the output files in an ask
+MOST_KEPT = 32 << 20  # bytes of input files that a worker keeps
+MOST_NAMES = 200  # in each list
+
+# The states of the job that an ask names.
+RUNNING, SUSPENDED, DONE, DROPPED = "running", "suspended", "done", "dropped"
+# What an answer tells the worker to do next.
+JOB, NOTHING, CANCEL, LEAVE = "job", "nothing", "cancel", "leave"
+
+_ASK, _ANSWER = "ask", "answer"  # kinds of containers
+_INVITATION = "pymw_stay_"
+_SECRET = re.compile("[0-9a-f]{32}\\Z")
+_NAME = re.compile("[A-Za-z0-9_][A-Za-z0-9._+-]{0,249}\\Z")
+_NUMBER = re.compile("[0-9]{1,9}(\\.[0-9]{1,9})?\\Z")
+_OUTPUT = re.compile("([^ ]+) ([^ ]+) ([0-9]{1,18}) ([0-9a-f.]{1,600})\\Z")
+_NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
+_LARGEST = 999999999.0
+_EMPTY = "".encode("ascii")
+
+
+def invitation(secret):
+    """Return the logical name of the input file that lets a job stay."""
+    return _INVITATION + secret
+
+
+def secret_in(logical_name):
+    """Return the secret of an invitation; None if the name is not one."""
+    secret = logical_name[len(_INVITATION) :]
+    if logical_name.startswith(_INVITATION) and _SECRET.match(secret):
+        return secret
+    return None
+
+
+class Ask(object):
+    """What a worker says.
+
+    Attributes:
+        secret: of the stay.
+        job: name of the result that the worker holds; "" for none.
+        state: of that job. Without one it is "", or SUSPENDED if the worker can take none now.
+        status: the job's exit status, if it is DONE.
+        cpu, elapsed: the job's seconds so far.
+        progress: the fraction of the job that is done.
+        stderr: what the worker has written about the job, as text.
+        outputs: the bytes of output files by logical name. Large ones have been uploaded instead.
+        message: the bytes of a trickle-up message about the job.
+        wait: seconds for which the project may wait for a job before it answers.
+        left: seconds for which the worker still takes new jobs.
+        has: names of the input files that the worker has kept.
+    """
+
+    def __init__(self, secret, job="", state=""):
+        self.secret = secret
+        self.job = job
+        self.state = state
+        self.status = 0
+        self.cpu = self.elapsed = self.progress = self.wait = self.left = 0.0
+        self.stderr = ""
+        self.outputs = {}
+        self.message = _EMPTY
+        self.has = []
+
+    def pack(self):
+        """Return its bytes."""
+        facts = {"secret": self.secret, "job": self.job, "state": self.state, "has": " ".join(self.has)}
+        facts["status"] = "%d" % self.status
+        for name in _NUMBERS:
+            facts[name] = "%.6f" % min(max(0.0, getattr(self, name)), _LARGEST)
+        members = {"stderr": text.to_bytes(self.stderr), "message": self.message}
+        for name, data in self.outputs.items():
+            members["outputs/" + name] = data
+        return container.pack(_ASK, facts, members)
+
+
+def read_ask(data):
+    """Return the Ask in these bytes. Raises FormatError."""
+    box = _opened(data, _ASK)
+    ask = Ask(_matching(_SECRET, box.facts.get("secret", "")))
+    if box.facts.get("job"):
+        ask.job = _name(box.facts["job"])
+        ask.state = _one_of((RUNNING, SUSPENDED, DONE, DROPPED), box.facts.get("state"))
+    else:
+        ask.state = _one_of(("", SUSPENDED), box.facts.get("state"))
+    ask.status = int(float(_matching(_NUMBER, box.facts.get("status", ""))))
+    for name in _NUMBERS:
+        setattr(ask, name, float(_matching(_NUMBER, box.facts.get(name, ""))))
+    ask.progress = min(ask.progress, 1.0)
+    ask.wait = min(ask.wait, HOLD)
+    ask.has = [_name(name) for name in _parts(box, "has", " ")]
+    ask.stderr = text.to_text(box.read("stderr"))
+    ask.message = box.read("message")
+    ask.outputs = _members_below(box, "outputs/")
+    return ask
+
+
+class Output(object):
+    """How a large output is uploaded: its file's name, its most bytes, and the upload's certificate."""
+
+    def __init__(self, file, max_nbytes, certificate):
+        self.file = file
+        self.max_nbytes = max_nbytes
+        self.certificate = "".join(certificate.split())
+
+
+class Job(object):
+    """A job for a worker that stays.
+
+    Args:
+        name: of the result.
+        command_line: of the workunit.
+        inputs: names of files by logical name.
+        outputs: an Output for each logical name.
+        files: the bytes of the inputs that the worker lacks, by name.
+    """
+
+    def __init__(self, name, command_line, inputs, outputs, files):
+        self.name = name
+        self.command_line = command_line
+        self.inputs = inputs
+        self.outputs = outputs
+        self.files = files
+
+
+class Answer(object):
+    """What a project says.
+
+    Args:
+        next: what the worker must do.
+        job: the Job, if that is JOB.
+    """
+
+    def __init__(self, next, job=None):
+        self.next = next
+        self.job = job
+
+    def pack(self):
+        """Return its bytes."""
+        facts, members, job = {"next": self.next}, {}, self.job
+        if job is not None:
+            facts["job"] = job.name
+            facts["command"] = job.command_line
+            facts["inputs"] = "\n".join(["%s %s" % pair for pair in sorted(job.inputs.items())])
+            facts["outputs"] = "\n".join([_line(name, job.outputs[name]) for name in sorted(job.outputs)])
+            for name, data in job.files.items():
+                members["files/" + name] = data
+        return container.pack(_ANSWER, facts, members)
+
+
+def read_answer(data):
+    """Return the Answer in these bytes. Raises FormatError."""
+    box = _opened(data, _ANSWER)
+    answer = Answer(_one_of((JOB, NOTHING, CANCEL, LEAVE), box.facts.get("next")))
+    if answer.next != JOB:
+        return answer
+    inputs, outputs = {}, {}
+    for line in _parts(box, "inputs", "\n"):
+        logical_name, _, file = line.partition(" ")
+        inputs[_name(logical_name)] = _name(file)
+    for line in _parts(box, "outputs", "\n"):
+        logical_name, file, max_nbytes, certificate = _matching(_OUTPUT, line).split(" ")
+        outputs[_name(logical_name)] = Output(_name(file), int(max_nbytes), certificate)
+    name = _name(box.facts.get("job", ""))
+    answer.job = Job(name, box.facts.get("command", ""), inputs, outputs, _members_below(box, "files/"))
+    return answer
+
+
+def _line(logical_name, output):
+    return "%s %s %d %s" % (logical_name, output.file, output.max_nbytes, output.certificate)
+
+
+def _opened(data, kind):
+    if len(data) > MOST_BYTES:
+        raise FormatError("the %s has more than %d bytes" % (kind, MOST_BYTES))
+    box = container.read(data, kind, MOST_BYTES)
+    if len(box.members) > MOST_NAMES:
+        raise FormatError("the %s has more than %d members" % (kind, MOST_NAMES))
+    return box
+
+
+def _members_below(box, folder):
+    """Return the bytes of the members in a folder, by their names in it."""
+    members = [member for member in box.members if member.startswith(folder)]
+    return dict([(_name(member[len(folder) :]), box.read(member)) for member in members])
+
+
+def _parts(box, fact, separator):
+    """Return the items of a fact that is a list."""
+    parts = [part for part in box.facts.get(fact, "").split(separator) if part]
+    if len(parts) > MOST_NAMES:
+        raise FormatError("the fact %s has more than %d items" % (fact, MOST_NAMES))
+    return parts
+
+
+def _name(value):
+    """Return the name of a result or a file, which cannot lead out of a folder."""
+    if ".." in value or value.endswith("."):
+        raise FormatError("%r is not a name" % (value[:50],))
+    return _matching(_NAME, value)
+
+
+def _matching(pattern, value):
+    if not pattern.match(value):
+        raise FormatError("%r has not the form %s" % (value[:50], pattern.pattern))
+    return str(value)
+
+
+def _one_of(choices, value):
+    if value not in choices:
+        raise FormatError("%r is none of %s" % (value and value[:50], ", ".join(choices)))
+    return str(value)

@@ -366,6 +366,8 @@ CREATE TABLE IF NOT EXISTS notice (
     "workunit.raised": _RAISED,
     "function_tally": _FUNCTIONS,
     "host_file": _VOLUNTEERS_DISKS,
+    # The name of the client's task whose worker has asked for the result; "" if the client has.
+    "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

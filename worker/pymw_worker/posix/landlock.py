@@ -19,6 +19,7 @@ _OLDEST = 2  # version 1 refuses to move a file to another folder
 
 # linux/landlock.h
 _EXECUTE, _WRITE_FILE, _READ_FILE, _READ_FOLDER = 1, 2, 4, 8
+_REMOVE_FILE, _MAKE_FILE = 1 << 5, 1 << 8
 _TRUNCATE = 1 << 14  # from version 3 on
 _OF_VERSION_2 = (1 << 14) - 1  # all operations on files and folders, except truncating
 _READ = _EXECUTE | _READ_FILE | _READ_FOLDER
@@ -44,8 +45,11 @@ _SETTINGS = (
     "xml sgml papersize java* jvm* .java python* pypy* perl R julia octave* matplotlibrc texmf ghostscript "
     "ImageMagick* gnuplot* openmpi* pmix* hwloc libibverbs.d flexiblasrc* fftw OpenCL vulkan drirc"
 ).split()
-# Locks of multiprocessing live in /dev/shm.
-_DEVICES = ["/dev/" + name for name in "null zero full random urandom shm pts ptmx tty".split()]
+_DEVICES = ["/dev/" + name for name in "null zero full random urandom pts ptmx tty".split()]
+# Where a task cannot have its own /dev/shm, it gets only what the locks and the shared memory of
+# multiprocessing need there: plain files. Nothing could tell whose a folder is, to remove it later.
+_SHARED_MEMORY = "/dev/shm"
+_PLAIN_FILES = _READ_FILE | _READ_FOLDER | _WRITE_FILE | _TRUNCATE | _MAKE_FILE | _REMOVE_FILE
 # For tasks with a graphics card: how the names of its devices begin (also in WSL, on Jetson and Mali), and
 # the drivers' settings.
 _GRAPHICS = ("nvidia", "kfd", "dri", "dxg", "nvmap", "nvhost", "nvgpu", "mali")
@@ -66,14 +70,14 @@ def version():
     return number >= _OLDEST and number or 0
 
 
-def enter(slot, readable, network, scratch, gpu=False):
+def enter(slot, readable, network, writable, gpu=False):
     """Restrict this process and its future children. Return the version in force, 0 for none.
 
     Args:
         slot: absolute path of the slot folder.
         readable: paths of files and folders that the task needs.
         network: whether it may use the network.
-        scratch: its folder for temporary files, which may be mounted elsewhere.
+        writable: other folders that only the task has.
         gpu: whether it may use graphics cards.
     """
     interface = version()
@@ -90,12 +94,14 @@ def enter(slot, readable, network, scratch, gpu=False):
         _allow_public(rules, _settings())
         for path in _DEVICES:
             _allow(rules, path, everything & ~_EXECUTE)
+        _allow(rules, _SHARED_MEMORY, everything & _PLAIN_FILES)
         if gpu:
             _allow_cards(rules, everything)
         if network:
             for path in _RESOLVERS:
                 _allow(rules, path, everything & _CONNECT_TO_PATHS)
-        _allow(rules, scratch, everything)
+        for path in writable:
+            _allow(rules, path, everything)
         if not _allow(rules, slot, everything):
             return 0
         import ctypes

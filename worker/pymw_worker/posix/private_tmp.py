@@ -1,7 +1,9 @@
-"""Linux: gives a task its own /tmp, for programs that ignore TMPDIR, such as Java and C's tmpfile().
+"""Linux: gives a task its own /tmp and its own shared memory, so that nothing of it outlives the task.
 
-The sandbox cannot open the real /tmp, which has other programs' files. So the task's folder for temporary
-files is mounted there, in a namespace that only the task has (mount_namespaces(7), user_namespaces(7)).
+Some programs ignore TMPDIR, such as Java and C's tmpfile(). The sandbox cannot open the real /tmp, which has
+other programs' files, so the task's folder for temporary files is mounted there. /dev/shm becomes a new file
+system in memory. It and the task's System V objects vanish with the task's last process, however that ends.
+All this happens in namespaces that only the task has (mount_namespaces(7), user_namespaces(7)).
 """
 
 import os
@@ -9,48 +11,60 @@ import struct
 
 from pymw_worker import durable, text
 
-_FOLDER = "/tmp"
+TMP, SHARED_MEMORY = "/tmp", "/dev/shm"
 
-_NEW_MOUNTS, _NEW_USERS = 0x20000, 0x10000000  # linux/sched.h
+_NEW_MOUNTS, _NEW_IPC, _NEW_USERS = 0x20000, 0x8000000, 0x10000000  # linux/sched.h
 _BIND, _ALL_SLAVES = 0x1000, 0x4000 | 0x80000  # linux/mount.h
+_NO_SETUID_OR_DEVICES = 0x2 | 0x4
 _CAPABILITIES_3 = 0x20080522  # linux/capability.h
 
 
-def hides(paths):
-    """Return whether a private /tmp would hide one of these paths."""
+def hides(paths, folder=TMP):
+    """Return whether a mount on this folder would hide one of these paths."""
     paths = list(paths) + [os.path.realpath(path) for path in paths]
-    return bool([path for path in paths if (path + "/").startswith(_FOLDER + "/")])
+    return bool([path for path in paths if (path + "/").startswith(folder + "/")])
 
 
-def enter(scratch):
-    """Mount a folder on /tmp; return whether that has worked.
+def enter(scratch, needed):
+    """Replace TMP and SHARED_MEMORY; return those of the two that are the task's own now.
 
     Many systems refuse it. Ubuntu refuses only after a step that cannot be undone, so try it in a fork first.
+
+    Args:
+        scratch: the folder to mount on TMP.
+        needed: paths that must stay visible.
     """
     try:
         import ctypes
     except ImportError:
-        return False
+        return []
     libc, user, group = ctypes.CDLL(None), os.geteuid(), os.getegid()
     if libc.unshare(user and _NEW_MOUNTS | _NEW_USERS or _NEW_MOUNTS) != 0:
-        return False
+        return []
     if user:
         for name, line in (("setgroups", "deny"), ("uid_map", _same(user)), ("gid_map", _same(group))):
             durable.write_in_place("/proc/self/" + name, text.to_bytes(line))
 
-    def mount(source, target, flags):
-        return (
-            libc.mount(text.to_bytes(source), text.to_bytes(target), None, ctypes.c_ulong(flags), None) == 0
-        )
+    def mount(source, target, kind, flags):
+        words = [text.to_bytes(word) for word in (source, target, kind)]
+        return libc.mount(words[0], words[1], words[2], ctypes.c_ulong(flags), None) == 0
 
-    if not mount("none", "/", _ALL_SLAVES):  # otherwise the next mount could spread to the whole computer
-        return False
-    descriptor = os.open(scratch, os.O_RDONLY)  # its path may be in any encoding
-    is_mounted = mount("/proc/self/fd/%d" % descriptor, _FOLDER, _BIND)
-    os.close(descriptor)
+    if not mount("none", "/", "none", _ALL_SLAVES):  # otherwise the next mounts could spread to the computer
+        return []
+    libc.unshare(_NEW_IPC)  # a kernel may lack these namespaces
+    replaced = []
+    if not hides(needed, TMP):
+        descriptor = os.open(scratch, os.O_RDONLY)  # its path may be in any encoding
+        if mount("/proc/self/fd/%d" % descriptor, TMP, "none", _BIND):
+            replaced.append(TMP)
+        os.close(descriptor)
+    if not hides(needed, SHARED_MEMORY) and mount("pymw", SHARED_MEMORY, "tmpfs", _NO_SETUID_OR_DEVICES):
+        replaced.append(SHARED_MEMORY)
     # A new namespace gives its creator all capabilities in it.
     nothing = struct.pack("6I", 0, 0, 0, 0, 0, 0)
-    return is_mounted and (not user or libc.capset(struct.pack("Ii", _CAPABILITIES_3, 0), nothing) == 0)
+    if user and libc.capset(struct.pack("Ii", _CAPABILITIES_3, 0), nothing) != 0:
+        return []
+    return replaced
 
 
 def _same(number):

@@ -59,12 +59,14 @@ def _enter_linux(slot, readable, network, gpu):
 
     is_filtered = call_filter.is_active()
     scratch, temporary = os.path.join(slot, names.SCRATCH), os.environ.get("TMPDIR")
-    may_mount = not private_tmp.hides([slot] + readable) and _works_in_fork(private_tmp.enter, scratch)
-    if may_mount and private_tmp.enter(scratch):
+    needed, own_folders = [slot] + readable, []
+    if _works_in_fork(private_tmp.enter, scratch, needed):
+        own_folders = private_tmp.enter(scratch, needed)
+    if private_tmp.TMP in own_folders:
         # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed from one mount to another.
         short_path.replace(temporary, scratch)
     short_path.mend_variables()
-    landlock_version = attempt(landlock.enter, slot, readable, network, scratch, gpu)
+    landlock_version = attempt(landlock.enter, slot, readable, network, [scratch] + own_folders, gpu)
     has_seccomp = attempt(call_filter.enter, network, gpu)
     return _description(landlock_version, has_seccomp, network, gpu)
 

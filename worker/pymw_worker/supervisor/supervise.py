@@ -29,6 +29,7 @@ from pymw_worker import arguments, names, outcome, outputs, reporting
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.clock import Stopwatch
+from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.stderr import say, say_unloadable, write
 from pymw_worker.supervisor import (
     deliver,
@@ -108,6 +109,7 @@ class Supervisor(object):
                 options, slot, self._workspace, client, start, self._layers
             )
         self._tree = None
+        self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = slot.path(names.SCRATCH)
         self._suspended = False
 
@@ -173,6 +175,7 @@ class Supervisor(object):
                     end = ENDED
         finally:
             if self._tree is not None:
+                self._leftovers.note()
                 self._tree.kill(0 if self._slot.is_lost() else self._runner.grace)
             self._tidy()
         return self._act_on(end)
@@ -209,6 +212,7 @@ class Supervisor(object):
 
     def _tidy(self):
         """Undo changes for the task outside of its folder, and let the client empty the slot."""
+        self._leftovers.remove()
         self._slot.check()
         if self._slot.has_client:
             workspace.make_removable(self._slot.folder)
@@ -321,6 +325,7 @@ class Supervisor(object):
     def _report(self):
         """Report the progress to the client, and whether there is a new checkpoint."""
         self._next_report = self._clock.now() + REPORT_PERIOD
+        self._leftovers.note()
         cpu = self._cpu()
         mark = self._checkpoint_mark()
         before, self._checkpoint = self._checkpoint, mark

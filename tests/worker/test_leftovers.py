@@ -1,0 +1,78 @@
+"""What a task creates outside its slot goes when the task does."""
+
+import secrets
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from pymw_worker.posix import landlock
+
+from tests.bench.waiting import wait_for
+from tests.worker.job import BOOT, Jobs, processes_in
+from tests.worker.test_ordinary_programs import FILTER, UNSHARE
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
+]
+
+WITHOUT_NAMESPACES = FILTER % (UNSHARE, UNSHARE, 0x50001)  # EPERM, as on Ubuntu and in Docker
+
+KEEP = """
+import ctypes, multiprocessing, os, tempfile, time
+from multiprocessing import shared_memory
+def task(name, key):
+    made = []
+    lock = multiprocessing.Lock()
+    memory = shared_memory.SharedMemory(name + "-memory", create=True, size=1 << 20)
+    try:
+        with open(os.path.join(tempfile.mkdtemp(prefix=name, dir="/dev/shm"), "data"), "wb") as file:
+            file.write(bytes(1 << 20))
+        made.append("folder")
+    except PermissionError:
+        pass
+    if key and ctypes.CDLL(None).shmget(key, 1 << 20, 0o1600) >= 0:
+        made.append("segment")
+    with open("../made", "w") as file:
+        print(*made, file=file)
+    time.sleep(600)
+"""
+
+
+@pytest.fixture
+def name() -> Iterator[str]:
+    """The beginning of names in /dev/shm."""
+    chosen = f"pymw-test-{secrets.token_hex(6)}"
+    yield chosen
+    for path in Path("/dev/shm").glob(f"{chosen}*"):
+        if path.is_file():
+            path.unlink()
+
+
+@pytest.mark.parametrize("end", ["quit", "kill"])
+def test_shared_memory_goes_with_the_task(jobs: Jobs, name: str, end: str) -> None:
+    key = 1 + secrets.randbelow(1 << 30)
+    job = jobs(KEEP, name, key)
+    worker = job.start()
+    assert job.until("made") == "folder segment"
+    if end == "quit":
+        job.client.send("<quit/>")
+    else:
+        worker.kill()
+    wait_for(lambda: job.ended() and not processes_in(job.slot), "the job's end")
+    assert not list(Path("/dev/shm").glob(f"{name}*"))
+    assert str(key) not in Path("/proc/sysvipc/shm").read_text().split()
+
+
+def test_without_namespaces_a_task_gets_no_folder_there_and_its_open_files_are_removed(
+    jobs: Jobs, name: str
+) -> None:
+    neighbour = Path(f"/dev/shm/{name}-of-another-program")
+    job = jobs(KEEP, name, 0)
+    job.start(boot=f"{WITHOUT_NAMESPACES}\n{BOOT}")
+    assert job.until("made") == ""
+    neighbour.touch()
+    assert Path(f"/dev/shm/{name}-memory").exists()
+    job.client.send("<quit/>")
+    assert job.wait() == 0
+    assert list(Path("/dev/shm").glob(f"{name}*")) == [neighbour]

@@ -67,7 +67,8 @@ class ProfileOfMacOS(unittest.TestCase):
         self.assertEqual(
             rules[-1], '(allow file-read-data (subpath "/a\\")(b\\\\/slots/0") (subpath "/python"))'
         )
-        self.assertEqual(rules[-2], '(deny file-read-data (subpath "/a\\")(b\\\\") (subpath "/Users"))')
+        closed = '(deny file-read-data (subpath "/a\\")(b\\\\") (subpath "/Users") (subpath "/Volumes") '
+        self.assertTrue(rules[-2].startswith(closed), rules[-2])
         self.assertFalse("network" in seatbelt.profile("/a/slots/0", [], True))
 
 

@@ -18,7 +18,8 @@ _DEVICES = (
     "/dev/ptmx",
 )
 _DESCRIPTORS = "/dev/fd"  # /dev/stdout and /dev/stderr lead there
-_USERS = "/Users"
+# Users' files, external disks and backups. Since macOS 10.15 they have a second path.
+_PRIVATE = ["/Users", "/Volumes", "/System/Volumes/Data/Users", "/System/Volumes/Data/Volumes"]
 
 
 def enter(slot, readable, network):
@@ -54,7 +55,7 @@ def profile(slot, readable, network):
     rules += ["(deny file-write*)", "(allow file-write* %s)" % _below([slot, _DESCRIPTORS])]
     rules += ["(allow file-write* (literal %s))" % _quoted(path) for path in _DEVICES]
     # Names and times stay visible, because programs examine each folder above their own.
-    rules.append("(deny file-read-data %s)" % _below([client, _USERS]))
+    rules.append("(deny file-read-data %s)" % _below([client] + _PRIVATE))
     rules.append("(allow file-read-data %s)" % _below([slot] + [os.path.realpath(path) for path in readable]))
     return "\n".join(rules) + "\n"
 

@@ -21,6 +21,7 @@ REPORTS = "pymw_reports"
 PRINTED = "pymw_printed"
 SCRATCH = "pymw_scratch"
 SANDBOX = "pymw_sandbox"
+STOPPED = "pymw_stopped"
 CARD = "pymw_card"
 LACKS = "pymw_lacks"
 LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
@@ -55,6 +56,9 @@ CARD_VARIABLE = "PYMW_CARD"
 
 # ... and what starts a Python that can load the card's driver (gpu/system_libc.py), if sys.executable cannot.
 STARTER_VARIABLE = "PYMW_STARTER"
+
+# ... and the decoys on which it tries its sandbox (supervisor/decoys.py), until its own code starts.
+DECOYS_VARIABLE = "PYMW_DECOYS"
 
 # ... and the number of processors that the client gives it. Since 3.13, Python itself reads this at startup.
 PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"

@@ -12,6 +12,7 @@ from pymw_worker.task_process import task
 _CRASHED = 1  # exit status of a Python that ended with an exception
 _FOR_SANDBOX = (
     "ctypes",
+    "_socket",
     "pymw_worker.posix.sandbox",
     "pymw_worker.posix.landlock",
     "pymw_worker.posix.call_filter",

@@ -9,6 +9,7 @@ from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import FormatError, Unloadable
 from pymw_worker.stderr import say, say_unloadable, write
 from pymw_worker.supervisor import environment, process
+from pymw_worker.task_process import self_check
 from pymw_worker.text import to_bytes, to_text
 
 # The client sends the last 63 KiB of stderr.txt; the rest is for the worker's own messages.
@@ -93,6 +94,9 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     lacking = lacks.read(workspace.path(names.LACKS))
     if lacking:
         facts[lacks.FACT] = lacking
+    stopped = _stopped(workspace)
+    if stopped:
+        facts[self_check.FACT] = stopped
     if os.path.exists(workspace.path(names.CARD)):
         from pymw_worker.gpu import cards
 
@@ -125,6 +129,9 @@ def explain(workspace, delivered, run):
         lacking = lacks.read(workspace.path(names.LACKS))
         if lacking:
             write("%s%s\n" % (lacks.LINE, lacking))
+    stopped = _stopped(workspace)
+    if stopped:
+        write("%s%s\n" % (self_check.LINE, stopped))
     if delivered.status == outcome.VALUE:
         say("the task returned a value")
     elif delivered.status == outcome.EXCEPTION:
@@ -137,6 +144,12 @@ def explain(workspace, delivered, run):
 
 def _traceback(workspace):
     return to_text(_read(workspace.path(names.TRACEBACK)))
+
+
+def _stopped(workspace):
+    """Return what the task's sandbox has stopped, in words; "" if it was not checked."""
+    words = to_text(_read(workspace.path(names.STOPPED)))
+    return words and self_check.in_words(self_check.from_words(words))
 
 
 def _facts(workspace, run):

@@ -5,7 +5,7 @@ import sys
 
 from pymw_worker import member_names, names, paths
 from pymw_worker.errors import FormatError
-from pymw_worker.supervisor import trust
+from pymw_worker.supervisor import decoys, trust
 from pymw_worker.text import message_of
 
 _RUNTIME = "--runtime"
@@ -103,9 +103,19 @@ def _with_options(parser):
         type="int",
         help="memory that a task in a runtime may have, if that is more than 1 GiB",
     )
-    # A BOINC client appends these, or the volunteer does by app_config.xml.
+    return _with_client_s_options(parser)
+
+
+def _with_client_s_options(parser):
+    """Add the options that a BOINC client appends, or the volunteer does by app_config.xml."""
     for name in ("--nthreads", "--device"):
         parser.add_option(name, help=optparse.SUPPRESS_HELP)
+    parser.add_option(
+        decoys.DEMAND,
+        action="store_true",
+        default=False,
+        help="under a client, give the task back unless its sandbox stops reading, writing and the network",
+    )
     return parser
 
 

@@ -6,7 +6,7 @@ import sys
 from pymw_worker import names, outcome
 from pymw_worker.arguments import ask_for_network, gpu
 from pymw_worker.boinc import exit_codes, init_data
-from pymw_worker.supervisor import environment, portable, workspace
+from pymw_worker.supervisor import decoys, environment, portable, workspace
 
 
 class PythonProcess(object):
@@ -49,6 +49,8 @@ class PythonProcess(object):
             os.environ, self._slot.folder, scratch, self._slot.has_client, processors
         )
         variables[names.CHECKPOINT_VARIABLE] = os.path.basename(self._files.checkpoint)
+        if self._slot.has_client:
+            variables.update(decoys.variables(self._slot, bundle, self._options))
         if ask_for_network(arguments):
             variables.update(environment.proxies(os.environ))
         variables.pop(names.CARD_VARIABLE, None)  # of a task that has started this worker

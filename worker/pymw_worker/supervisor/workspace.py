@@ -20,6 +20,7 @@ _FILES = (
     names.REPORTS,
     names.PRINTED,
     names.SANDBOX,
+    names.STOPPED,
     names.CARD,
     names.LACKS,
     names.CHECKPOINT,
@@ -199,6 +200,7 @@ class Workspace(object):
             names.TRACEBACK,
             names.PROGRESS,
             names.SANDBOX,
+            names.STOPPED,
             names.CARD,
         ):
             remove(self._slot.path(name))

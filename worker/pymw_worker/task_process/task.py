@@ -11,7 +11,7 @@ import types
 
 from pymw_worker import arguments, durable, names, outcome, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
-from pymw_worker.task_process import confinement, leaving
+from pymw_worker.task_process import confinement, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
 
@@ -32,13 +32,17 @@ def main(preloaded=()):
 
         card = graphics.find(gpu[0], gpu[1], sys.argv[1:])
     confinement.enter(sys.argv[1:])
+    refusal = self_check.run(slot)
     if names.PROCESSORS_VARIABLE in os.environ:
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
     _open_streams()
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     try:
-        result = _run(bundle_path, arguments_path, slot, preloaded, card)
+        if refusal:
+            result = _unloadable(refusal)
+        else:
+            result = _run(bundle_path, arguments_path, slot, preloaded, card)
         outcome.write(os.path.join(slot, names.OUTCOME), **result)
     except EnvironmentError:
         why = text.reason(sys.exc_info()[1])

@@ -1,0 +1,114 @@
+"""The sandbox checks itself: the log says what was really stopped, and a volunteer can demand all of it."""
+
+import platform
+from pathlib import Path
+
+import pytest
+from pymw_worker import outcome
+from pymw_worker.posix import landlock
+
+from tests.worker.job import BOOT, Job, Jobs
+from tests.worker.test_ordinary_programs import FILTER
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
+    pytest.mark.skipif(platform.machine() != "x86_64", reason="the numbers are those of 64-bit Intel"),
+]
+
+ENOSYS, SUCCESS = 0x50026, 0x50000
+WITHOUT_LANDLOCK = FILTER % (444, 446, ENOSYS)
+WITHOUT_ANY = WITHOUT_LANDLOCK + FILTER % (157, 157, ENOSYS)  # prctl
+PRETENDING = FILTER % (446, 446, SUCCESS)  # landlock_restrict_self does nothing, and says that it has worked
+
+APP_CONFIG = """<app_config>
+<app_version><app_name>pymw</app_name><cmdline>--full-sandbox</cmdline></app_version>
+</app_config>
+"""
+
+# What a task can really do, which the log must agree with.
+TRY = """
+import os, socket
+def task(path):
+    open("../ran", "w").close()
+    stopped = []
+    attempts = {"reading": lambda: open(path), "writing": lambda: open(path, "a"), "network": socket.socket}
+    for name, attempt in attempts.items():
+        try:
+            attempt().close()
+        except OSError:
+            stopped.append(name)
+    assert "PYMW_DECOYS" not in os.environ
+    return ", ".join(stopped) or "nothing"
+"""
+
+
+@pytest.fixture
+def diary(tmp_path: Path) -> str:
+    (tmp_path / "diary").write_text("private")
+    return str(tmp_path / "diary")
+
+
+def run(job: Job, before: str = "", *options: str) -> int:
+    job.start(*options, boot=f"{before}\n{BOOT}")
+    return job.wait()
+
+
+@pytest.mark.fault("a system that has no sandbox")
+@pytest.mark.parametrize(
+    ("before", "stopped"),
+    [
+        ("", "reading, writing, network"),
+        (WITHOUT_LANDLOCK, "network"),
+        (WITHOUT_ANY, "nothing"),
+        (PRETENDING, "network"),
+    ],
+    ids=["landlock", "seccomp", "none", "pretending"],
+)
+def test_the_log_and_stderr_say_what_the_task_itself_finds(
+    jobs: Jobs, diary: str, before: str, stopped: str
+) -> None:
+    job = jobs(TRY, diary)
+    assert run(job, before) == 0, job.stderr()
+    assert job.value() == job.log().facts["sandbox-stopped"] == stopped
+    assert f"pymw sandbox stopped: {stopped}\n" in job.stderr()
+
+
+@pytest.mark.forks_too
+def test_a_volunteer_s_demand_lets_confined_tasks_run(jobs: Jobs, diary: str) -> None:
+    job = jobs(TRY, diary)
+    (job.project / "app_config.xml").write_text(APP_CONFIG)
+    assert job.run("--full-sandbox") == 0, job.stderr()
+    assert job.value() == "reading, writing, network"
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", None])
+def test_with_the_demand_other_tasks_are_given_back_unstarted(
+    jobs: Jobs, diary: str, encoding: str | None
+) -> None:
+    """The client passes the option only to the app version of one plan class, so the file counts, too."""
+    job = jobs(TRY, diary)
+    if encoding:
+        (job.project / "app_config.xml").write_text(APP_CONFIG, encoding)
+    assert run(job, PRETENDING, *([] if encoding else ["--full-sandbox"])) == 206
+    assert job.outcome().status == outcome.UNLOADABLE and not (job.slot / "ran").exists()
+    assert "demands a full sandbox" in job.stderr() and "could read files and change files\n" in job.stderr()
+
+
+def test_a_demand_in_a_comment_is_none(jobs: Jobs, diary: str) -> None:
+    job = jobs(TRY, diary)
+    (job.project / "app_config.xml").write_text(f"<app_config><!--\n{APP_CONFIG}--></app_config>")
+    assert run(job, WITHOUT_LANDLOCK) == 0, job.stderr()
+
+
+def test_without_a_decoy_nothing_is_claimed_about_files(jobs: Jobs, diary: str) -> None:
+    job = jobs(TRY, diary)
+    (job.project / "pymw_decoy").mkdir()
+    assert job.run() == 0, job.stderr()
+    assert job.log().facts["sandbox-stopped"] == "network"
+
+
+def test_without_a_client_nothing_is_checked(jobs: Jobs, diary: str) -> None:
+    job = jobs(TRY, diary, client=False)
+    assert job.run() == 0
+    assert "sandbox-stopped" not in job.log().facts

@@ -12,12 +12,11 @@ from typing import Any
 
 import pytest
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.remote import contents
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.contents import Content
 from pymw.boinc.remote.http import HttpClient, Reply
-from pymw.boinc.remote.limits import LimitExceeded
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import Submission
 from pymw.interfaces.preparation import Preparation, Uploads
@@ -30,6 +29,12 @@ class Php:
 
     def __init__(self) -> None:
         self.files: dict[str, bytes] = {}
+
+    def accepts_file(self, nbytes: int) -> bool:
+        return nbytes <= 2 << 20
+
+    def again(self, call: Any, *_: object) -> Any:
+        return call()
 
     def absent_files(self, names: Sequence[str], keep_until: float) -> list[str]:
         return [name for name in names if name not in self.files]
@@ -71,6 +76,7 @@ def test_a_layer_is_never_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         rpc = Rpc(http, AccountKey("0" * 32), threading.Event(), 0.0)
         monkeypatch.setattr(http, "ask", send)
         monkeypatch.setattr(rpc, "absent_files", lambda names, _: names)
+        monkeypatch.setattr(rpc, "accepts_file", lambda _: True)
         tracemalloc.start()
         try:
             Submission(rpc, executor, threading.Event()).upload_in_pieces({"layer": path})
@@ -94,9 +100,6 @@ def test_an_upload_that_waits_for_the_server_says_so(monkeypatch: pytest.MonkeyP
             if len(shown) == 1:
                 raise Unreachable("the server cannot be reached")
             super().upload_files(files, keep_until, advance)
-
-        def again(self, call: Any, *_: object) -> None:
-            call()
 
     php: Any = Restarting()
     with ThreadPoolExecutor(1) as executor:

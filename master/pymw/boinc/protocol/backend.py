@@ -56,6 +56,16 @@ class NotStaged(ProjectError):
     """A project no longer has a staged file that new jobs need."""
 
 
+class LimitExceeded(ProjectError):
+    """A request is too large for the project's server. Repeating it cannot help.
+
+    Attributes:
+        jobs: the names of the jobs that are too large, if the others of the same submission may pass.
+    """
+
+    jobs: frozenset[str] = frozenset()
+
+
 @dataclass(frozen=True)
 class Job:
     """A task in the form that a project receives.
@@ -246,6 +256,10 @@ class Backend(ABC):
     def demand(self) -> Demand:
         """Return the default requirements of a job."""
         return Demand()
+
+    def max_input(self) -> int:
+        """Return the bytes of an input file that the project surely accepts; 0 for any size."""
+        return 0
 
     @abstractmethod
     def stage(self, data: bytes | Path, batch: str) -> str:

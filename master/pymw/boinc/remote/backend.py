@@ -24,13 +24,22 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
-from pymw.boinc.protocol.backend import Comparison, DescribedBackend, FinishedJob, Job, Unreachable, batch_of
+from pymw.boinc.protocol.backend import (
+    Comparison,
+    DescribedBackend,
+    FinishedJob,
+    Job,
+    LimitExceeded,
+    Unreachable,
+    batch_of,
+)
+from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import SENT, Reason
-from pymw.boinc.remote import account_key, rpc
+from pymw.boinc.remote import account_key, contents, rpc
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.collection import Collection, Unwritable
 from pymw.boinc.remote.http import HttpClient, ReplyTooLarge
@@ -43,6 +52,7 @@ from pymw.boinc.remote.job_states import (
     JobStates,
     RemoteBatch,
 )
+from pymw.boinc.remote.limits import SMALLEST_PIECE, FileTooLarge
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
@@ -61,7 +71,6 @@ _OVERLAP = 30.0  # seconds of the server's time that are queried twice: its comp
 _MESSAGES = 5.0  # seconds between queries for messages of running tasks
 _SWEEP = 300.0  # seconds after which all jobs are queried, whether or not they have changed
 _CONNECTIONS = 4
-_FETCHED = 100  # jobs that are fetched before they are reported
 _BATCHES_IN_QUERY = 50
 _JOBS_IN_ABORT = 200
 _NO_BATCH = "no batch named "  # how the project rejects a query for an unknown one
@@ -110,6 +119,14 @@ class RemoteBackend(DescribedBackend):
         self._next_messages = 0.0
         self._last_status = Status()
 
+    def max_input(self) -> int:
+        if self.learns:
+            return 0
+        try:
+            return self._submission.largest_piece()
+        except ProjectError:  # the submission that follows waits for the project, or reports the cause
+            return SMALLEST_PIECE
+
     def stage(self, data: bytes | Path, batch: str) -> str:
         if isinstance(data, Path):
             return self.stage_files([data], batch)[0]
@@ -154,20 +171,37 @@ class RemoteBackend(DescribedBackend):
             name for job in jobs for name in (job.bundle, *job.data, *(layer.file for layer in job.layers))
         }
         bundles = {name: self._bundles[name] for name in used if name in self._bundles}
-        self._submission.upload({**bundles, **files}, self.progress)
+        try:
+            self._submission.upload({**bundles, **files}, self.progress)
+        except FileTooLarge as error:
+            error.jobs = frozenset(job.name for job in jobs if self._largest_input(job) >= error.nbytes)
+            raise
+        self._create([job.workunit(file, "") for job, file in zip(jobs, arguments, strict=True)], batch, app)
+
+    def _largest_input(self, job: Job) -> int:
+        staged = [self._bundles[name] for name in (job.bundle, *job.data) if name in self._bundles]
+        return max(map(contents.size, [job.arguments, *staged]))
+
+    def _create(self, workunits: Sequence[Workunit], batch: str, app: str) -> None:
+        """Submit workunits as the next BOINC batch, or as several if the request is too large."""
         with self._lock:
+            self._load(batch)
             self._last_numbers[batch] += 1
             name = f"{batch}_{self._last_numbers[batch]}"
-        workunits = [job.workunit(file, name) for job, file in zip(jobs, arguments, strict=True)]
         self._jobs.limit_outputs(
             {workunit.name: tuple(map(workunit.max_nbytes_of, workunit.outputs)) for workunit in workunits}
         )
         try:
             batch_id = self._submission.submit(name, workunits, app)
-        except ProjectError:
-            self._last_numbers.pop(batch)  # it may have some of them: the next call asks for them
-            raise
-        self._jobs.add(RemoteBatch(name, batch_id, {job.name for job in jobs}), {})
+        except ProjectError as error:
+            if not isinstance(error, LimitExceeded) or len(workunits) == 1:
+                self._last_numbers.pop(batch)  # it may have some of them: the next call asks for them
+                raise
+            half = len(workunits) // 2
+            self._create(workunits[:half], batch, app)
+            self._create(workunits[half:], batch, app)
+            return
+        self._jobs.add(RemoteBatch(name, batch_id, {workunit.name for workunit in workunits}), {})
         self._last_change, self._next_query = time.monotonic(), 0.0
 
     def may_recover(self, error: PyMWError) -> bool:
@@ -177,19 +211,18 @@ class RemoteBackend(DescribedBackend):
         """Return this program's jobs that have ended. Their files exist until the next call."""
         self._remove_files(self._reported)
         self._reported = []
-        ended = self._jobs.unreported()
-        if not ended:
+        if not self._jobs.unreported():
             pause = self._next_query - time.monotonic()
             if self._closing.wait(max(0.0, min(seconds, pause))) or pause > seconds:
                 return []
             self._query_jobs()
-            ended = self._jobs.unreported()
-        finished = self._collection.fetch(ended[:_FETCHED])
+        elif time.monotonic() >= self._next_query:  # results that cannot be fetched must not hide later ones
+            self._query_jobs()
+        ended = self._jobs.unreported()
+        finished = self._collection.fetch_some(ended)
         self._reported = [job for job in finished if self._jobs.mark_reported(job.name)]
-        if ended and not finished:  # the project can't send them now, which must not hold up later ones
-            is_closing = self._closing.wait(seconds)
-            if not is_closing and time.monotonic() >= self._next_query:
-                self._query_jobs()
+        if ended and not finished:  # the project can't send them now
+            self._closing.wait(seconds)
         return self._reported
 
     def messages(self, batch: str) -> list[tuple[str, TaskMessages]]:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import heapq
 import itertools
 import logging
+import math
 import threading
 import time
 from collections.abc import Iterable, Iterator
@@ -29,6 +31,8 @@ from pymw.system import files
 log = logging.getLogger(__name__)
 _PAUSE = 10.0  # seconds after a write error, such as a full disk, until files are fetched again
 _GIVE_UP = 86_400.0  # seconds for which an ended job waits to be fetched
+_FETCHED = 100  # jobs that are fetched before they are reported
+_ROUND_SECONDS = 10.0  # after which no more of them are begun
 _UNDO_SECONDS = 30.0  # for pymw_assimilator to turn a stated failure into an error
 _NO_JOB = "no such job"
 # The output files of an earlier program's job: the result, the log, the task's own files.
@@ -51,26 +55,43 @@ class Collection:
         self._downloads = itertools.count(1)
         self._lock = threading.Lock()
         self._waiting_since: dict[str, float] = {}  # of the jobs that could not be fetched
+        self._last_tries: dict[str, float] = {}  # of the same
         self._next_try = 0.0
         self._stated_since: dict[int, float] = {}  # by result
 
-    def fetch(self, names: Iterable[str]) -> list[FinishedJob]:
+    def fetch(self, names: Iterable[str], until: float = math.inf) -> list[FinishedJob]:
         """Return the outcomes of these jobs. Raises ProjectError.
 
-        All of them must have ended. Jobs are skipped if the project does not answer now, or if their files
-        cannot be written now.
+        All of them must have ended. Jobs are skipped if the project does not answer now, if their files
+        cannot be written now, or if their turn comes after the monotonic time `until`.
         """
         jobs = list(names) if time.monotonic() >= self._next_try else []
-        for batch in {id(batch): batch for batch in map(self._jobs.batch_of, jobs)}.values():
+        errors = {}  # by batch
+        for batch in {batch.name: batch for batch in map(self._jobs.batch_of, jobs)}.values():
             if not batch.jobs <= batch.job_ids.keys():
                 try:
                     batch.job_ids.update(self._rpc.job_ids(batch.id))
-                except Unreachable:
-                    return []
+                except Unreachable as error:
+                    errors[batch.name] = error
                 except Rejected:  # the project has removed it
                     self._jobs.lose(list(batch.jobs))
-        jobs = [job for job in jobs if self._jobs.status(job)]
-        return [finished for finished in self._executor.map(self._fetch, jobs) if finished is not None]
+
+        def fetch_one(job: str) -> FinishedJob | None:
+            if not self._jobs.status(job):
+                return None
+            if error := errors.get(self._jobs.batch_of(job).name):
+                return self._postpone(job, error)
+            return self._fetch(job) if time.monotonic() < until else None
+
+        return [finished for finished in self._executor.map(fetch_one, jobs) if finished is not None]
+
+    def fetch_some(self, names: Iterable[str]) -> list[FinishedJob]:
+        """Fetch as many of these jobs as is quick. Raises ProjectError.
+
+        New jobs come first, and the others take turns, so that no job holds up another.
+        """
+        in_turn = heapq.nsmallest(_FETCHED, names, key=lambda job: self._last_tries.get(job, 0.0))
+        return self.fetch(in_turn, time.monotonic() + _ROUND_SECONDS)
 
     def comparisons(self, batch: str) -> Iterator[Comparison]:
         """Fetch the results that the program must compare. Each one's files exist until the next one."""
@@ -93,12 +114,11 @@ class Collection:
 
     def _fetch(self, job: str) -> FinishedJob | None:
         """Return the outcome of a job; None if it must be fetched later."""
+        self._last_tries[job] = time.monotonic()
         try:
             finished = self._outcome(job)
         except Unreachable as error:
-            if self._may_wait(job, error):
-                return None
-            finished = _unavailable(job, error)
+            return self._postpone(job, error)
         except Unwritable as error:
             if not self._may_wait(job, error):
                 raise
@@ -106,7 +126,19 @@ class Collection:
             return None
         with self._lock:
             self._waiting_since.pop(job, None)
+            if finished is not None:
+                self._last_tries.pop(job, None)
         return finished
+
+    def _postpone(self, job: str, error: Unreachable) -> FinishedJob | None:
+        """Return None while a job may wait for the project's answer, and then its failure."""
+        self._last_tries[job] = time.monotonic()
+        if self._may_wait(job, error):
+            return None
+        with self._lock:
+            self._waiting_since.pop(job, None)
+            self._last_tries.pop(job, None)
+        return _unavailable(job, error)
 
     def _may_wait(self, job: str, error: ProjectError) -> bool:
         """Note that a job cannot be fetched now, and return whether there is time left for it."""

@@ -113,13 +113,15 @@ class HttpClient:
         with self._request(method, path, body, headers) as response:
             return Reply(response.status_code, _media_type(response), b"".join(_read(response, _LARGEST)))
 
-    def upload(self, path: str, request: str, files: Mapping[str, Content], advance: Advance) -> Reply:
-        """Post a request, and files in their order, without holding large ones in memory.
+    def upload(
+        self, path: str, fields: Mapping[str, str], files: Mapping[str, Content], advance: Advance
+    ) -> Reply:
+        """Post a form's fields, and then files in their order, without holding large ones in memory.
 
         `advance` is called with the size of each part that has been sent. Raises Unreachable, ProjectError.
         """
         with ExitStack() as opened:
-            parts: dict[str, Any] = {"request": (None, request.encode())}
+            parts: dict[str, Any] = {name: (None, text.encode()) for name, text in fields.items()}
             for number, (name, content) in enumerate(files.items()):
                 parts[f"file_{number}"] = name, opened.enter_context(contents.opened(content))
             form = httpx.Request("POST", "", files=parts)

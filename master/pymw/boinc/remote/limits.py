@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
-from pymw.errors import ProjectError
+from pymw.boinc.protocol.backend import LimitExceeded
 
 # PHP's defaults are 20 files in a request, 8 MB in total, and 2 MB for one file.
 MOST_FILES = 20
 LARGEST_UPLOAD = 7_000_000  # bytes of all files in a request
 LARGEST_PIECE = 2_000_000  # bytes
 
+SMALLEST_PIECE = 50_000  # bytes; a server that refuses less is of no use
+FILE_COUNT = "max_file_uploads in its php.ini"
+
 _TOO_LARGE = 413
 # PHP drops the whole form of a request that is too large, so BOINC finds nothing to quote after the colon.
 _EMPTY_FORM = "can't parse request message:"
 
 
-class LimitExceeded(ProjectError):
-    """A request is too large for the server. Repeating it cannot help."""
+class FileTooLarge(LimitExceeded):
+    """The server refuses a file of `nbytes` bytes, even in a separate request."""
+
+    nbytes = 0
 
 
 def exceeded_setting(status: int, reason: str) -> str:
@@ -33,5 +38,5 @@ def exceeded_setting(status: int, reason: str) -> str:
     if "exceeds upload_max_filesize" in reason:
         return "upload_max_filesize in its php.ini"
     if "doesn't agree with request" in reason:
-        return "max_file_uploads in its php.ini"
+        return FILE_COUNT
     return ""

@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.markup import Fields, elements
 from pymw.boinc.remote import limits
 from pymw.boinc.remote.http import ForeignAnswer, Reply
@@ -53,7 +53,7 @@ def reply_content(reply: Reply, command: str, url: str) -> str:
     answer = content if start_tag else text
     reason = error_reason(answer)
     if setting := limits.exceeded_setting(reply.status, reason):
-        raise limits.LimitExceeded(f"the request {command} is too large for {url}: raise {setting}")
+        raise LimitExceeded(f"the request {command} is too large for {url}: raise {setting}")
     error = Fields(first_element(answer, "error"))
     if "error_num" in error:
         message = f"{url} rejects {command}: {reason}"

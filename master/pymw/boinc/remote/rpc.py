@@ -16,7 +16,7 @@ from urllib.parse import urlencode
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import rpc_format, task_messages
-from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, block, element, elements
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -295,8 +295,23 @@ class Rpc:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))
         with self._foreign_answer_as_outage():
-            reply = self._without_key(self._http.upload(JOB_FILE, request, files, advance))
+            reply = self._without_key(self._http.upload(JOB_FILE, {"request": request}, files, advance))
             self._content(reply, "upload_files")
+
+    def accepts_file(self, nbytes: int) -> bool:
+        """Return whether a stock server accepts an input file of this size. It stores nothing.
+
+        PHP checks its own limits first, and then the form's MAX_FILE_SIZE, which this file exceeds.
+        """
+        files = {"pymw_probe": bytes(nbytes + 1)}
+        fields = {"request": self._request("upload_files", (_files(files, 1),)), "MAX_FILE_SIZE": str(nbytes)}
+        try:
+            with suppress(Rejected), self._foreign_answer_as_outage():
+                reply = self._without_key(self._http.upload(JOB_FILE, fields, files, lambda _: None))
+                self._content(reply, "upload_files")
+        except LimitExceeded:
+            return False
+        return True
 
     def counts(self) -> dict[str, int]:
         """Return the numbers of all programs' jobs and results at the project, by the project's names."""

@@ -13,13 +13,13 @@ from pathlib import Path
 from pymw_packager.progress import Progress
 
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.backend import UPLOAD_TITLE, Unreachable
+from pymw.boinc.protocol.backend import UPLOAD_TITLE, LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.waiting_reasons import size
-from pymw.boinc.remote import contents
+from pymw.boinc.remote import contents, limits
 from pymw.boinc.remote.contents import Content, Piece
 from pymw.boinc.remote.http import Advance
-from pymw.boinc.remote.limits import LARGEST_PIECE, LARGEST_UPLOAD, MOST_FILES, LimitExceeded
+from pymw.boinc.remote.limits import LARGEST_PIECE, SMALLEST_PIECE, FileTooLarge
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import INIT, Rpc
 from pymw.errors import ProjectError
@@ -43,6 +43,22 @@ class Submission:
         self._executor = executor
         self._closing = closing
         self._pieces: dict[str, list[tuple[str, Piece]]] = {}  # with their names, by that of the whole file
+        self._largest_piece = 0  # bytes; 0 until the server was asked
+        # Of one request. They fall if the server has lower limits than PHP's defaults.
+        self._most_files = limits.MOST_FILES
+        self._most_bytes = limits.LARGEST_UPLOAD
+
+    def largest_piece(self) -> int:
+        """Return the bytes up to which things may be combined into one file. Raises ProjectError.
+
+        The first call tries it out, because only the whole way shows the limits of proxies, too.
+        """
+        if not self._largest_piece:
+            nbytes = LARGEST_PIECE
+            while nbytes > SMALLEST_PIECE and not self._rpc.again(partial(self._rpc.accepts_file, nbytes)):
+                nbytes //= 2
+            self._largest_piece = nbytes
+        return self._largest_piece
 
     def upload(self, files: Mapping[str, Content], progress: Progress = _SILENT) -> None:
         """Upload the input files that the project lacks, and extend the lifetime of the others.
@@ -52,7 +68,7 @@ class Submission:
         absent = {name: files[name] for name in self._absent(list(files))}
         with progress.bar(UPLOAD_TITLE, sum(map(contents.size, absent.values()))) as advance:
             upload_group = partial(self._upload, progress=progress, advance=advance)
-            uploads = [self._executor.submit(upload_group, group) for group in _groups(absent)]
+            uploads = [self._executor.submit(upload_group, group) for group in self._groups(absent)]
             try:
                 for upload in uploads:
                     upload.result()
@@ -68,9 +84,9 @@ class Submission:
         Raises ProjectError.
         """
         paths = {name: data for name, data in files.items() if isinstance(data, Path)}
-        large = {name: path for name, path in paths.items() if contents.size(path) > LARGEST_PIECE}
+        large = {name: path for name, path in paths.items() if contents.size(path) > self.largest_piece()}
         for name in large.keys() - self._pieces.keys():
-            pieces = contents.cut(large[name], LARGEST_PIECE)
+            pieces = contents.cut(large[name], self.largest_piece())
             self._pieces[name] = [(_name_of(piece), piece) for piece in pieces]
         parts: dict[str, Content] = {name: data for name, data in files.items() if name not in large}
         for name in self._absent(list(large)):
@@ -126,15 +142,42 @@ class Submission:
             self._send({name: files[name] for name in absent}, advance)
 
     def _send(self, files: Mapping[str, Content], advance: Advance) -> None:
-        try:
-            with _taken_back_on_error(advance) as count:
-                self._rpc.upload_files(files, _keep_until(), count)
-        except LimitExceeded as error:
-            sizes = [contents.size(content) for content in files.values()]
-            message = f"{error}; the upload has {size(sum(sizes))}"
-            if max(sizes) > LARGEST_PIECE:  # PHP's default would stop it next
-                message += f", and upload_max_filesize must allow a file of {size(max(sizes))}"
-            raise LimitExceeded(message) from error
+        """Send files in as few requests as the server accepts. Raises FileTooLarge."""
+        for group in self._groups(files):
+            try:
+                with _taken_back_on_error(advance) as count:
+                    self._rpc.upload_files(group, _keep_until(), count)
+            except LimitExceeded as error:
+                nbytes = sum(map(contents.size, group.values()))
+                if len(group) == 1:
+                    raise _too_large(error, nbytes) from error
+                if limits.FILE_COUNT in str(error):
+                    self._most_files = min(self._most_files, len(group) // 2)
+                else:
+                    self._most_bytes = min(self._most_bytes, nbytes // 2)
+                self._send(group, advance)
+
+    def _groups(self, files: Mapping[str, Content]) -> Iterator[dict[str, Content]]:
+        """Divide files into groups that fit into a request. A larger file forms a separate group."""
+        group: dict[str, Content] = {}
+        nbytes = 0
+        for name, data in files.items():
+            if group and (len(group) >= self._most_files or nbytes + contents.size(data) > self._most_bytes):
+                yield group
+                group, nbytes = {}, 0
+            group[name] = data
+            nbytes += contents.size(data)
+        if group:
+            yield group
+
+
+def _too_large(cause: LimitExceeded, nbytes: int) -> FileTooLarge:
+    message = f"{cause}; the upload has {size(nbytes)}"
+    if nbytes > LARGEST_PIECE and "upload_max_filesize" not in message:  # PHP's default would stop it next
+        message += ", which upload_max_filesize must allow too"
+    error = FileTooLarge(message)
+    error.nbytes = nbytes
+    return error
 
 
 @contextmanager
@@ -160,17 +203,3 @@ def _name_of(piece: Piece) -> str:
 
 def _keep_until() -> float:
     return (time.time() + KEPT) // _STEP * _STEP + _STEP
-
-
-def _groups(files: Mapping[str, Content]) -> Iterator[dict[str, Content]]:
-    """Divide files into groups that fit into a request. A larger file forms a separate group."""
-    group: dict[str, Content] = {}
-    nbytes = 0
-    for name, data in files.items():
-        if group and (len(group) == MOST_FILES or nbytes + contents.size(data) > LARGEST_UPLOAD):
-            yield group
-            group, nbytes = {}, 0
-        group[name] = data
-        nbytes += contents.size(data)
-    if group:
-        yield group

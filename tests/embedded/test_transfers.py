@@ -164,14 +164,14 @@ def test_an_invalid_upload_request_gets_an_answer(http: httpx.Client, body: byte
     assert post(http, body).value("status") == status
 
 
-def test_a_file_of_a_forgotten_task_is_refused(
+def test_a_file_of_a_forgotten_task_is_dropped(
     project: Project, http: httpx.Client, ticket: tuple[str, str, int]
 ) -> None:
     name, certificate, limit = ticket
     project.cancel(batch="")
     project.forget("")
     reply = post(http, upload_request(name, b"late", certificate, limit))
-    assert (reply.value("status"), uploaded(project, name)) == ("-1", None)
+    assert (reply.value("status"), uploaded(project, name)) == ("0", None)
 
 
 def test_more_than_was_announced_is_skipped(

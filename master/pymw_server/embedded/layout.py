@@ -5,6 +5,7 @@
     server.lock            held by the one server
     jobs.lock              held by it too, unless it is from before layers and graphics cards
     backup.lock            held while a backup is written
+    server.bell            the port on loopback at which the server and programs wake each other
     keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
                            account keys owner_key and volunteer_key
     apps/                  app versions, as `pymw-package --output DIR/apps` builds them
@@ -81,6 +82,11 @@ class Layout:
     def backup_lock(self) -> Path:
         """Held while a backup is written."""
         return self.folder / "backup.lock"
+
+    @property
+    def bell(self) -> Path:
+        """Names the port at which the server and programs wake each other."""
+        return self.folder / "server.bell"
 
     @property
     def apps(self) -> Path:

@@ -36,6 +36,7 @@ from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 
 from pymw_server.embedded import settings, task_key_files
+from pymw_server.embedded.bell import ProgramBell
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import (
@@ -62,6 +63,7 @@ from pymw_server.embedded.records.job_queries import (
     Progress,
     Success,
 )
+from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import comparisons
 from pymw_server.embedded.validation.comparisons import PendingComparison, Returned
@@ -84,7 +86,6 @@ __all__ = [
     "Workunit",
 ]
 
-_POLL_SECONDS = 0.05
 _STORED_AT_ONCE = 16  # files, each of which waits for the disk
 _PER_TRANSACTION = 500  # workunits; the server has to wait for each transaction
 _LONGEST_PAUSE = 0.02  # seconds between two transactions
@@ -112,6 +113,7 @@ class Project:
         self._identity = self._layout.database_identity()
         self.restored = 0  # how often the database was replaced since it was opened
         self._lock = threading.Lock()
+        self._bell = ProgramBell(self._layout)
 
     @classmethod
     def create(cls, folder: Path | str, task_key: Path | None = None, **options: object) -> Self:
@@ -156,6 +158,7 @@ class Project:
 
     def close(self) -> None:
         """Close the database. May be called twice."""
+        self._bell.close()
         with self._lock:
             self._db.close()
 
@@ -285,6 +288,8 @@ class Project:
 
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
         store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)
+        if len(contents) == 1:  # a thread would only delay it
+            return [store(contents[0])]
         try:
             with ThreadPoolExecutor(_STORED_AT_ONCE) as threads:
                 return list(threads.map(store, contents))
@@ -307,6 +312,7 @@ class Project:
         for start in range(0, len(submitted), _PER_TRANSACTION):
             with self._writing() as db:
                 count += submission.submit(db, submitted[start : start + _PER_TRANSACTION], time.time())
+            self._bell.ring()
         return count
 
     def finished_since(self, sequence: int, limit: int = 1000) -> list[Finished]:
@@ -330,7 +336,7 @@ class Project:
         while self.newest() <= sequence:
             if (left := until - time.monotonic()) <= 0:
                 return False
-            time.sleep(min(_POLL_SECONDS, left))
+            self._bell.wait(left)
         return True
 
     def is_there(self) -> bool:
@@ -404,6 +410,7 @@ class Project:
         """Record which earlier result this one agrees with; "" for none. Both are names."""
         with self._writing() as db:
             comparisons.end(db, result, agrees_with, time.time())
+        self._bell.ring()
 
     def cancel(self, names: Iterable[str] = (), batch: str | None = None) -> int:
         """Cancel workunits by name, or a whole batch; return how many were not over yet.
@@ -415,6 +422,7 @@ class Project:
             cancelled += self._portion(submission.cancel, listed[start : start + removal.PORTION])
         while batch is not None and (step := self._portion(submission.cancel_some, batch, last))[0]:
             last, cancelled = step[0], cancelled + step[1]
+        self._bell.ring()
         return cancelled
 
     def forget(self, batch: str) -> int:
@@ -447,6 +455,11 @@ class Project:
         """Count workunits and results by state."""
         with self._reading() as db:
             return job_queries.counts(db)
+
+    def processors(self) -> int:
+        """Return how many processors the computers lend that have asked for work lately."""
+        with self._reading() as db:
+            return job_queries.processors(db, time.time() - pauses.silence(self.settings.next_rpc_delay))
 
     def large_files(self) -> input_files.LargeFiles:
         """Count the layers and large data files that the project keeps."""

@@ -21,9 +21,11 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from pymw_server.embedded.bell import ServerBell
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.file_server import FileServer
 from pymw_server.embedded.http.new_versions import NewVersions
+from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.request_limits import Rate, RateLimiter, address_of, busy
 from pymw_server.embedded.http.rounds import SystemClock, regularly
 from pymw_server.embedded.http.uploads import Digest
@@ -71,9 +73,13 @@ class Application:
         self._scheduler = Scheduler(
             settings, public, self._files.secret, self._uploads.forget, browsers, can_tidy
         )
-        self._writer = Writer(database.connect(layout.database), self._scheduler.start_again)
+        self._bell = ServerBell(layout, self._look_for_news)
+        news = News(self._bell.ring)
+        self._writer = Writer(database.connect(layout.database), self._scheduler.start_again, news)
         self._pages = Pages(layout, settings, self._writer, browsers)
-        self._remote = RemoteHandler(layout, settings, self._writer, self._uploads, disk, self._pages.read)
+        self._remote = RemoteHandler(
+            layout, settings, self._writer, self._uploads, disk, self._pages.read, news
+        )
         self._validator = Validator(layout, self._writer)
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
@@ -108,6 +114,7 @@ class Application:
             regularly("cannot remove unused inputs", lambda: PRUNE_SECONDS, self._remove_unused_inputs),
             regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
             self._validator.run(),
+            self._bell.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
         try:
@@ -115,6 +122,7 @@ class Application:
         finally:
             for task in tasks:
                 task.cancel()
+            await asyncio.wait(tasks)
             self.close()
 
     async def note(self, kind: str, text: str) -> None:
@@ -133,6 +141,11 @@ class Application:
         self._writer.close()
         self._files.close()
         self._pages.close()
+
+    async def _look_for_news(self) -> None:
+        """Let the writer find what a program has changed in the database."""
+        with contextlib.suppress(ProjectError):  # the next transaction finds it, too
+            await self._writer.run(lambda db: None)
 
     async def _give_up_overdue(self) -> None:
         if jump := self._clock.jump():

@@ -29,7 +29,7 @@ FIRST_SECONDS = 60.0  # in which a body may arrive at any speed
 BYTES_PER_SECOND = 500  # the least average speed of a body after the first minute
 HELD_BYTES_PER_SECOND = 5000  # the same for a body that is held in memory until it is complete
 _ADDRESSES = 100_000  # whose requests are counted
-
+_RATE = "pymw.rate"  # the key of the Rate in a request's scope
 
 log = logging.getLogger("pymw.server")
 _CLOSE = {"Connection": "close"}  # the rest of the body is not waited for
@@ -101,6 +101,12 @@ class Rate:
             self._buckets.popitem(last=False)
         return tokens >= 1
 
+    def give_back(self, address: str) -> None:
+        """Stop counting one request."""
+        if address in self._buckets:
+            tokens, then = self._buckets[address]
+            self._buckets[address] = tokens + 1, then
+
 
 class RateLimiter:
     """Rejects addresses that send too many requests, and turns errors into short answers.
@@ -136,6 +142,7 @@ class RateLimiter:
             for name, value in scope["headers"]
             if name != b"range" or value.lower().startswith(b"bytes=")
         ]
+        scope[_RATE] = self._rate
         self._open[address] += 1
         try:
             await self._app(scope, receive, send)
@@ -157,6 +164,15 @@ class RateLimiter:
 def address_of(request: Request) -> str:
     """Return the client's IP address; "" if it is unknown."""
     return request.client.host if request.client else ""
+
+
+def exempt(request: Request) -> None:
+    """Stop counting a request that has proved to come from a stay or the owner, who may ask without pause.
+
+    Else they would use up the requests of the clients at their address.
+    """
+    if (rate := request.scope.pop(_RATE, None)) is not None:
+        rate.give_back(address_of(request))
 
 
 def busy() -> Response:

@@ -65,7 +65,9 @@ class UploadHandler:
             return uploads.reply(OK, size=self._files.size(name))
         upload = self._files.begin(self._announced(head, has_data))
         try:
-            if upload.is_wanted():
+            # The outputs of a removed job are dropped. A refusal would count as an error of the client's
+            # task, which may have stayed long after it delivered them.
+            if removal.is_output(self._reader, upload.head.name) and upload.is_wanted():
                 await _receive(upload, rest, body, self._disk)
             else:
                 await _drain(body, longest)
@@ -74,12 +76,10 @@ class UploadHandler:
         return uploads.reply(OK)
 
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
-        """Return the head of an upload that the project expects. Raises UploadRefused."""
+        """Return the head of an upload with a valid certificate. Raises UploadRefused."""
         announced = uploads.read_head(head, self._secret)
         if not has_data:
             raise UploadRefused(NEVER, "Missing <data> tag")
-        if not removal.is_output(self._reader, announced.name):
-            raise UploadRefused(NEVER, "the task of this file is not known any more")
         return announced
 
 

@@ -14,6 +14,7 @@ from typing import TypeVar
 
 from pymw.errors import ProjectError
 
+from pymw_server.embedded.http.news import Marks, News, marks
 from pymw_server.embedded.records import database
 
 T = TypeVar("T")
@@ -22,30 +23,36 @@ T = TypeVar("T")
 class Writer:
     """Runs functions that write to the database, in the order of the calls."""
 
-    def __init__(self, connection: sqlite3.Connection, undone: Callable[[], None]) -> None:
+    def __init__(
+        self, connection: sqlite3.Connection, undone: Callable[[], None], news: News | None = None
+    ) -> None:
         """Take over a connection.
 
         Args:
             connection: Only the writer's thread uses it from now on.
             undone: Called after the database has failed a transaction, as on a full disk.
+            news: Learns after each transaction how far the database is, whoever has changed it.
         """
         self._db = connection
         self._undone = undone
+        self._news = news or News()
         self._thread = ThreadPoolExecutor(1, "pymw-project-writer")
 
     async def run(self, work: Callable[[sqlite3.Connection], T]) -> T:
         """Call work(connection) in a transaction. Raises its exceptions, and ProjectError."""
-        return await asyncio.get_running_loop().run_in_executor(self._thread, self._write, work)
+        result, found = await asyncio.get_running_loop().run_in_executor(self._thread, self._write, work)
+        self._news.note(found)
+        return result
 
     def close(self) -> None:
         """Finish the queued work, and close the database."""
         self._thread.shutdown()
         self._db.close()
 
-    def _write(self, work: Callable[[sqlite3.Connection], T]) -> T:
+    def _write(self, work: Callable[[sqlite3.Connection], T]) -> tuple[T, Marks]:
         try:
             with database.transaction(self._db):
-                return work(self._db)
+                return work(self._db), marks(self._db)
         except ProjectError:
             self._undone()
             raise

@@ -171,6 +171,11 @@ def counts(db: sqlite3.Connection) -> Counts:
     )
 
 
+def processors(db: sqlite3.Connection, since: float) -> int:
+    """Return how many processors the computers lend that have asked since a unix time."""
+    return int(db.execute("SELECT total(processors) FROM host WHERE last_rpc > ?", (since,)).fetchone()[0])
+
+
 def hosts(db: sqlite3.Connection, limit: int = -1) -> list[HostSummary]:
     """Return at most `limit` computers, or all, most recently seen first."""
     return [HostSummary(**row) for row in db.execute(_HOSTS, (limit,))]

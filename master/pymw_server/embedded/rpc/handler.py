@@ -29,6 +29,7 @@ from starlette.routing import Route
 
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.disk import Disk
+from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.request_limits import address_of
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.http.writer import Writer
@@ -36,6 +37,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import app_versions, input_files
 from pymw_server.embedded.records.removal import PORTION, Leftovers
 from pymw_server.embedded.rpc import commands, input_uploads, queries
+from pymw_server.embedded.rpc.finished_jobs import FinishedJobs
 from pymw_server.embedded.rpc.input_uploads import InputFiles, Part
 from pymw_server.embedded.rpc.queries import Query, Refusal
 from pymw_server.embedded.settings import Settings
@@ -46,6 +48,7 @@ log = logging.getLogger("pymw.server")
 
 _REQUEST_BYTES = 10_000_000  # bytes of a request, without files
 _UPLOAD = 2**53
+_FREQUENT = ("note_calls", "create_batch", "submit_batch")  # a program with rounds would fill the log
 _HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
 
 
@@ -53,7 +56,14 @@ class RemoteHandler:
     """Answers the RPCs by which the owner's programs submit jobs and fetch results."""
 
     def __init__(
-        self, layout: Layout, settings: Settings, writer: Writer, uploads: Uploads, disk: Disk, read: Reader
+        self,
+        layout: Layout,
+        settings: Settings,
+        writer: Writer,
+        uploads: Uploads,
+        disk: Disk,
+        read: Reader,
+        news: News,
     ) -> None:
         """Load the owner's key. Raises ProjectError.
 
@@ -66,6 +76,7 @@ class RemoteHandler:
         self._uploads = uploads
         self._disk = disk
         self._read = read
+        self._finished_jobs = FinishedJobs(layout, settings, read, news)
         self._files = InputFiles(layout, settings.disk_reserve, writer, disk)
         self._key = layout.read_key("owner_key")
         self._queries: dict[str, Query] = {
@@ -121,6 +132,8 @@ class RemoteHandler:
         if command == "ping":
             return markup.element("success", 1)
         self._check(http, request)
+        if command == "wait_for_jobs":
+            return await self._finished_jobs.answer(request)
         if (query := self._queries.get(command)) is not None:
             return await self._read(lambda db: query(db, self._layout, request))
         work = await asyncio.to_thread(commands.prepared, command, request)
@@ -130,7 +143,7 @@ class RemoteHandler:
             await self._remove(leftovers)
         if command == "retire_batch":
             await self.drop_inputs()
-        if command != "note_calls":  # which comes every few seconds
+        if command not in _FREQUENT:
             log.info("%s: %s, by the owner's key", address_of(http), command)
         return text
 
@@ -172,6 +185,7 @@ class RemoteHandler:
         if not owner.same_secret(key, self._key):
             log.warning("%s submits without the owner's key", address_of(http))
             raise Refusal("bad authenticator" if key else "no authenticator")
+        request_limits.exempt(http)
 
     async def _output(self, http: Request) -> Response:
         query = http.query_params

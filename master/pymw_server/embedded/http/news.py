@@ -1,0 +1,58 @@
+"""Tells those who wait that results were made or workunits have ended, so that they need not poll."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import sqlite3
+from collections.abc import Callable
+from typing import NamedTuple
+
+from pymw_server.embedded.records import job_queries
+
+
+class Marks(NamedTuple):
+    """The id of the newest result, and the sequence number of the workunit that ended last."""
+
+    result: int = 0
+    sequence: int = 0
+
+
+def marks(db: sqlite3.Connection) -> Marks:
+    """Return how far a database is."""
+    newest_result = db.execute("SELECT max(id) FROM result").fetchone()[0] or 0
+    return Marks(newest_result, job_queries.last_sequence(db))
+
+
+class News:
+    """What the server's transactions have found. Only the event loop may use it.
+
+    Attributes:
+        results_made: Set when there are new results; the one who waits for it clears it.
+        sequence: Of the workunit that ended last.
+    """
+
+    def __init__(self, ring: Callable[[], None] = lambda: None) -> None:
+        """Call `ring` whenever a workunit has ended."""
+        self._ring = ring
+        self.results_made = asyncio.Event()
+        self.sequence = 0
+        self._result = 0
+        self._workunit_ended = asyncio.Event()
+
+    def note(self, found: Marks) -> None:
+        """Wake those who wait, if the database has changed for them."""
+        if found.result != self._result:
+            self._result = found.result
+            self.results_made.set()
+        if found.sequence != self.sequence:
+            self.sequence = found.sequence
+            self._ring()
+            self._workunit_ended.set()
+            self._workunit_ended = asyncio.Event()
+
+    async def wait_for_end(self, sequence: int, seconds: float) -> None:
+        """Wait at most `seconds` until `self.sequence` is not this one any more."""
+        if self.sequence == sequence:
+            with contextlib.suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(self._workunit_ended.wait(), seconds)

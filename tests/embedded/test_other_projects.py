@@ -116,7 +116,7 @@ def test_a_missing_module_is_reported_without_a_back_off(lab: Lab, tmp_path: Pat
 class TestForMinutes:
     pytestmark = only_soaking("a client's own clock")
 
-    def test_a_map_fails_soon_and_the_corrected_one_runs_in_few_jobs(self, lab: Lab, tmp_path: Path) -> None:
+    def test_a_map_fails_soon_and_the_corrected_one_shares_jobs(self, lab: Lab, tmp_path: Path) -> None:
         with (
             pymw.Master("boinc", lab.project.folder) as master,
             volunteer(lab, tmp_path / "client") as client,
@@ -126,7 +126,7 @@ class TestForMinutes:
             began, failed = time.monotonic(), lab.project.counts().workunits
             assert list(master.map(abs, range(24))) == list(range(24))
             assert time.monotonic() - began < 3 * pauses.SHARED, client.log()
-            assert lab.project.counts().workunits - failed <= 3
+            assert lab.project.counts().workunits - failed < 24
             print(client.log())
 
     def test_an_idle_project_takes_less_than_a_tenth_of_the_turns(self, lab: Lab, tmp_path: Path) -> None:

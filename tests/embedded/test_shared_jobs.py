@@ -34,7 +34,7 @@ def square(x):
     return x * x
 
 with pymw.Master("boinc", project=sys.argv[1], run=sys.argv[2], portable=True) as master:
-    print(sum(master.map(square, range(15))))
+    print(sum(master.map(square, range(10))))
 """
 
 
@@ -61,13 +61,17 @@ def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("agreement", [pymw.Close(), math.isclose], ids=["close", "function"])
 @pytest.mark.usefixtures("quick_polls")
 def test_calls_that_share_a_job_agree_one_by_one(
-    project: Project, new_client: NewClient, tmp_path: Path, agreement: Any
+    project: Project, new_client: NewClient, tmp_path: Path, agreement: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     interface = BOINCInterface(project.folder)
     interface.set_boinc_args(target_nresults=2, min_quorum=2, max_total_results=3)
+    clients = [(new_client(), 0.0), (new_client(), 1.0)]
+    clients[0][0].ask()
+    # Only the first two calls get their jobs before a run time is known.
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._UNTAKEN", 0)
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._FOR_OTHERS", 2)
     with pymw.Master(interface, portable=True, agreement=agreement) as master:
         master.map(part, range(1, 11))
-        clients = [(new_client(), 0.0), (new_client(), 1.0)]
 
         def all_done() -> bool:
             for client, rounds_to in clients:
@@ -89,6 +93,7 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
     program.write_text(PROGRAM, encoding="utf-8")
     command = [sys.executable, str(program), str(project.folder), str(tmp_path / "run")]
     client = new_client()
+    client.ask()  # with one known processor, seven jobs are made before the first has ended
     with subprocess.Popen(command) as first:
         try:
             wait_for(lambda: project.counts().results_unsent, "the first job", 30, str)
@@ -96,12 +101,12 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
             wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 30, str)
         finally:
             first.kill()
-    assert project.counts().workunits < 8
+    assert project.counts().workunits < 10
     while work_on_all(project, client, tmp_path, 0):
         pass
     # No client is left that could compute anything again.
     done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
-    assert done.stdout == f"{sum(x * x for x in range(15))}\n"
+    assert done.stdout == f"{sum(x * x for x in range(10))}\n"
 
 
 @pytest.mark.usefixtures("quick_polls")
@@ -109,13 +114,15 @@ def test_jobs_that_the_owner_cancels_are_not_retried(
     project: Project, new_client: NewClient, tmp_path: Path
 ) -> None:
     interface = BOINCInterface(project.folder)
+    client = new_client()
+    client.ask()
     with pymw.Master(interface) as master:
-        futures = master.map(math.sqrt, range(12))
+        futures = master.map(math.sqrt, range(10))
         wait_for(lambda: project.counts().results_unsent, "the first job", 30, str)
-        work_on_all(project, new_client(), tmp_path, 0)
+        work_on_all(project, client, tmp_path, 0)
         wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 30, str)
         project.cancel(list(interface._tasks))
-        wait_for(lambda: master.status()["failed"] >= 10, "the end of their calls", 30, str)
+        wait_for(lambda: master.status()["failed"] >= 3, "the end of their calls", 30, str)
         with pytest.raises(pymw.ResultLost, match="it was cancelled"):
             list(futures)
 

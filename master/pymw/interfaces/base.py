@@ -225,6 +225,14 @@ class Interface(OriginalMethods, ABC):
         """Return the target seconds of a job with several calls, and its value's maximum bytes (0: any)."""
         return self.job_seconds, 0
 
+    def max_input(self) -> int:
+        """Return the maximum bytes of the arguments of a job with several calls; 0 for any size."""
+        return 0
+
+    def known_processors(self) -> int:
+        """Return how many jobs can run at once, so that a map's calls are spread over all; 0 if unknown."""
+        return 0
+
     def compares_results(self) -> bool:
         """Return whether several workers may run the same task, and their results must agree.
 

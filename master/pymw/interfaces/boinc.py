@@ -12,6 +12,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -69,9 +70,11 @@ class BOINCInterface(Interface):
     kind_with_bundles = Interfaces.BOINC
     has_runtimes = on_volunteers = shares_arguments = completes_calls = True
     job_seconds: float = 600.0
-    """Target run time in seconds for jobs with calls of a map."""
+    """The longest run time in seconds that is planned for a job with calls of a map."""
     message_seconds: float = 60.0
     """Minimum seconds between two messages about a running task."""
+    _processors = 0  # of the project's computers
+    _next_count = 0.0  # when they are counted again
 
     def __init__(
         self,
@@ -240,6 +243,16 @@ class BOINCInterface(Interface):
         deadline = options.deadline or self._jobs.demand.delay_bound
         max_nbytes = options.max_result or self._jobs.demand.max_nbytes
         return min(self.job_seconds, deadline / _JOBS_UNTIL_LATE), max_nbytes
+
+    def max_input(self) -> int:
+        return self._backend.max_input()
+
+    def known_processors(self) -> int:
+        if time.monotonic() >= self._next_count:
+            self._next_count = time.monotonic() + _STATUS_SECONDS
+            with suppress(PyMWError):  # the last number is better than none
+                self._processors = self._backend.processors()
+        return self._processors
 
     def compares_results(self) -> bool:
         """Return whether several computers get a task."""

@@ -79,6 +79,9 @@ class EmbeddedBackend(Backend):
             job.workunit(arguments, batch) for job, arguments in zip(jobs, staged, strict=True)
         )
 
+    def processors(self) -> int:
+        return self._project.processors()
+
     def is_full(self) -> bool:
         """Return whether the project's disk is full, and log when that changes."""
         try:

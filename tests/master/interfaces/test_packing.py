@@ -14,7 +14,7 @@ from typing import Any
 import pymw
 import pytest
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.packing.calls_per_job import Group, Sizes
+from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob as Job
 from pymw.interfaces.packing.job import each_agrees
 from pymw.tasks import ending
@@ -42,8 +42,10 @@ class FakeVolunteer(Interface):
 
     job_seconds = 600.0
     limit = 0
-    start_seconds = 0.5
-    processors = 0  # unknown
+    start_seconds = 2.0
+    processors = 2  # 0: unknown
+    times_calls = True  # as workers do since 1.3.0
+    largest_input = 0
 
     def __init__(self, seconds: float = 1.0, lost: Callable[[list[Any]], bool] = lambda _: False) -> None:
         self.seconds, self.lost = seconds, lost
@@ -61,6 +63,12 @@ class FakeVolunteer(Interface):
 
     def job_limits(self, options: Options) -> tuple[float, int]:
         return self.job_seconds, self.limit
+
+    def known_processors(self) -> int:
+        return self.processors
+
+    def max_input(self) -> int:
+        return self.largest_input
 
     def start(self, tasks: list[Task]) -> None:
         assert len(tasks) <= self.room()
@@ -90,7 +98,8 @@ class FakeVolunteer(Interface):
         if self.lost(given):
             return Ending(ending.LOST, message="it failed on too many computers", facts={"host": "1"})
         facts = {"elapsed": str(self.start_seconds + self.seconds * len(given)), "host": "1"}
-        facts["processors"] = str(self.processors)
+        if self.times_calls:
+            facts["call"] = str(self.seconds * len(given))
         try:
             data = values.dumps(called(*args, **kwargs))
         except Exception as error:
@@ -153,7 +162,7 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
 
 
 def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.TRIAL", 0.05)
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._PATIENCE", 0.025)
     interface = FakeVolunteer(seconds=10)
     with pymw.Master(interface) as master:
         mapped = master.map(slow_square, range(1000))
@@ -180,52 +189,84 @@ def test_jobs_whose_results_are_compared_never_end_early() -> None:
         master.cancel()
 
 
-def test_a_small_map_takes_three_jobs_with_one_volunteer() -> None:
-    interface = FakeVolunteer(seconds=0.005)
-    interface.start_seconds = 2
-    with pymw.Master(interface) as master:
-        master.map(square, range(24))
-        interface.finish(master)
-    assert interface.sizes == [1, 1, 22]
-
-
-def test_long_calls_are_shared_out_before_the_first_one_ends(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._LONG_CALLS", 1e-9)
-    interface = FakeVolunteer()
-    with pymw.Master(interface) as master:
-        master.map(square, range(24))
-        wait_for(lambda: interface.sent)
-        interface.listener.started(next(iter(interface.sent)), "computer 1")
-        wait_for(lambda: len(interface.sent) > 5)
-        master.cancel()
-
-
-@pytest.mark.parametrize("start_seconds", [4, 20, 45])
-def test_a_slow_start_does_not_make_a_job_of_each_tiny_call(start_seconds: float) -> None:
-    """Three generations of 60 calls, on a busy computer with many processors."""
-    interface = FakeVolunteer(seconds=0.005)
-    interface.start_seconds, interface.processors = start_seconds, 16
+def jobs_of_rounds(interface: FakeVolunteer, calls: int) -> list[int]:
+    """Return the numbers of jobs that three maps take, one after the other."""
     jobs = []
     with pymw.Master(interface) as master:
         for _ in range(3):
             before = interface.jobs
-            master.map(square, range(60))
+            master.map(square, range(calls))
             interface.finish(master)
             jobs.append(interface.jobs - before)
-    assert jobs[0] <= 32 and jobs[2] <= 6
+    return jobs
+
+
+@pytest.mark.parametrize("processors", [16, 0], ids=["known", "unknown"])
+def test_a_map_spreads_over_all_processors_before_any_job_ends(processors: int) -> None:
+    interface = FakeVolunteer()
+    interface.processors = processors
+    with pymw.Master(interface) as master:
+        master.map(square, range(32))
+        wait_for(lambda: len(interface.sent) == 32, "a job for each call")
+        master.cancel()
+
+
+@pytest.mark.parametrize("times_calls", [True, False], ids=["new worker", "old worker"])
+@pytest.mark.parametrize("start_seconds", [0.02, 3, 20])
+def test_every_round_uses_all_processors(start_seconds: float, times_calls: bool) -> None:
+    interface = FakeVolunteer(seconds=1)
+    interface.start_seconds, interface.processors, interface.times_calls = start_seconds, 16, times_calls
+    assert min(jobs_of_rounds(interface, 32)) >= 16
+
+
+@pytest.mark.parametrize("start_seconds", [4, 45])
+def test_a_slow_start_does_not_make_a_job_of_each_tiny_call(start_seconds: float) -> None:
+    interface = FakeVolunteer(seconds=0.005)
+    interface.start_seconds, interface.processors = start_seconds, 16
+    assert jobs_of_rounds(interface, 60)[2] <= 6
+
+
+def test_tiny_calls_share_jobs_even_if_their_worker_does_not_time_them() -> None:
+    interface = FakeVolunteer(seconds=0.005)
+    interface.start_seconds, interface.processors, interface.times_calls = 45, 16, False
+    assert jobs_of_rounds(interface, 64)[2] <= 32
+
+
+def test_jobs_are_short_where_they_are_cheap() -> None:
+    interface = FakeVolunteer(seconds=1)
+    interface.start_seconds = 0.02
+    with pymw.Master(interface) as master:
+        master.map(square, range(20))
+        interface.finish(master)
+        master.map(square, range(2000))
+        interface.finish(master)
+    assert max(interface.sizes) in (5, 6)
+
+
+def test_a_job_s_arguments_stay_below_the_upload_limit() -> None:
+    interface = FakeVolunteer(seconds=0.001)
+    interface.largest_input, sizes = 100_000, []
+    compute = interface.compute
+    interface.compute = lambda job: sizes.append(len(job.call)) or compute(job)
+    with pymw.Master(interface) as master:
+        master.map(len, [bytes([number]) * 9000 for number in range(100)])
+        interface.finish(master)
+    assert 50_000 < max(sizes) < 90_000
 
 
 def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_a_job() -> None:
     group = Group(None, Options(), Sizes(may_stop=True))  # type: ignore[arg-type]
-    group.waiting.extend(SimpleNamespace(done=lambda: False, call=b"") for _ in range(60))  # type: ignore[misc]
+    group.waiting.extend(SimpleNamespace(done=lambda: False, call=b"") for _ in range(150))  # type: ignore[misc]
 
     def jobs_after(seconds: float) -> int:
         group._quiet_since = time.monotonic() - seconds
-        while group.next(600, 0, 1, 2):
-            group.sent.add(object())  # type: ignore[arg-type]
+        while tasks := group.next(Limits(seconds=600, processors=2)):
+            job = object()
+            group.note_sent(job, len(tasks))  # type: ignore[arg-type]
+            group.note_taken(job)  # type: ignore[arg-type]
         return len(group.sent)
 
-    assert [jobs_after(seconds) for seconds in (30, 90, 150, 300)] == [2, 6, 18, 60]
+    assert [jobs_after(seconds) for seconds in (30, 90, 150, 300)] == [10, 30, 90, 150]
 
 
 def test_few_calls_are_shared_out() -> None:
@@ -406,17 +447,18 @@ def test_a_function_that_compares_results_gets_the_values_of_each_call() -> None
 
 
 def test_job_sizes_follow_run_times_and_failures() -> None:
-    sizes = Sizes()
-    assert sizes.next(600, 0, 10**6, 2) == 1
-    sizes.note(1, 1.0, 10)
-    assert sizes.next(600, 0, 10**6, 2) == 60, "the next calls may take longer"
+    sizes, limits = Sizes(), Limits(seconds=600, processors=2)
+    assert sizes.next(limits, 10**6, 10**6) == 1
+    sizes.note(1, 4.0, 1.0, 10)
+    assert sizes.next(limits, 10**6, 10**6) == 60, "the next calls may take longer"
     for _ in range(20):
-        sizes.note(100, 100.0, 1000)
-    assert sizes.next(600, 0, 10**6, 2) == 600
-    assert sizes.next(600, 0, 1200, 2) == 300
-    assert sizes.next(600, 0, 20, 2) == 15, "a job costs seconds"
-    assert sizes.next(600, 1000, 10**6, 2) == 50
+        sizes.note(100, 103.0, 100.0, 1000)
+    assert sizes.next(limits, 10**6, 10**6) == 600
+    assert sizes.next(limits, 1200, 1200) == 300
+    assert sizes.next(limits, 20, 100) == 12, "a job costs seconds"
+    assert sizes.next(limits, 10, 10) == 5, "but not as much as an idle processor"
+    assert sizes.next(dataclasses.replace(limits, max_result=1000), 10**6, 10**6) == 50
     sizes.note_failure(100)
-    assert sizes.next(600, 0, 10**6, 2) == 25
-    sizes.note(25, 25.0, 250)
-    assert sizes.next(600, 0, 10**6, 2) == 50
+    assert sizes.next(limits, 10**6, 10**6) == 25
+    sizes.note(25, 28.0, 25.0, 250)
+    assert sizes.next(limits, 10**6, 10**6) == 50

@@ -282,6 +282,10 @@ class Backend(ABC):
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         """Submit jobs. Those whose names the project already has are skipped."""
 
+    def processors(self) -> int:
+        """Return how many processors its active computers lend; 0 if it does not say."""
+        return 0
+
     def is_full(self) -> bool:
         """Return whether the project cannot accept more jobs now, nor any other request."""
         return False

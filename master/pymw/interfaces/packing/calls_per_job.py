@@ -1,10 +1,17 @@
-"""Decides how many calls of a function go into one job, from the run times of its finished jobs."""
+"""Decides how many calls of a function go into one job, from what its finished jobs have cost.
+
+A job's *cost* is the time that it takes of a processor besides its calls: seconds through a BOINC client,
+and milliseconds for a worker that stays. Each job gets half of a processor's share of the waiting calls, so
+that jobs shrink towards the end and all processors finish together. The cost limits that on both sides.
+"""
 
 from __future__ import annotations
 
 import math
+import statistics
 import time
 from collections import deque
+from dataclasses import dataclass
 from itertools import islice
 
 from pymw.interfaces.base import Task
@@ -14,82 +21,105 @@ from pymw.programs.named_files import parcels
 from pymw.tasks.options import Options
 from pymw.tasks.pace import Pace
 
-# The first jobs have a hundredth of the calls each, and run for this many seconds, if they may then stop.
-TRIAL = 10.0
-_TRIAL_PART, _MAX_TRIAL_CALLS = 100, 1000
+USUAL_COST = 2.0  # seconds, until a job has ended
+_MEASURED = 9  # jobs, whose median cost counts: a computer's first job also unpacks Python
+# Lengths of jobs, as multiples of the cost. Longer ones would only delay values and lose more in a crash.
+_LONGEST = 300.0
+_WORTHWHILE = 4.0  # shorter ones are made only for processors that would be idle
+_SHORTEST = 0.1  # and below this, more processors would not end the calls sooner
+_PATIENCE = 5.0  # a job may always run for this long before it gives calls back
 
-_LEAST = 15.0  # seconds; shorter jobs cost more than other computers gain from them
-# A job's time includes the start of Python, which takes long on a busy computer and cannot be told from the
-# time of the calls. So a job is planned to last this many times as long as the fastest one, within a limit.
-_OF_FASTEST, _MOST_FOR_START = 4, 120.0
+_PARTS = 2  # jobs for each processor that the waiting calls are divided into
+_FIRST_PARTS, _MAX_FIRST_CALLS = 100, 1000  # the same in all, at least, while run times are unknown
 _GROWTH = 16  # the maximum ratio of a job's calls to those of the largest finished one
 _SHORT = 60.0  # seconds; but jobs that seem shorter than this may grow faster
-_START = 3.0  # seconds that the start of a job may take
-_UNMEASURED = 1.0  # assumed seconds of a job with an unknown run time
-_SHORTEST = 0.01  # seconds
-_PARTS = 2  # jobs for each processor that the remaining calls are divided into
+_LEAST_SECONDS = 0.001  # that a job is taken to last
 _MAX_CALLS = 100_000
 
 # Jobs without a computer, for each processor plus for new ones: so every computer that asks gets work.
 _UNTAKEN, _FOR_OTHERS = 3, 4
-# Unfinished jobs for each computer while run times are unknown. So with one volunteer, a small map of short
-# calls takes three jobs: two that measure, and one for the rest.
-_WHILE_LEARNING = 2
 # The first jobs wait until no call has arrived for this time, but not much longer: a map is being submitted.
-FILLING, _MAX_FILLING = 0.1, 2.0  # seconds
-# Seconds in which computers have jobs and end none, after which the calls are assumed to be long. A client
-# with other projects needs 40 seconds to report even the shortest job.
-_LONG_CALLS = 60.0
+_FILLING, _MAX_FILLING = 0.1, 2.0  # seconds
+# While run times are unknown, only that many jobs are made: a client would take hours of them, whatever they
+# are worth. If none ends for this long, the calls are long, and there may be more processors than are known.
+_LONG_CALLS = 60.0  # seconds
 # The computers may only be busy, or unpacking. So the jobs multiply by this in each such time, not at once.
 _MORE_IF_LONG, _MOST_PERIODS = 3, 20
 _ARGUMENTS = 16 << 20  # maximum bytes in a job
+_FRAME, _CALL_FRAME = 16_384, 32  # bytes that a job's arguments file needs besides its calls, and for each
 _PIECES = 10  # jobs that replace a failed one
+
+
+@dataclass(frozen=True, kw_only=True)
+class Limits:
+    """What an interface allows for jobs with several calls.
+
+    Attributes:
+        seconds: The longest run time to plan.
+        processors: How many work for this program.
+        max_result, max_input: The maximum bytes of a job's value and of its arguments; 0 for unlimited.
+    """
+
+    seconds: float
+    processors: int
+    max_result: int = 0
+    max_input: int = 0
 
 
 class Sizes:
     """Learns from the finished jobs of one function. Callers must hold a lock.
 
     Attributes:
-        is_learning: Whether the next jobs may be larger than the last result of `next`.
+        cost: The seconds that a job takes besides its calls.
         has_failed: Whether a job with several calls has failed.
         may_stop: Whether a job may return before making all of its calls.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
-        self.is_learning, self.has_failed = True, False
+        self.cost = USUAL_COST
+        self.has_failed = False
         self.may_stop = may_stop
         self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
+        self._costs: deque[float] = deque(maxlen=_MEASURED)
         self._most = _MAX_CALLS
         self._fastest = math.inf  # the seconds of the shortest job
 
-    def next(self, seconds: float, size_limit: int, waiting: int, processors: int) -> int:
+    def next(self, limits: Limits, waiting: int, unfinished: int) -> int:
         """Return the number of calls for the next job.
 
         Args:
-            seconds: Its target run time.
-            size_limit: The maximum bytes of its value; 0 for unlimited.
             waiting: The calls that are not in a job yet.
-            processors: How many work for this program.
+            unfinished: The same, plus those in unfinished jobs.
         """
-        pace, each = self.pace, self.pace.seconds
-        if not each:
-            return max(1, min(_MAX_TRIAL_CALLS, waiting // _TRIAL_PART)) if self.may_stop else 1
-        share = waiting * each / (_PARTS * max(1, processors))
-        # A job with one short call mostly shows how long a busy computer takes to start Python.
-        least = _SHORT if pace.largest == 1 and each < _START else _LEAST
-        least = max(least, min(_MOST_FOR_START, _OF_FASTEST * self._fastest))
-        wanted = min(self._most, waiting, pace.calls_in(min(seconds, max(share, least))))
-        if size_limit:
-            wanted = min(wanted, int(size_limit / 2 / max(1.0, pace.size)))
-        known = max(pace.most, pace.calls_in(_SHORT))
-        self.is_learning = wanted > known
-        return max(1, min(wanted, known))
+        pace, processors = self.pace, limits.processors
+        if not pace.seconds:
+            parts = max(_FIRST_PARTS, _PARTS * processors)
+            return max(1, min(_MAX_FIRST_CALLS, waiting // parts)) if self.may_stop else 1
+        share = math.ceil(waiting / (_PARTS * processors))
+        worthwhile = min(pace.calls_in(_WORTHWHILE * self.cost), math.ceil(unfinished / processors))
+        wanted = max(share, worthwhile, pace.calls_in(_SHORTEST * self.cost))
+        most = min(self._most, pace.calls_in(min(limits.seconds, _LONGEST * self.cost)))
+        most = min(most, max(pace.most, pace.calls_in(_SHORT)))
+        if limits.max_result:
+            most = min(most, int(limits.max_result / 2 / max(1.0, pace.size)))
+        return max(1, min(wanted, most))
 
-    def note(self, calls: int, seconds: float, size: int) -> None:
-        """Record a job that returned a value of `size` bytes."""
-        seconds = max(_SHORTEST, seconds or _UNMEASURED)
-        self.pace.note(calls, seconds, size)
+    def note(self, calls: int, seconds: float, call_seconds: float | None, size: int) -> None:
+        """Record a job that returned a value of `size` bytes.
+
+        Args:
+            seconds: The time that it took of its processor; 0 if unknown.
+            call_seconds: The part of it in its calls; None if its worker does not say.
+        """
+        seconds = max(_LEAST_SECONDS, seconds or USUAL_COST)
         self._fastest = min(self._fastest, seconds)
+        if call_seconds is None:  # a job cannot cost more than the shortest has taken
+            self._costs.append(self._fastest)
+            call_seconds = seconds
+        else:
+            self._costs.append(max(_LEAST_SECONDS, seconds - call_seconds))
+        self.cost = statistics.median_low(self._costs)
+        self.pace.note(calls, max(_LEAST_SECONDS, call_seconds), size)
         self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
 
     def note_failure(self, calls: int) -> None:
@@ -102,7 +132,7 @@ class Group:
 
     Attributes:
         waiting: The calls that are not in a job yet; some may have been cancelled.
-        sent: The unfinished jobs.
+        sent: The unfinished jobs, with their numbers of calls.
         untaken: The jobs that no computer has taken.
         speed: The computers' speed, relative to a typical one.
     """
@@ -111,11 +141,12 @@ class Group:
         """Start with what `sizes` has learned, perhaps from an earlier map of the function."""
         self.options = options
         self.waiting: deque[Task] = deque()
-        self.sent: set[Task] = set()
+        self.sent: dict[Task, int] = {}
         self.untaken: set[Task] = set()
         self.sizes = sizes
         self.speed = 1.0
         self._failed: deque[list[Task]] = deque()  # calls of failed jobs, for smaller ones
+        self._sent_calls = 0
         self._made = self._last_call = time.monotonic()
         self._quiet_since = math.inf  # since when computers have had jobs, and have ended none
         self._has_begun = False
@@ -127,10 +158,12 @@ class Group:
         self.waiting.append(task)
         self._last_call = time.monotonic()
 
-    def is_filling(self) -> bool:
-        """Return whether more calls will probably arrive before the first job is created."""
-        until = min(self._last_call + FILLING, self._made + _MAX_FILLING)
-        return not self._has_begun and time.monotonic() < until
+    def filling_seconds(self) -> float:
+        """Return how long to wait for more calls before the first job; never more than a job costs."""
+        if self._has_begun:
+            return 0.0
+        until = min(self._last_call + min(_FILLING, self.sizes.cost / 4), self._made + _MAX_FILLING)
+        return max(0.0, until - time.monotonic())
 
     def has_more(self) -> bool:
         """Return whether there are calls that are not in a job."""
@@ -142,40 +175,55 @@ class Group:
             self._several = several_calls.making_calls(self._single)
         return self._several
 
-    def next(self, seconds: float, size_limit: int, computers: int, processors: int) -> list[Task]:
-        """Take the calls for the next job, sized as by Sizes.next; none if there are enough jobs."""
+    def next(self, limits: Limits) -> list[Task]:
+        """Take the calls for the next job; none if there are enough jobs. Call `note_sent` for the job."""
         self._has_begun = True
-        calls = self.sizes.next(seconds, size_limit, len(self.waiting), processors)
-        if len(self.untaken) >= _FOR_OTHERS + _UNTAKEN * processors:
+        enough = _FOR_OTHERS + _UNTAKEN * limits.processors
+        if len(self.untaken) >= enough:
             return []
-        if self.sizes.is_learning and len(self.sent) >= self._jobs_while_learning(computers):
+        if not self.sizes.pace.seconds and len(self.sent) >= enough * self._growth_if_long():
             return []
         while self._failed:
             if tasks := [task for task in self._failed.popleft() if not task.done()]:
                 return tasks
+        calls = self.sizes.next(limits, len(self.waiting), len(self.waiting) + self._sent_calls)
+        return self._take(calls, min(_ARGUMENTS, limits.max_input or _ARGUMENTS) - _FRAME)
+
+    def _take(self, calls: int, nbytes: int) -> list[Task]:
+        """Take the next calls, as far as they fit into `nbytes`; the first always."""
         taken: list[Task] = []
         size = 0
         files = parcels.Load()
-        while self.waiting and len(taken) < calls and size + files.size < _ARGUMENTS:
+        while self.waiting and len(taken) < calls:
             task = self.waiting.popleft()
-            if not task.done():
-                taken.append(task)
-                size += len(task.call or b"")
-                files.add(task.call)
+            if task.done():
+                continue
+            size += len(task.call or b"") + _CALL_FRAME
+            files.add(task.call)
+            if taken and size + files.size > nbytes:
+                self.waiting.appendleft(task)
+                break
+            taken.append(task)
         return taken
 
-    def _jobs_while_learning(self, computers: int) -> int:
-        """Return how many unfinished jobs there may be while the right size is unknown."""
+    def _growth_if_long(self) -> int:
         periods = max(0.0, time.monotonic() - self._quiet_since) / _LONG_CALLS
         growth: int = _MORE_IF_LONG ** int(min(periods, _MOST_PERIODS))
-        return _WHILE_LEARNING * max(1, computers) * growth
+        return growth
 
     def time_limit(self, calls: int) -> float | None:
         """Return the seconds after which a job with this many calls must not start another one; None: never.
 
         That is twice its expected time: if a computer is slow, other computers make the remaining calls.
         """
-        return max(TRIAL, 2 * calls * self.sizes.pace.seconds) if self.sizes.may_stop else None
+        sizes = self.sizes
+        return max(_PATIENCE * sizes.cost, 2 * calls * sizes.pace.seconds) if sizes.may_stop else None
+
+    def note_sent(self, job: Task, calls: int) -> None:
+        """Record a new job."""
+        self.sent[job] = calls
+        self._sent_calls += calls
+        self.untaken.add(job)
 
     def give_back(self, tasks: list[Task]) -> None:
         """Return calls to the queue for which a job had no time."""
@@ -188,7 +236,7 @@ class Group:
 
     def note_end(self, job: Task) -> None:
         """Record that a job has ended, or is no longer needed."""
-        self.sent.discard(job)
+        self._sent_calls -= self.sent.pop(job, 0)
         self.untaken.discard(job)
         self._quiet_since = time.monotonic()
 

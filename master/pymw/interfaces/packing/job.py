@@ -146,7 +146,7 @@ def traces(text: str) -> dict[int, str]:
 def _shared(end: Ending, calls: int) -> dict[str, str]:
     """Return the facts of a job for one of its calls: with its share of the seconds."""
     facts = dict(end.log)
-    for name in ("elapsed", "cpu"):
+    for name in ("elapsed", "cpu", "call"):
         try:
             facts[name] = f"{float(facts[name]) / calls:.3f}"
         except (KeyError, ValueError):

@@ -1,12 +1,13 @@
 """Combines calls of a map into jobs, between a master and an interface where starting a job costs seconds.
 
 The master sees a separate task for each call. So each one fails, is cancelled, counted, retried and saved in
-a run separately. The first jobs have one call; their run times determine the size of the next ones.
+a run separately. calls_per_job.py decides how many calls a job gets.
 """
 
 from __future__ import annotations
 
 import logging
+import math
 import re
 import threading
 import time
@@ -22,7 +23,7 @@ from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.packing.calls_per_job import FILLING, Group, Sizes
+from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.named_files import parcels
@@ -32,6 +33,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _PROCESSORS = 2  # assumed for a computer if the number is unknown
+_LEAST_PROCESSORS = 16  # assumed in all if the interface does not know: others show only when they take a job
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
@@ -308,7 +310,7 @@ class Packer(Interface):
         room = self._room()
         with self._lock:
             groups = [group for group in self._all_groups() if group.has_more()]
-            filling = [group for group in groups if group.is_filling()]
+            filling = {group: seconds for group in groups if (seconds := group.filling_seconds())}
             single = [self._single.popleft() for _ in range(min(room, len(self._single)))]
         if single := [task for task in single if not task.done()]:
             self._start(None, single)
@@ -316,20 +318,30 @@ class Packer(Interface):
         for group in groups:
             if group in filling:
                 continue
-            seconds, size_limit = self._interface.job_limits(group.options)
+            limits = self._limits(group.options)
             jobs: list[Task] = []
             with self._lock:
-                power = len(self._computers), sum(self._computers.values())
-                while len(jobs) < room and (tasks := group.next(seconds, size_limit, *power)):
+                while len(jobs) < room and (tasks := group.next(limits)):
                     jobs.append(self._enter(group, dict(enumerate(tasks))))
-                    group.sent.add(jobs[-1])
-                    group.untaken.add(jobs[-1])
+                    group.note_sent(jobs[-1], len(tasks))
             if jobs:
                 room -= len(jobs)
                 self._start(group, jobs)
         if filling:
-            time.sleep(FILLING)
+            time.sleep(min(filling.values()))
         return bool(filling)
+
+    def _limits(self, options: Options) -> Limits:
+        """Without the lock: return what the interface allows for jobs with these options."""
+        seconds, max_result = self._interface.job_limits(options)
+        with self._lock:
+            guess = max(_LEAST_PROCESSORS, sum(self._computers.values()))
+        return Limits(
+            seconds=seconds,
+            processors=self._interface.known_processors() or guess,
+            max_result=max_result,
+            max_input=self._interface.max_input(),
+        )
 
     def _room(self) -> int:
         """Without the lock: return the interface's room. If it has failed, fail all waiting tasks."""
@@ -398,8 +410,9 @@ class Packer(Interface):
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
             if ends is not None:
                 if ends and end.status in (ending.VALUE, ending.EXCEPTION):
-                    seconds = end.elapsed or _number(end, "elapsed")
-                    group.sizes.note(len(ends), seconds, size)
+                    seconds = _number(end, "elapsed") or end.elapsed or 0.0
+                    is_timed = "call" in end.facts and not _number(end, "restarts")
+                    group.sizes.note(len(ends), seconds, _number(end, "call") if is_timed else None, size)
                     group.speed = _number(end, "fpops", TYPICAL_FPOPS) / TYPICAL_FPOPS
                 if len(ends) < len(tasks):
                     computed = {task for task, _ in ends}
@@ -439,6 +452,7 @@ def _may_share(task: Task) -> bool:
 
 def _number(end: Ending, fact: str, default: float = 0.0) -> float:
     try:
-        return float(end.log[fact])
+        number = float(end.log[fact])
     except (KeyError, ValueError):
         return default
+    return number if 0 <= number < math.inf else default

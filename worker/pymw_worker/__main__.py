@@ -9,6 +9,7 @@ from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
 from pymw_worker.clock import Clock
 from pymw_worker.errors import Unloadable
+from pymw_worker.stay import invitation as invitations
 from pymw_worker.stderr import open_stderr, say, say_unloadable
 from pymw_worker.supervisor import environment, options, supervise, tidying
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
@@ -99,8 +100,9 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
             starter = environment.starter(interruption, loaded)
             try:
                 client = clients.connect(slot.folder, clock)
+                stay = _stay(slot, client, clock, task_options, interruption, python)
                 supervisor = supervise.Supervisor(
-                    slot, client, clock, task_options, interruption, starter.start, python
+                    slot, client, clock, task_options, interruption, starter.start, python, stay
                 )
                 return supervisor.run()
             finally:
@@ -120,6 +122,26 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
             return exit_codes.INIT_FAILURE
     finally:
         slot.unlock()
+
+
+def _stay(slot, client, clock, task_options, interruption, python):
+    """Return the function that lets the job stay when its task has ended; None if it must not."""
+    invitation = invitations.find(slot, task_options)
+    if invitation is None:
+        return None
+    if os.name != "nt":
+        from pymw_worker.posix import children
+
+        children.keep_zombies()
+
+    def stay(outputs, cpu, elapsed):
+        from pymw_worker.stay.staying import Stay  # only now: the task may be a fork of this process
+
+        return Stay(invitation, slot, client, clock, task_options, interruption, python).run(
+            outputs, cpu, elapsed
+        )
+
+    return stay
 
 
 def _postpone(slot, seconds, reason):

@@ -55,6 +55,11 @@ def is_about_program(message):
     return bool([places for places in _loaded if places.is_named_in(message)])
 
 
+def may_redirect():
+    """Return whether Python's functions for files may have given this task other places than it has named."""
+    return bool([places for places in _loaded if places.has_places()])
+
+
 class Places(object):
     """The program's files in the folder of a task. All paths have / between their parts.
 
@@ -225,6 +230,10 @@ class Places(object):
         # As it is stored: getattr would take a function out of its staticmethod.
         self._replaced.append((holder, name, vars(holder).get(name) or getattr(holder, name), ours))
         setattr(holder, name, ours)
+
+    def has_places(self):
+        """Return whether `find` can return another path than the one that it is given."""
+        return bool(self._known)
 
     def find(self, given):
         """Return the path to use in the place of one that the task has given."""

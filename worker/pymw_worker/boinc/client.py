@@ -71,6 +71,9 @@ class Client(object):
         grace: seconds that a task gets to end by itself.
         processors: how many the task may use; a part of one counts as one.
         computer: its number in the project.
+        result_name: the job's name in the project.
+        is_suspended: whether its last request of that kind was SUSPEND.
+        has_network: whether its last heartbeat has allowed the network; None before the first.
     """
 
     alarm = None
@@ -93,6 +96,9 @@ class Client(object):
         self.previous_elapsed = max(0.0, data.number("starting_elapsed_time"))
         self.processors = max(1, data.integer("ncpus", 1))
         self.computer = data.integer("hostid")
+        self.result_name = data.text("result_name")
+        self.is_suspended = False
+        self.has_network = None
         self._process = None
         self._stamp = init_data.stamp(folder)
         self._take(data)
@@ -103,6 +109,8 @@ class Client(object):
         if self._control is not None:
             text = self._control.receive() or ""
         requests = [request for request in (SUSPEND, RESUME, QUIT, ABORT) if "<%s/>" % request in text]
+        if SUSPEND in requests or RESUME in requests:
+            self.is_suspended = RESUME not in requests
         # When the volunteer changes settings, the client rewrites the file, with passwords, and may not say
         # so.
         if "<reread_app_info/>" in text or init_data.stamp(self._folder) != self._stamp:
@@ -167,8 +175,10 @@ class Client(object):
         now = self._clock.now()
         self._silence += min(1.0, now - self._polled)
         self._polled = now
-        if self._heartbeat is not None and "<heartbeat/>" in (self._heartbeat.receive() or ""):
+        heartbeat = self._heartbeat is not None and self._heartbeat.receive() or ""
+        if "<heartbeat/>" in heartbeat:
             self._silence = 0.0
+            self.has_network = "<network_suspended/>" not in heartbeat
         if self._process is None:
             return self._heartbeat is not None and self._silence > HEARTBEAT_TIMEOUT
         if now - self._checked < ALIVE_CHECK_PERIOD:

@@ -23,6 +23,19 @@ def close(descriptor):
         pass
 
 
+def pipes(count):
+    """Return `count` pipes as (reading end, writing end); closes them all if the system refuses one."""
+    made = []
+    try:
+        for _ in range(count):
+            made.append(os.pipe())
+    except OSError:
+        for descriptor in sum(made, ()):
+            close(descriptor)
+        raise
+    return made
+
+
 def keep_from_children(descriptor):
     """Close the descriptor in programs that this process starts."""
     fcntl.fcntl(descriptor, fcntl.F_SETFD, fcntl.fcntl(descriptor, fcntl.F_GETFD) | fcntl.FD_CLOEXEC)

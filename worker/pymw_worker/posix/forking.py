@@ -25,8 +25,11 @@ class Forker(object):
     Use it only while this process has a single thread: a fork inherits the locks of other threads.
     """
 
-    def __init__(self, interruption, loaded):
-        """Fork tasks that have only the modules named in `loaded` before they load their bundles."""
+    def __init__(self, interruption, loaded, starter=None):
+        """Fork tasks that have only the modules named in `loaded` before they load their bundles.
+
+        The Starter `starter` starts those that need another Python.
+        """
         process.adopt_orphans()
         for name in sys.platform.startswith("linux") and _FOR_SANDBOX or ():
             try:
@@ -34,12 +37,15 @@ class Forker(object):
             except ImportError:
                 pass  # a Python without ctypes
         self._guard = Guard()
+        self._starter = starter
         self._interruption = interruption
         self._preloaded = [name for name in sys.modules if name not in loaded]
 
-    def start(self, paths, folder, environment):
+    def start(self, paths, folder, environment, python=None):
         """Start the process of a task and return its Tree, as environment.Starter does."""
-        pipes = _pipes(4)
+        if python:
+            return self._starter.start(paths, folder, environment, python)
+        pipes = descriptors.pipes(4)
         try:
             (stdin, no_input), (stdout_end, stdout), (stderr_end, stderr), (report_end, report) = pipes
             pid = os.fork()
@@ -58,7 +64,7 @@ class Forker(object):
             for descriptor in sum(pipes, ()):
                 descriptors.close(descriptor)
             raise
-        return process.Tree(_Started(pid, stdout_end, stderr_end), self._guard, self._release_guard)
+        return process.Tree(process.Started(pid, stdout_end, stderr_end), self._guard, self._release_guard)
 
     def close(self):
         """End the guard, so that no process stays in the slot."""
@@ -100,28 +106,6 @@ class Forker(object):
         os.environ.update(environment)
         if hasattr(time, "tzset"):  # a cross-compiled Python lacks it, such as conda-forge's for ARM
             time.tzset()
-
-
-class _Started(object):
-    """The part of subprocess.Popen's interface that a Tree needs of its first process."""
-
-    def __init__(self, pid, stdout, stderr):
-        self.pid = pid
-        self.stdout = os.fdopen(stdout, "rb", 0)
-        self.stderr = os.fdopen(stderr, "rb", 0)
-
-
-def _pipes(count):
-    """Return `count` pipes as (reading end, writing end); closes them all if the system refuses one."""
-    pipes = []
-    try:
-        for _ in range(count):
-            pipes.append(os.pipe())
-    except OSError:
-        for descriptor in sum(pipes, ()):
-            descriptors.close(descriptor)
-        raise
-    return pipes
 
 
 def _read(descriptor):

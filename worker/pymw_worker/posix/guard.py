@@ -7,7 +7,7 @@ objects for this purpose.
 import os
 import signal
 
-from pymw_worker.posix import descriptors
+from pymw_worker.posix import children, descriptors
 
 
 class Guard(object):
@@ -21,6 +21,7 @@ class Guard(object):
                 _watch(read_end)
             finally:
                 os._exit(0)
+        children.add_helper(self.pid)
         os.close(read_end)
         descriptors.keep_from_children(self._write_end)
         self._victims = None
@@ -45,6 +46,7 @@ class Guard(object):
                 os.waitpid(self.pid, 0)
             except OSError:
                 pass
+            children.remove_helper(self.pid)
 
 
 def _watch(read_end):

@@ -14,16 +14,13 @@ import time
 from pymw_worker import names
 from pymw_worker.clock import LONGEST_STEP, Clock, Deadline
 from pymw_worker.log import KEPT, PIECE, Tail
-from pymw_worker.posix import census
+from pymw_worker.posix import census, children
 from pymw_worker.posix.guard import Guard
 
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
 _CHASES = 20  # looks for processes that a task starts faster than they are stopped
 _KILL_TIMEOUT = 5.0  # seconds; some processes do not end even after SIGKILL
 _CENSUS_COST = 400  # a census may take 1/400 of the time
-_MAXRSS_UNIT = sys.platform != "darwin" and 1024 or 1  # bytes; see getrusage(2)
-
-
 _SHORTEST_WAIT = 0.001  # seconds; shorter waits are beyond poll(2)
 
 
@@ -65,8 +62,8 @@ def spawn(command, folder, environment, listens=False):
 class Tree(object):
     """A process in its own session, and its descendants.
 
-    All children of this process except the guard count as part of the tree, so a worker runs one task at a
-    time.
+    All children of this process except `children.outsiders` count as part of the tree, so a worker runs one
+    task at a time.
 
     Attributes:
         stdout, stderr: the pipes.
@@ -91,20 +88,13 @@ class Tree(object):
         guard.set_victims([-self._group])
 
     def poll(self):
-        """Return the status of the first process, None while it runs. Reaps all processes that have ended."""
-        while True:
-            try:
-                pid, status, usage = os.wait4(-1, os.WNOHANG)
-            except OSError:
-                return self.status  # no children left
-            if pid == 0:
-                return self.status
-            if pid != self._guard.pid:
-                self._ended_cpu += usage.ru_utime + usage.ru_stime
-                self.memory = max(self.memory, usage.ru_maxrss * _MAXRSS_UNIT)
-            if pid == self._group:
-                self.status = _decoded(status)
-                self._process.returncode = self.status
+        """Return the status of the first process, None while it runs. Collects those that have ended."""
+        for child in children.collect():
+            self._ended_cpu += child.cpu
+            self.memory = max(self.memory, child.memory)
+            if child.pid == self._group:
+                self.status = self._process.returncode = child.status
+        return self.status
 
     def tell(self, line):
         """Write a line to the first process; do nothing if it has ended."""
@@ -169,13 +159,13 @@ class Tree(object):
         if self.status is not None and self._is_gone():
             self._members = []
         else:
-            self._members = census.take(os.getpid(), self._group, self._members, (self._guard.pid,))
+            self._members = census.take(os.getpid(), self._group, self._members, children.outsiders())
         self._count_cpu()
         self._guard.set_victims([-self._group] + self._strays())
 
     def _find_descendants(self):
         """Add new members. Where the system can list children, only these are examined, not all processes."""
-        descendants = census.descendants((self._guard.pid,))
+        descendants = census.descendants(children.outsiders())
         if descendants is None:
             self._take_census()
         else:
@@ -191,16 +181,12 @@ class Tree(object):
 
         On Linux, orphans are now children of this process; elsewhere they can only be found in the group.
         """
-        try:
-            os.killpg(self._group, 0)
+        if self._strays() or (not children.is_keeping() and _has_processes(self._group)):
             return False
-        except OSError:
-            if sys.exc_info()[1].errno != errno.ESRCH or self._strays():
-                return False
-        children = census.children()
-        if children is None:
+        pids = census.children()
+        if pids is None:
             return not sys.platform.startswith("linux")
-        return not [pid for pid in children if pid != self._guard.pid]
+        return not set(pids) - children.outsiders()
 
     def _strays(self):
         return sorted([member.pid for member in self._members if member.group != self._group])
@@ -214,10 +200,21 @@ class Tree(object):
                     raise
 
 
-def _decoded(status):
-    if os.WIFSIGNALED(status):
-        return -os.WTERMSIG(status)
-    return os.WEXITSTATUS(status)
+class Started(object):
+    """The part of subprocess.Popen's interface that a Tree needs of a first process that is a fork."""
+
+    def __init__(self, pid, stdout, stderr):
+        self.pid = pid
+        self.stdout = os.fdopen(stdout, "rb", 0)
+        self.stderr = os.fdopen(stderr, "rb", 0)
+
+
+def _has_processes(group):
+    try:
+        os.killpg(group, 0)
+    except OSError:
+        return sys.exc_info()[1].errno != errno.ESRCH
+    return True
 
 
 def adopt_orphans():
@@ -289,6 +286,11 @@ def wait(captures, seconds, alarm=None):
         if alarm in ready:
             return
         left = deadline - clock.now()
+
+
+def is_readable(descriptor, seconds):
+    """Return whether a descriptor is readable or has ended, after waiting at most this long for that."""
+    return bool(_ready([descriptor], seconds, None))
 
 
 def _ready(descriptors, seconds, alarm):

@@ -75,7 +75,7 @@ _HOMES = (
 )
 
 # Paths of the distributions' certificates. An embedded Python looks only at Debian's path.
-_CERTIFICATES = (
+CERTIFICATES = (
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
     "/etc/ssl/ca-bundle.pem",
@@ -84,24 +84,17 @@ _CERTIFICATES = (
 
 
 class Starter(object):
-    """Starts each task in a new Python process.
+    """Starts each task in a new Python process."""
 
-    Args:
-        python: its command; None for this process's program.
-    """
-
-    def __init__(self, python=None):
-        self._python = python or [sys.executable]
-
-    def start(self, paths, folder, environment):
+    def start(self, paths, folder, environment, python=None):
         """Start the process of a task and return its Tree.
 
         Args:
             paths: of bundle, arguments and slot.
+            python: the command of its Python; None for this process's program.
         """
-        return process.spawn(
-            self._python + ["-c", names.START % "task_process.task", archive()] + paths, folder, environment
-        )
+        command = (python or [sys.executable]) + ["-c", names.START % "task_process.task", archive()]
+        return process.spawn(command + paths, folder, environment)
 
     def close(self):
         """Do nothing: this Starter keeps no processes."""
@@ -120,7 +113,7 @@ def starter(interruption, loaded):
         return Starter()
     from pymw_worker.posix import forking
 
-    return forking.Forker(interruption, loaded)
+    return forking.Forker(interruption, loaded, Starter())
 
 
 def resident_command():
@@ -161,7 +154,7 @@ def variables(inherited, slot, scratch, has_client, processors):
         user_base = getattr(sys.modules.get("site"), "USER_BASE", None)
         if user_base:
             result["PYTHONUSERBASE"] = user_base
-        for path in _CERTIFICATES:
+        for path in CERTIFICATES:
             if os.path.exists(path):
                 result.setdefault("SSL_CERT_FILE", path)
     return result

@@ -69,17 +69,16 @@ class PythonProcess(object):
         if self._options.path and not self._slot.has_client:  # a server writes the command line
             variables["PYTHONPATH"] = self._options.path
             python = python or [sys.executable]  # a fork would not read that variable
-        if python:
-            start = environment.Starter(python).start
         if portable.is_wanted(arguments):
             variables.update(portable.variables(environment.THREAD_VARIABLES))
-            start = environment.Starter(python).start
+            start = environment.Starter().start
         return start(
             [bundle, arguments, self._slot.folder]
             + [os.path.realpath(self._slot.resolve(source)) for _, source in self._options.data]
             + readable,
             self._files.task_folder,
             variables,
+            python,
         )
 
     def _card_variables(self):

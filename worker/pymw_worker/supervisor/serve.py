@@ -20,19 +20,6 @@ from pymw_worker.text import message_of
 
 _BAD_REQUEST = 2  # exit status
 
-# Imported once here, so that each task's fork has them already.
-_IMPORTS = (
-    "pymw_worker.task_process.function",
-    "pymw_worker.values",
-    "pymw_worker.checkpoint",
-    "pymw_worker.reporting",
-    "hashlib",
-    "random",
-    "zlib",
-    "faulthandler",
-    "cloudpickle",
-)
-
 
 if os.name == "nt":
     from pymw_worker.windows import pipe as host
@@ -125,11 +112,10 @@ def _run(request, master, start_process, interruption):
 
 def _starter(interruption, loaded):
     """Return the Starter of tasks; before forks, import what every task needs."""
-    for name in loaded is not None and _IMPORTS or ():
-        try:
-            __import__(name)
-        except Exception:  # the task works without it, or reports that it is missing
-            pass
+    if loaded is not None:
+        from pymw_worker.task_process import task
+
+        task.import_common()
     return environment.starter(interruption, loaded)
 
 

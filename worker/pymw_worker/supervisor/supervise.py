@@ -80,15 +80,17 @@ class Supervisor(object):
         interruption: the Interruption of this process.
         start: starts the task's process, as Starter.start does.
         python: the EmbeddedPython that runs this process, None if the Python is the computer's own.
+        stay: a function like Stay.run, to call when the task has a result; None if the job must not stay.
     """
 
-    def __init__(self, slot, client, clock, options, interruption, start, python=None):
+    def __init__(self, slot, client, clock, options, interruption, start, python=None, stay=None):
         self._slot = slot
         self._client = client
         self._clock = clock
         self._options = options
         self._interruption = interruption
         self._python = python
+        self._stay = stay
         self._bundle = slot.resolve(options.bundle)
         self._arguments = slot.resolve(options.arguments)
         # Resolved now, because the task can delete the client's links.
@@ -456,16 +458,30 @@ class Supervisor(object):
         state = facts.state
         if state.kills > KILLS_ALLOWED:
             code = exit_codes.OUT_OF_MEMORY
+        cpu = state.cpu
+        if code == exit_codes.OK and self._stay is not None and self._tree is not None:
+            cpu = self._stay_on(state)
         # A client expects its output files behind links.
         if code != exit_codes.OK and self._result != self._slot.path(self._options.result):
             write("%s%d\n" % (exit_codes.STATED, code))
             code = exit_codes.OK
         if code == exit_codes.OK:
             deadline = self._clock.now() + LAST_REPORT_TIMEOUT
-            while not self._client.report(state.cpu, state.cpu, 1.0) and self._clock.now() < deadline:
+            while not self._client.report(cpu, cpu, 1.0) and self._clock.now() < deadline:
                 time.sleep(POLL_PERIOD)
             if self._slot.has_client:
                 self._slot.finish()
         if not self._slot.has_client:
             self._workspace.clear()
         return code
+
+    def _stay_on(self, state):
+        """Run more of the project's jobs, after the outputs are safe; return the job's processor seconds."""
+        try:
+            self._workspace.clear_task()  # they need the space, and may be another program's
+        except EnvironmentError:
+            return state.cpu
+        paths = {names.RESULT: self._result, names.LOG: self._log}
+        if arguments.ask_for_files(self._arguments):
+            paths[names.FILES] = self._files
+        return self._stay(paths, state.cpu, state.elapsed)

@@ -11,7 +11,7 @@ from pymw_worker import container, durable, names, outcome, paths
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
 
-_FOLDERS = (names.TASK_FOLDER, names.SCRATCH, names.SAVED)
+_FOLDERS = (names.TASK_FOLDER, names.SAVED)
 _FILES = (
     names.OUTCOME,
     names.PACKED,
@@ -193,8 +193,8 @@ class Workspace(object):
             remove(self._slot.path(names.LACKS))
             self._remove_all(_NAMED_CHECKPOINT)
             self._empty_outbox()
+        self._clear_scratch()
         for name in (
-            names.SCRATCH,
             names.OUTCOME,
             names.PACKED,
             names.TRACEBACK,
@@ -217,11 +217,23 @@ class Workspace(object):
         for name in _FOLDERS + _FILES:
             remove(self._slot.path(name))
         self._remove_all(_SECRET, _NAMED_CHECKPOINT)
+        self._clear_scratch()
+
+    def clear_task(self):
+        """Remove the files of a task that has ended, except its outcome. Raises EnvironmentError."""
+        remove(self.task_folder)
+        self._clear_scratch()
 
     def begin_anew(self):
         """Remove all of the job's files, to make space for an outcome. Raises EnvironmentError."""
         self.clear()
         self._empty_outbox()
+
+    def _clear_scratch(self):
+        if self._slot.has_client:  # a warm process may have this very folder as its /tmp
+            empty(self._slot.path(names.SCRATCH))
+        else:
+            remove(self._slot.path(names.SCRATCH))
 
     def _empty_outbox(self):
         if self._saved:
@@ -277,6 +289,16 @@ def remove(path):
         os.rmdir(path)
     except EnvironmentError:
         _remove_tree(path)
+
+
+def empty(path):
+    """Remove the contents of a folder; remove anything else that has its name. Raises EnvironmentError."""
+    if _is_junction(paths.whole(path)) or os.path.islink(path) or not os.path.isdir(path):
+        remove(path)
+        return
+    _allow(path)
+    for name in os.listdir(paths.whole(path)):
+        remove(os.path.join(paths.whole(path), name))
 
 
 def _remove_tree(path):

@@ -15,6 +15,18 @@ from pymw_worker.task_process import confinement, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
 
+# What nearly every task needs.
+_COMMON = (
+    "pymw_worker.task_process.function",
+    "pymw_worker.values",
+    "pymw_worker.checkpoint",
+    "pymw_worker.reporting",
+    "hashlib",
+    "random",
+    "zlib",
+    "faulthandler",
+    "cloudpickle",
+)
 
 _first_main = []  # keeps that module alive, because Python 2 would clear its names
 
@@ -24,17 +36,41 @@ def main(preloaded=()):
 
     preloaded: names of modules that a newly started process would not have loaded yet.
     """
-    bundle_path, arguments_path, slot = sys.argv[1:4]
-    os.environ[names.SLOT_VARIABLE] = slot
-    card, gpu = None, arguments.gpu(arguments_path)
+    os.environ[names.SLOT_VARIABLE] = sys.argv[3]
+    card, gpu = None, arguments.gpu(sys.argv[2])
     if gpu:
         from pymw_worker.task_process import graphics
 
         card = graphics.find(gpu[0], gpu[1], sys.argv[1:])
-    confinement.enter(sys.argv[1:])
-    refusal = self_check.run(slot)
+    enter(sys.argv[1:])
+    leaving.end(run(preloaded, card))
+
+
+def import_common():
+    """Import what most tasks need, in a process that forks them."""
+    for name in _COMMON:
+        try:
+            __import__(name)
+        except Exception:  # the task works without it, or reports that it is missing
+            pass
+
+
+def enter(paths):
+    """Limit this process to what a task with these paths, from BUNDLE on, may use."""
+    confinement.enter(paths)
     if names.PROCESSORS_VARIABLE in os.environ:
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
+
+
+def run(preloaded, card=None):
+    """Run the task after `enter`, and return the exit status for this process.
+
+    Args:
+        preloaded: as in `main`.
+        card: from graphics.find.
+    """
+    bundle_path, arguments_path, slot = sys.argv[1:4]
+    refusal = self_check.run(slot)
     _open_streams()
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
@@ -47,8 +83,8 @@ def main(preloaded=()):
     except EnvironmentError:
         why = text.reason(sys.exc_info()[1])
         sys.stderr.write("pymw worker: the task's files cannot be written: %s\n" % why)
-        leaving.end(outcome.UNWRITABLE)
-    leaving.end(0)
+        return outcome.UNWRITABLE
+    return 0
 
 
 def _run(bundle_path, arguments_path, slot, preloaded, card):

@@ -1,0 +1,156 @@
+"""Sends requests to the attached project in threads, so that the supervisor can obey the client meanwhile.
+
+It follows no redirection, and reads no more of a reply than a message may have.
+"""
+
+import os
+import socket
+import sys
+import threading
+import time
+
+from pymw_worker.clock import Deadline
+from pymw_worker.stay import messages
+from pymw_worker.supervisor import environment
+from pymw_worker.text import message_of
+
+_CONNECT_TIMEOUT = 3.0  # seconds; a firewall that drops packets delays the job's result by this much
+_BUSY = (429, 502, 503, 504)  # HTTP statuses
+_PAUSE = 0.25  # seconds between attempts
+
+
+class Broken(Exception):
+    """The project cannot be reached, or has refused a request. The message says why."""
+
+
+class _Passing(Broken):
+    """The same, but another attempt may succeed."""
+
+
+class Connection(object):
+    """A connection to a project, for one request at a time. Creating it raises Broken.
+
+    Args:
+        settings: the volunteer's Settings, with the project's URL.
+    """
+
+    def __init__(self, settings):
+        from http import client  # novm
+        from urllib.parse import urlsplit  # novm
+
+        parts, proxy = urlsplit(settings.url), settings.preferences.proxy
+        self._errors = (EnvironmentError, client.HTTPException)
+        self._prefix = parts.path
+        self._is_closed = False
+        try:
+            server = parts.hostname, parts.port or parts.scheme == "https" and 443 or 80
+            host, port = proxy or server
+            if parts.scheme == "https":
+                self._http = client.HTTPSConnection(host, port, context=_checking_context(settings))
+                if proxy:
+                    self._http.set_tunnel(*server)
+            else:
+                self._http = client.HTTPConnection(host, port)
+                if proxy:
+                    self._prefix = settings.url
+        except (ImportError, AttributeError):
+            raise Broken("this Python cannot check certificates")
+        except (ValueError, EnvironmentError, client.HTTPException):
+            raise Broken("the project's URL cannot be used: %s" % message_of(sys.exc_info()[1]))
+        self._http.timeout = _CONNECT_TIMEOUT
+
+    def post(self, route, pieces, size, patience):
+        """Begin a request, and return its Exchange.
+
+        Args:
+            route: below the project's URL.
+            pieces: a function that returns the body as an iterable of bytes.
+            size: of the body.
+            patience: seconds in which a request that has failed is repeated.
+        """
+        return Exchange(lambda: self._insist(route, pieces, size, patience))
+
+    def close(self):
+        """End the connection, and a request that is under way."""
+        self._is_closed = True
+        try:
+            # An encrypted socket's own method would let the thread continue without encryption.
+            socket.socket.shutdown(self._http.sock, socket.SHUT_RDWR)
+        except (TypeError, EnvironmentError):  # it is not connected
+            pass
+
+    def _insist(self, route, pieces, size, patience):
+        deadline, pause = Deadline(patience), 0.0  # at first no pause: a server closes idle connections
+        while True:
+            try:
+                return self._request(route, pieces(), size)
+            except _Passing:
+                self._http.close()
+                if deadline.has_passed():
+                    raise
+            time.sleep(pause)
+            pause = _PAUSE
+
+    def _request(self, route, body, size):
+        headers = {"Content-Type": "application/octet-stream", "Content-Length": "%d" % size}
+        try:
+            if self._http.sock is None and not self._is_closed:
+                self._http.connect()
+                self._http.sock.settimeout(messages.HOLD + messages.SILENCE)
+            if self._is_closed:
+                raise Broken("the connection was closed")
+            self._http.request("POST", self._prefix + route, body, headers)
+            response = self._http.getresponse()
+            if response.status != 200:
+                kind = response.status in _BUSY and _Passing or Broken
+                raise kind("the project has answered with the HTTP status %d" % response.status)
+            data = response.read(messages.MOST_BYTES + 1)
+        except self._errors:
+            raise _Passing("the project cannot be reached: %s" % message_of(sys.exc_info()[1]))
+        if len(data) > messages.MOST_BYTES:
+            raise Broken("the project's answer is too long")
+        if response.length:
+            raise _Passing("the project's answer was cut short")
+        return data
+
+
+def _checking_context(settings):
+    """Return an SSLContext that accepts the authorities of the system and those of the client."""
+    import ssl  # novm
+
+    context = ssl.create_default_context()  # novm
+    for path in environment.CERTIFICATES + (settings.certificates(),):
+        if os.path.isfile(path):
+            context.load_verify_locations(path)
+    return context
+
+
+class Exchange(object):
+    """A request that is under way.
+
+    Args:
+        request: a function that makes it, and returns the body of the reply.
+    """
+
+    def __init__(self, request):
+        self._reply = self._error = None
+        self._thread = threading.Thread(target=self._run, args=(request,))
+        self._thread.daemon = True
+        self._thread.start()
+
+    def is_over(self, seconds=0.0):
+        """Return whether it has ended, after waiting at most this long for that."""
+        self._thread.join(seconds)
+        return not self._thread.is_alive()
+
+    def reply(self):
+        """Return the body of the reply, when the exchange is over. Raises Broken."""
+        if self._reply is None:
+            raise Broken(self._error)
+        return self._reply
+
+    def _run(self, request):
+        try:
+            self._reply = request()
+        except Exception:  # http.client also raises ValueError and others for hostile replies
+            self._error = message_of(sys.exc_info()[1])

@@ -1,0 +1,47 @@
+"""Finds out whether a job may stay, before its task starts: the task can change everything in the slot."""
+
+import os
+import sys
+
+from pymw_worker import arguments, durable
+from pymw_worker.boinc import init_data
+from pymw_worker.stay import messages
+
+OLDEST = (3, 6)  # the oldest Python that stays
+
+
+class Invitation(object):
+    """What a stay needs from the slot, as the client has left it.
+
+    Args:
+        secret: of the stay.
+        project: the name of the project's folder.
+        init_data: the bytes of the client's file, without passwords.
+        inputs: the paths of the job's input files, by their names in the project.
+    """
+
+    def __init__(self, secret, project, init_data, inputs):
+        self.secret = secret
+        self.project = project
+        self.init_data = init_data
+        self.inputs = inputs
+
+
+def find(slot, options):
+    """Return the Invitation in a slot; None if the job must not stay. Raises EnvironmentError."""
+    if not slot.has_client or sys.version_info < OLDEST or sys.platform == "wasi":
+        return None
+    logical_names = os.listdir(slot.folder)
+    secrets = [secret for secret in map(messages.secret_in, logical_names) if secret]
+    result = slot.resolve(options.result)
+    if len(secrets) != 1 or result == slot.path(options.result):
+        return None
+    if arguments.gpu(slot.resolve(options.arguments)):  # a card must not wait
+        return None
+    inputs = {}
+    for name in logical_names:
+        path = slot.resolve(name)
+        if path != slot.path(name) and os.path.isfile(path):
+            inputs[os.path.basename(path)] = path
+    data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
+    return Invitation(secrets[0], os.path.basename(os.path.dirname(result)), data, inputs)

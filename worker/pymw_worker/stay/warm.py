@@ -1,0 +1,235 @@
+"""Linux: starts a stay's tasks as forks of a warm process, which has Python, the sandbox and numpy ready.
+
+task_process/warm_process.py is the other side, and says why a fork computes what a new process would. There
+is one warm process at a time. A guest with other code, another sandbox or another Python gets a new one. In
+any doubt, and on other systems, a task gets a new process.
+"""
+
+import os
+import signal
+import sys
+
+from pymw_worker import arguments, container, names
+from pymw_worker.clock import Clock
+from pymw_worker.errors import FormatError
+from pymw_worker.supervisor import environment
+from pymw_worker.supervisor.supervise import POLL_PERIOD
+
+if sys.platform.startswith("linux"):
+    from pymw_worker.posix import census, children, descriptors, process
+    from pymw_worker.posix.guard import Guard
+
+OLDEST = (3, 8)  # the oldest Python whose tasks are forks
+_TIMEOUT = 120.0  # seconds for a warm process's imports
+_GO = "g".encode("ascii")
+
+
+def starter(room, client, attend):
+    """Return the Starter of a stay's tasks.
+
+    Args:
+        room: the GuestRoom.
+        attend: a function to call ten times a second; it returns False if the guest must end.
+    """
+    if sys.platform.startswith("linux") and sys.version_info >= OLDEST and children.is_keeping():
+        return WarmStarter(room, client, attend)
+    return ColdStarter()
+
+
+class ColdStarter(environment.Starter):
+    """Starts each task in a new process."""
+
+    def cpu(self):
+        """Return the processor seconds of warm processes: none."""
+        return 0.0
+
+
+class WarmStarter(object):
+    """An environment.Starter whose tasks are forks of a warm process. See `starter` for the arguments."""
+
+    def __init__(self, room, client, attend):
+        self._room = room
+        self._client = client
+        self._attend = attend
+        self._key = self._warm = None
+        self._ended_cpu = 0.0
+
+    def start(self, paths, folder, variables, python=None):
+        """Start the process of a task and return its Tree, as environment.Starter does."""
+        key = self._key_of(paths, python)
+        if key != self._key:
+            self.close()
+            self._key = key
+            if key is not None:
+                self._warm = WarmProcess(python or [sys.executable], paths + [self._room.inputs], variables)
+        if self._warm is not None:
+            tree = self._warm.fork(paths, folder, variables, self._wait)
+            if tree is not None:
+                return tree
+            self.close()
+            self._key = key  # the next tasks with this code get new processes, too
+        return environment.Starter().start(paths, folder, variables, python)
+
+    def cpu(self):
+        """Return the processor seconds of all warm processes so far."""
+        return self._ended_cpu + (self._warm and self._warm.cpu() or 0.0)
+
+    def close(self):
+        """End the warm process."""
+        if self._warm is not None:
+            self._ended_cpu = self.cpu()
+            self._warm.close()
+        self._key = self._warm = None
+
+    def _key_of(self, paths, python):
+        """Return a value that is equal for tasks that may share a warm process; None if there can be none."""
+        bundle, arguments_path, slot = paths[:3]
+        try:
+            digest = container.read(bundle, "bundle").digest
+        except FormatError:
+            return None
+        outside = [path for path in paths if os.path.dirname(os.path.realpath(path)) != self._inputs()]
+        scratch = os.lstat(os.path.join(slot, names.SCRATCH)).st_ino
+        return digest, python, outside, scratch, arguments.ask_for_network(arguments_path)
+
+    def _inputs(self):
+        return os.path.realpath(self._room.inputs)
+
+    def _wait(self, descriptor):
+        """Wait until a descriptor is readable, and obey the client meanwhile; return False to give up."""
+        clock, is_stopped = Clock(), False
+        deadline = _TIMEOUT
+        while not process.is_readable(descriptor, POLL_PERIOD):
+            if not self._attend() or clock.now() > deadline:
+                return False
+            if is_stopped:
+                deadline += POLL_PERIOD
+            if self._client.is_suspended != is_stopped:
+                is_stopped = self._client.is_suspended
+                self._warm.signal(is_stopped and signal.SIGSTOP or signal.SIGCONT)
+        if is_stopped:
+            self._warm.signal(signal.SIGCONT)
+        return True
+
+
+class WarmProcess(object):
+    """A warm process. Creating it raises EnvironmentError.
+
+    Args:
+        python: its command.
+        paths: as for a task's process; they decide its sandbox.
+        variables: its environment variables.
+    """
+
+    def __init__(self, python, paths, variables):
+        import socket
+        import subprocess
+
+        process.adopt_orphans()
+        self._variables = variables
+        self._cpu = 0.0
+        self._guard, self._task_guard = Guard(), Guard()
+        self._requests, other_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        command = python + ["-c", names.START % "task_process.warm_process", environment.archive()]
+        try:
+            try:
+                self._process = subprocess.Popen(  # novm
+                    command + paths,
+                    cwd=paths[2],
+                    env=variables,
+                    stdin=other_end,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.STDOUT,
+                    start_new_session=True,
+                )
+            except EnvironmentError:
+                self._release()
+                raise
+        finally:
+            other_end.close()
+        children.add_helper(self._process.pid)
+        self._guard.set_victims([-self._process.pid])
+
+    def fork(self, paths, folder, variables, wait):
+        """Return the Tree of a task; None if this process can make no fork. Raises EnvironmentError.
+
+        Args:
+            wait: a function that waits until a descriptor is readable, or returns False.
+        """
+        changed = dict([item for item in variables.items() if self._variables.get(item[0]) != item[1]])
+        pipes = descriptors.pipes(4)
+        (stdin, go), (stdout_end, stdout), (stderr_end, stderr), (report_end, report) = pipes
+        tree = None
+        try:
+            try:
+                is_sent = self._send((paths, folder, changed), [stdin, stdout, stderr, report])
+            finally:
+                for descriptor in (stdin, stdout, stderr, report):
+                    os.close(descriptor)
+            pid = is_sent and _new_child(report_end, wait)
+            if pid:
+                started = process.Started(pid, stdout_end, stderr_end)
+                tree = process.Tree(started, self._task_guard, lambda: self._task_guard.set_victims([]))
+                os.write(go, _GO)  # only now, when the guard knows the task
+            return tree
+        finally:
+            for descriptor in [go, report_end] + (tree is None and [stdout_end, stderr_end] or []):
+                os.close(descriptor)
+
+    def signal(self, number):
+        """Send a signal to its process group."""
+        try:
+            os.killpg(self._process.pid, number)
+        except OSError:
+            pass  # it has ended
+
+    def cpu(self):
+        """Return its processor seconds."""
+        self._cpu = max([self._cpu] + [member.cpu for member in census.living([self._process.pid])])
+        return self._cpu
+
+    def close(self):
+        """End it."""
+        self.signal(signal.SIGKILL)
+        self._process.stdout.close()
+        self._process.wait()
+        children.remove_helper(self._process.pid)
+        self._release()
+
+    def _release(self):
+        self._requests.close()
+        self._guard.dismiss()
+        self._task_guard.dismiss()
+
+    def _send(self, request, streams):
+        """Send a request with the task's descriptors; return False if the process takes none."""
+        import array
+        import pickle
+        import socket
+
+        rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", streams))]  # novm
+        try:
+            self._requests.sendmsg([pickle.dumps(request, 2)], rights, socket.MSG_DONTWAIT)  # novm
+        except EnvironmentError:
+            return False
+        return True
+
+
+def _new_child(report, wait):
+    """Return the id that a fork reports, when it has become this process's child; None if there is no fork.
+
+    Tasks can influence the warm process, so the id is checked.
+    """
+    digits = ""
+    while len(digits) < 20:
+        if not wait(report):
+            return None
+        piece = os.read(report, 20).decode("latin-1")
+        if not piece:
+            break
+        digits += piece
+    known = children.outsiders()
+    for pid in census.children() or ():
+        if "%d" % pid == digits and pid not in known:
+            return pid
+    return None

@@ -1,0 +1,173 @@
+"""Linux: a process in a task's sandbox, which forks for each task of a stay (stay/warm.py is the other side).
+
+    PYTHON -c names.START ARCHIVE BUNDLE ARGUMENTS SLOT READABLE...
+
+It never runs or unpickles the program's code, so each fork loads the program anew, as a new process would,
+and nothing that a task does reaches the next. It only imports the worker, and the parts of numpy, scipy and
+pandas that earlier tasks with the same code have imported. Other libraries may draw random seeds or start
+threads when they are imported, and a fork would repeat the former and lack the latter.
+
+When it finds that a fork would differ from a new process, it ends, and the supervisor starts new processes.
+"""
+
+import array
+import gc
+import os
+import pickle
+import sys
+
+from pymw_worker import bundle, durable, names
+from pymw_worker.posix import descriptors
+from pymw_worker.task_process import leaving, task
+
+LIBRARIES = ("numpy", "scipy", "pandas")
+# The beginnings of the environment variables that these read when they are imported.
+_READ_AT_IMPORT = ("NPY_", "NUMPY_", "SCIPY_", "PANDAS_", "OMP_", "OPENBLAS_", "GOTO_", "MKL_", "NUMEXPR_")
+_MOST_BYTES = 1 << 17  # of a request, and of a task's list of modules
+_STREAMS = 4  # stdin, stdout, stderr, and the pipe for the fork's id
+_SYSTEM_V = "/proc/sysvipc"
+_FAILED = 1
+
+
+def main():
+    """Enter the sandbox, and fork until the supervisor ends."""
+    from pymw_worker.task_process import function  # noqa: F401
+
+    loaded = set(sys.modules)  # what a new process has before it loads its bundle
+    import mmap
+    import socket
+
+    requests = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET, 0, os.dup(0))
+    own_names = set([path.split("/")[0].split(".")[0] for path in bundle.read(sys.argv[1]).modules()])
+    task.enter(sys.argv[1:])
+    sandbox = durable.read_bytes(os.path.join(sys.argv[3], names.SANDBOX))
+    durable.do_without_sync()
+    task.import_common()
+    imported = mmap.mmap(-1, _MOST_BYTES)  # shared with the forks
+    was_clean = not _has_shared_memory()
+    while True:
+        request, streams = _receive(requests)
+        if (was_clean and _has_shared_memory()) or not _import(_take_names(imported), own_names):
+            os._exit(_FAILED)
+        preloaded = [name for name in sys.modules if name not in loaded]
+        if _fork_orphan():
+            requests.close()
+            _be_task(request, streams, sandbox, preloaded, imported)
+        for descriptor in streams:
+            os.close(descriptor)
+
+
+def _receive(requests):
+    """Return the supervisor's next request, and the task's descriptors."""
+    import socket
+
+    streams = array.array("i")
+    data, rights, _, _ = requests.recvmsg(_MOST_BYTES, socket.CMSG_LEN(_STREAMS * streams.itemsize))  # novm
+    if not data:
+        os._exit(0)
+    streams.frombytes(rights[0][2])  # novm
+    return pickle.loads(data), list(streams)
+
+
+def _has_shared_memory():
+    """Return whether there are files in /dev/shm or System V objects, which all forks would share."""
+    tables = [os.path.join(_SYSTEM_V, name) for name in _names_in(_SYSTEM_V)]
+    rows = [durable.read_bytes(table).splitlines()[1:] for table in tables]
+    return bool(_names_in("/dev/shm") or sum(rows, []))
+
+
+def _names_in(folder):
+    return os.path.isdir(folder) and os.listdir(folder) or []
+
+
+def _take_names(imported):
+    """Return the modules of the LIBRARIES that the last task has listed, in the order of their import."""
+    imported.seek(0)
+    listed = imported.readline().decode("latin-1").split()
+    imported[:1] = "\n".encode("ascii")
+    return [name for name in listed if name.split(".")[0] in LIBRARIES and name not in sys.modules]
+
+
+def _import(modules, own_names):
+    """Import modules; return whether a fork is still like a new process that imports them.
+
+    Args:
+        own_names: of the program's own modules, which a new process would prefer to those of the same name.
+    """
+    if not modules:
+        return True
+    before, files = set(sys.modules), len(os.listdir("/proc/self/fd"))
+    for name in modules:
+        if name not in sys.modules:
+            try:
+                __import__(name)
+            except Exception:  # it is a name that a library gives to something else
+                pass
+    gc.freeze()  # novm: otherwise a fork's collector copies all these objects by looking at them
+    new_names = set([name.split(".")[0] for name in sys.modules if name not in before])
+    has_one_thread = len(os.listdir("/proc/self/task")) == 1
+    return has_one_thread and len(os.listdir("/proc/self/fd")) == files and not new_names & own_names
+
+
+def _fork_orphan():
+    """Fork a process whose parent ends at once, so that the supervisor adopts it; return True in that one."""
+    parent = os.fork()
+    if parent:
+        os.waitpid(parent, 0)
+        return False
+    try:
+        if os.fork() == 0:
+            return True
+    except OSError:
+        pass  # the supervisor gets no id
+    os._exit(0)
+
+
+def _be_task(request, streams, sandbox, preloaded, imported):
+    """In the fork: become like a newly started process, and run the task. Never returns."""
+    try:
+        paths, folder, changed = request
+        _start_afresh(folder, streams)
+        os.environ.update(changed)
+        sys.argv[:] = ["-c"] + paths
+        durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
+        settings = _library_variables()
+        status = task.run(preloaded)
+        if _library_variables() == settings and not _has_redirected_files():
+            _list_modules(imported)
+        leaving.end(status)
+    except:
+        sys.excepthook(*sys.exc_info())
+    finally:
+        os._exit(_FAILED)
+
+
+def _start_afresh(folder, streams):
+    report = streams[-1]
+    os.setsid()
+    os.chdir(folder)
+    for descriptor, stream in enumerate(streams[:-1]):
+        os.dup2(stream, descriptor)
+    os.write(report, ("%d" % os.getpid()).encode("ascii"))
+    descriptors.close_all_but(0, 1, 2)
+    if not os.read(0, 1):  # the supervisor has died, or has given up
+        os._exit(_FAILED)
+    if "numpy.random" in sys.modules:  # Python itself reseeds the module random
+        sys.modules["numpy.random"].seed()
+
+
+def _library_variables():
+    return dict([item for item in os.environ.items() if item[0].startswith(_READ_AT_IMPORT)])
+
+
+def _has_redirected_files():
+    """Return whether the task had other functions for files, which a library may have kept at its import."""
+    places = sys.modules.get("pymw_worker.places")  # it may be the program's copy, from another release
+    return places is not None and (not hasattr(places, "may_redirect") or places.may_redirect())
+
+
+def _list_modules(imported):
+    modules = [name for name in list(sys.modules) if name.split(".")[0] in LIBRARIES]
+    line = (" ".join(modules) + "\n").encode("ascii", "replace")
+    if len(line) <= _MOST_BYTES:
+        imported[: len(line)] = line

@@ -167,10 +167,9 @@ class History(RuleBasedStateMachine):
 
     @invariant()
     def no_computer_has_two_results_of_a_workunit(self) -> None:
-        pairs = [
-            (row["workunit"], row["host"])
-            for row in self.rows("SELECT workunit, host FROM result WHERE host IS NOT NULL")
-        ]
+        """A result that was moved away from a computer does not count."""
+        counted = "host IS NOT NULL AND role != 'moved'"
+        pairs = [(row["workunit"], row["host"]) for row in self.rows(f"SELECT * FROM result WHERE {counted}")]
         assert max(Counter(pairs).values(), default=1) == 1
 
     @invariant()
@@ -180,7 +179,7 @@ class History(RuleBasedStateMachine):
             results = self.rows(f"SELECT * FROM result WHERE workunit = {workunit['id']}")
             (canonical,) = [row for row in results if row["id"] == workunit["canonical"]]
             valid = [row for row in results if row["validity"] == Validity.VALID]
-            assert len(valid) >= int(str(workunit["min_quorum"]))
+            assert len({row["host"] for row in valid}) >= int(str(workunit["min_quorum"]))
             assert {row["digest"] for row in valid} == {canonical["digest"]}
 
     @invariant()
@@ -196,7 +195,8 @@ class History(RuleBasedStateMachine):
     def the_books_add_up(self) -> None:
         for workunit in self.rows("SELECT * FROM workunit"):
             results = self.rows(f"SELECT * FROM result WHERE workunit = {workunit['id']}")
-            assert len(results) <= int(str(workunit["max_total_results"]))
+            attempts = [row for row in results if row["role"] == ""]
+            assert len(attempts) <= int(str(workunit["max_total_results"]))
             open_ones = [row for row in results if row["state"] != State.OVER]
             over = workunit["canonical"] is not None or workunit["error_mask"] != 0
             assert over or open_ones

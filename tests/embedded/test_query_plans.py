@@ -23,6 +23,8 @@ SETTINGS = Settings(name="Lab", url="http://127.0.0.1:8080/pymw/")
 # What may be read whole: an index (or a table as small) to be counted; what has few rows, the last of which
 # is what housekeeping cuts off at 10,000.
 COUNTED = re.compile(r"SCAN (finished|\w+ USING (COVERING )?INDEX \w+): SELECT count\(\*\) FROM")
+# These indexes hold only results in progress, and undecided exceptions.
+PARTIAL = re.compile(r"SCAN result USING INDEX result_(deadline|raised): .* LIMIT \d+$", re.DOTALL)
 SMALL = ("tally", "app_version", "app_file", "host", "account", "(subquery-1)", "waiting", "json_each")
 
 
@@ -73,7 +75,7 @@ def test_no_hot_query_reads_a_whole_table(statements: Callable[..., list[str]]) 
     failure = ReportedResult("wu1_0", 1, 3, 1.0, 1.0, "", {})
     plans = statements([success, failure], {"wu0_0_r1_0": Digest(1, "a", b"a" * 32)}, 1e6)
     assert len(plans) > 30
-    scans = [plan for plan in plans if plan.startswith("SCAN")]
+    scans = [plan for plan in plans if plan.startswith("SCAN") and not PARTIAL.match(plan)]
     wrong = [plan for plan in scans if plan.split()[1].rstrip(":") not in SMALL and not COUNTED.match(plan)]
     assert wrong == []
 

@@ -1,6 +1,5 @@
 """Layers on volunteers' disks and on the server's: counted once, removed by themselves, and replaced."""
 
-import base64
 import shutil
 import time
 from collections.abc import Callable
@@ -18,7 +17,7 @@ from pymw_server.embedded import backend
 from pymw_server.embedded.http import app
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import app_versions, database, messages
+from pymw_server.embedded.records import app_versions, database
 from pymw_server.embedded.scheduling import work_choice
 from pymw_server.embedded.validation import deadlines
 
@@ -39,7 +38,6 @@ LAYER, TASK = 300 * MB, 1000 * MB
 @pytest.fixture(autouse=True)
 def _quick_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(app, "TIDY_SECONDS", 0.1)
-    monkeypatch.setattr(work_choice, "_PAUSE", 0.0)
     monkeypatch.setattr(backend, "_LOOK_SECONDS", 0.0)
     monkeypatch.setattr("pymw.boinc.remote.backend._SWEEP", 0.0)
 
@@ -244,28 +242,6 @@ def test_a_task_waits_while_its_file_is_larger_than_the_server_s_free_disk(
         monkeypatch.setattr(Layout, "require_room", require_room)
         wait_for(lambda: project.counts().workunits == 1, "the job", 100, str)
         future.cancel()
-
-
-def trickle(result: str, content: str) -> str:
-    head = f"<result_name>{result}</result_name><time>1</time><variety>pymw</variety>"
-    return f"<msg_from_host>{head}{content}</msg_from_host>\n"
-
-
-def test_an_idle_computer_takes_a_task_only_while_it_is_postponed(
-    project: Project, new_client: NewClient, submit: Submit
-) -> None:
-    full, idle = new_client(), new_client()
-    postponed = trickle("wu_0", f"<postponed>{base64.b64encode(b'no space').decode()}</postponed>")
-    submit()
-    full.ask()
-    assert not idle.ask().tasks()
-    full.ask(0, postponed)
-    with closing(database.connect(Layout(project.folder).database)) as db:
-        assert (postponement := messages.postponement(db, 1)) and postponement.reason == "no space"
-    full.ask(0, trickle("wu_0", "<progress>0</progress>"))
-    assert not idle.ask().tasks()
-    assert not full.ask(extra=postponed).tasks()
-    assert idle.ask().values("wu_name") == ["wu"]
 
 
 def test_a_task_that_a_full_computer_gives_back_does_not_fail_and_returns_there_later(

@@ -299,6 +299,7 @@ class JobMaker:
             layers_disk=plan.disk,
             function=task.work.name,
             calls=max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1,
+            network=task.options.network,
             command_line=f"{line} {self._arguments}".strip(),
             demand=dataclasses.replace(
                 demand,

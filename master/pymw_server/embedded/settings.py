@@ -120,6 +120,8 @@ class Settings:
             the task counts as late.
         retry_patience: If a task has failed on every computer seen in the last 24 hours, wait this many
             seconds for a new one before giving up.
+        copy_late_tasks: If true, an idle computer gets a copy of a task that it would finish clearly sooner
+            than the computer that has it. If false, only tasks that have not started go to other computers.
         max_in_progress: A computer has at most this many tasks at once, for each of its processors.
         max_results_per_rpc: A client gets at most this many tasks in one reply.
         max_processors: At most this many processors of a computer count for max_in_progress and daily_quota.
@@ -149,6 +151,7 @@ class Settings:
     next_rpc_delay: float = 5.0
     deadline_grace: float = 60.0
     retry_patience: float = 600.0
+    copy_late_tasks: bool = True
     max_in_progress: int = 100
     max_results_per_rpc: int = 200
     max_processors: int = 64

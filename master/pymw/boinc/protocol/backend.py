@@ -79,7 +79,7 @@ class Job:
         data: names of staged data files. The application opens them as data_name(0) and so on.
         layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
         layers_disk: bytes that its layers take on a computer.
-        function, calls: as in Workunit.
+        function, calls, network: as in Workunit.
     """
 
     name: str
@@ -93,6 +93,7 @@ class Job:
     layers_disk: int = 0
     function: str = ""
     calls: int = 1
+    network: bool | None = None
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit, given the name of its staged arguments file."""
@@ -136,6 +137,7 @@ class Job:
             platforms=self.platforms,
             function=self.function,
             calls=self.calls,
+            network=self.network,
         )
 
 

@@ -121,6 +121,8 @@ class Workunit:
         gpu, gpu_memory: what its graphics card must be for, "" if it needs none; and its least bytes.
         function, calls: the name of the function that it calls, and how often. They are only for people, and
             not a part of its text.
+        network: whether its task may use the network, and so may have effects; None if that is unknown. This
+            is not a part of its text either.
     """
 
     name: str
@@ -147,6 +149,7 @@ class Workunit:
     gpu_memory: int = 0
     function: str = field(default="", compare=False)
     calls: int = field(default=1, compare=False)
+    network: bool | None = field(default=None, compare=False)
 
     def on(self, platform: str) -> Workunit:
         """Return it with only the inputs for the app version of a platform."""
@@ -212,7 +215,8 @@ class Workunit:
     def text(self) -> str:
         """Return the workunit as JSON. Equal workunits have equal texts."""
         fields = asdict(self)
-        del fields["function"], fields["calls"]  # servers of earlier versions could not read them
+        # Servers of earlier versions could not read these.
+        del fields["function"], fields["calls"], fields["network"]
         for name, usual in _ADDED.items():
             if fields[name] == usual:  # the text stays as it was before the field existed, for resubmissions
                 del fields[name]

@@ -52,6 +52,7 @@ def job(workunit: Workunit) -> str:
         element("gpu", workunit.gpu) + element("gpu_memory", workunit.gpu_memory) if workunit.gpu else "",
         _platforms(workunit.platforms),
         function_element(workunit.function) + element("calls", workunit.calls) if workunit.function else "",
+        "" if workunit.network is None else element("network", int(workunit.network)),
     )
 
 
@@ -90,6 +91,7 @@ def read_job(text: str) -> Workunit:
         platforms=tuple(job_fields.get("platforms", "").split()),
         function=read_function(job_fields),
         calls=job_fields.integer("calls", 1, 1),
+        network=job_fields.integer("network", 1) != 0 if "network" in job_fields else None,
     )
 
 

@@ -30,7 +30,9 @@ _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
 )
+_WHY_SUSPENDED = "BOINC pauses on request, and by default while the computer is busy or in use"
 _ORDINALS = {2: "second", 3: "third"}
+_SLOW = "is slow"
 _LONGEST_PROBLEM = 200  # characters
 
 
@@ -95,6 +97,7 @@ class Situation:
         last_request: unix time at which a computer has asked for the last time; None if none has.
         silence: seconds without a request after which a computer counts as silent.
         next_try: unix time from which on a computer gets tasks again, if all have made many errors.
+        suspended: unix time since which all computers that ask are suspended; None if one is not.
         runtime: which these app versions have, if only they count; NATIVE for a normal Python.
         url: of the project, as clients know it; "" if that is not known.
         builds: the app versions that the server builds and has not added yet, in their order.
@@ -111,6 +114,7 @@ class Situation:
     url: str = ""
     builds: Sequence[Build] = ()
     packaging: Callable[[Iterable[str], str], str] | None = None
+    suspended: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,6 +124,10 @@ class Holder:
     Attributes:
         progress: from 0 to 1, as the task has reported it.
         postponed: why the computer cannot start it now, in its own words; "" if it can.
+        paused: since when the whole computer is suspended; None if it is not.
+        is_silent: whether it has missed several requests, though perhaps not for long.
+        is_displaced: whether another project has the processor.
+        is_copy: whether it got the task because another computer is late with it.
     """
 
     computer: int
@@ -129,6 +137,10 @@ class Holder:
     stage: Stage = Stage.HELD
     progress: float = 0.0
     postponed: str = ""
+    paused: float | None = None
+    is_silent: bool = False
+    is_displaced: bool = False
+    is_copy: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +148,7 @@ class JobFacts:
     """The facts about an unfinished job that explain why it waits.
 
     Attributes:
-        holders: computers that have it.
+        holders: computers that have it, in the order in which they got it.
         successes: how many results have come.
         quorum: how many must agree.
         errors: how many attempts have failed.
@@ -206,6 +218,9 @@ def _obstacles_of_computers(project: Situation, last_request: float, now: float)
         silence = duration(now - last_request)
         text = f"no computer has asked for {silence}; one that has missed the server {_waits(project.url)}"
         yield Reason("silence", text, True)
+    if project.suspended is not None:
+        since = moment(project.suspended, now)
+        yield Reason("suspended", f"every computer is suspended since {since}: {_WHY_SUSPENDED}", True)
     if project.next_try is not None and project.next_try > now:
         text = f"every computer has failed many tasks, and is tried again at {moment(project.next_try, now)}"
         yield Reason("errors", text, True)
@@ -251,13 +266,7 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         return Reason(NEW, "it is on its way to the project")
     if job.is_unchecked:
         return Reason("comparison", "its results have come, and the project has yet to check them")
-    if job.holders:
-        # Of several computers, the one that is furthest, or else the most recently seen.
-        holders = sorted(job.holders, key=lambda each: (each.progress, each.last_request), reverse=True)
-        reasons = [_of_holder(project, holder, now) for holder in holders]
-        reason = max(reasons, key=lambda each: (bool(each.is_running), not each.is_fixable))
-    else:
-        reason = general or _of_unsent(job, now)
+    reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
     if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"
@@ -272,6 +281,33 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     return reason
 
 
+def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Reason | None:
+    if not holders:
+        return None
+    # Of several computers, the one that is furthest, or else the most recently seen.
+    ordered = sorted(holders, key=lambda each: (each.progress, each.last_request), reverse=True)
+    reasons = [_of_holder(project, holder, now) for holder in ordered]
+    reason = max(reasons, key=lambda each: (bool(each.is_running), not each.is_fixable))
+    if len(holders) == 1 or not holders[-1].is_copy:
+        return reason
+    late = max(holders[:-1], key=lambda each: _trouble(each) != _SLOW)
+    text = f"computer {late.computer} {_trouble(late)}; computer {holders[-1].computer} has a copy"
+    if reason.is_fixable:  # the copy does not advance either
+        return replace(reason, text=f"{text}; {reason.text}")
+    return replace(reason, kind="copied", text=text)
+
+
+def _trouble(holder: Holder) -> str:
+    """Return why a computer is late with a task, in words that follow its name."""
+    if holder.is_silent:
+        return "is silent"
+    if holder.paused is not None or holder.suspended is not None:
+        return "is suspended"
+    if holder.postponed:
+        return "has postponed it"
+    return "works for another project" if holder.is_displaced else _SLOW
+
+
 def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     name, deadline = f"computer {holder.computer}", f"its deadline is {moment(holder.deadline, now)}"
     if now - holder.last_request > project.silence:
@@ -280,11 +316,16 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     if holder.suspended is not None:
         since = moment(holder.suspended, now)
         return Reason("suspended", f"suspended by the volunteer of {name} since {since}; {deadline}", True)
+    if holder.paused is not None:
+        since = moment(holder.paused, now)
+        return Reason("suspended", f"{name} is suspended since {since}; an idle computer may take it", True)
     if holder.postponed:
         cause = in_a_line(holder.postponed)[:_LONGEST_PROBLEM].rstrip(".")
         return Reason("postponed", f"postponed on {name}: {cause}; an idle computer may take it", True)
     if holder.stage is Stage.DOWNLOADING:
         return Reason("downloading", f"{name} is downloading its packages or data")
+    if holder.is_displaced:
+        return Reason("queued-there", f"queued on {name}, which works for another project")
     if holder.stage is Stage.QUEUED:
         return Reason("queued-there", f"queued on {name}, behind other tasks")
     if holder.stage is Stage.HELD:

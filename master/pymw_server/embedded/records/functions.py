@@ -20,7 +20,7 @@ IS_RUNNING = f"""
 result.state = {State.IN_PROGRESS:d} AND result.{ACTIVE}
 AND NOT EXISTS (SELECT 1 FROM suspension WHERE suspension.result = result.id)
 AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = result.id)
-AND (SELECT last_rpc FROM host WHERE host.id = result.host) >= :since"""
+AND (SELECT last_rpc FROM host WHERE host.id = result.host AND paused_since IS NULL) >= :since"""
 
 _RUNNING = f"""
 SELECT {program_of("workunit")} AS program, function, sum(calls) AS calls FROM workunit

@@ -32,6 +32,7 @@ _MOVE = f"""
 UPDATE result SET host = :host WHERE name IN (SELECT value FROM json_each(:names)) AND host != :host
     AND (state = {State.IN_PROGRESS:d} OR outcome IN ({Outcome.NO_REPLY:d}, {Outcome.CLIENT_DETACHED:d}))
     AND host IN (SELECT id FROM host WHERE account = :account AND cpid IN (:cpid, :replaced))"""
+_HOST = "SELECT id, account, ncpus, fpops, memory, credit, errors, last_error FROM host WHERE id = ?"
 _OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
 
 
@@ -99,6 +100,12 @@ def identify(
     if last is not None and last["created"] > now - _DAY:
         raise TooManyHosts
     return _store(db, request, None, account, address, now, assigned=True)
+
+
+def find(db: sqlite3.Connection, host: int) -> Host | None:
+    """Return the computer with this id; None if it was removed."""
+    row = db.execute(_HOST, (host,)).fetchone()
+    return None if row is None else Host(assigned=False, **row)
 
 
 def _claimed(
@@ -224,5 +231,4 @@ def _store(
         host = db.execute(insert, (account, now, *values)).lastrowid
     else:
         db.execute(f"UPDATE host SET ({_COLUMNS}) = ({marks}) WHERE id = ?", (*values, host))
-    query = "SELECT id, account, ncpus, fpops, memory, credit, errors, last_error FROM host WHERE id = ?"
-    return Host(assigned=assigned, **db.execute(query, (host,)).fetchone())
+    return Host(assigned=assigned, **db.execute(_HOST, (host,)).fetchone())

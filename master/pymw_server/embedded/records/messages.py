@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable
-from typing import NamedTuple
 
 from pymw.boinc.protocol.statuses import State
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -25,19 +24,6 @@ WHERE message.id > ? AND message.id <= ? AND substr(workunit.name, 1, length(?))
 ORDER BY message.id LIMIT ?"""
 _MAX_MESSAGES = 10_000  # messages with reports that are kept of a result
 _AT_ONCE = 500
-
-
-class Postponement(NamedTuple):
-    """Since when a computer has postponed a result, unix time, and why. The reason is untrusted text."""
-
-    since: float
-    reason: str
-
-
-def postponement(db: sqlite3.Connection, result: int) -> Postponement | None:
-    """Return why a result waits for another start on its computer; None if it does not."""
-    row = db.execute("SELECT since, reason FROM postponement WHERE result = ?", (result,)).fetchone()
-    return None if row is None else Postponement(*row)
 
 
 def suspended_since(db: sqlite3.Connection, result: int) -> float | None:

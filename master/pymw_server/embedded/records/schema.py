@@ -320,6 +320,31 @@ CREATE TRIGGER postponement_gone AFTER DELETE ON result BEGIN
     DELETE FROM postponement WHERE result = OLD.id;
 END;
 """
+# What predicts the end of a task (records/attendance.py, records/stages.py, scheduling/paces.py), and results
+# that are no attempts of their own (transitions.Role). `network` is NULL if the program has not said it.
+_FORECASTS = f"""
+ALTER TABLE host ADD COLUMN clocks_read REAL;
+ALTER TABLE host ADD COLUMN period REAL NOT NULL DEFAULT 300;
+ALTER TABLE host ADD COLUMN paused_since REAL;
+ALTER TABLE host ADD COLUMN session REAL NOT NULL DEFAULT 0;
+ALTER TABLE host ADD COLUMN uptime REAL NOT NULL DEFAULT 0;
+ALTER TABLE host ADD COLUMN active_time REAL NOT NULL DEFAULT 0;
+ALTER TABLE host ADD COLUMN usage REAL NOT NULL DEFAULT 1;
+ALTER TABLE host ADD COLUMN availability REAL NOT NULL DEFAULT 1;
+ALTER TABLE workunit ADD COLUMN network INTEGER;
+ALTER TABLE result ADD COLUMN role TEXT NOT NULL DEFAULT '';
+ALTER TABLE result ADD COLUMN worked REAL NOT NULL DEFAULT 0;
+ALTER TABLE result ADD COLUMN remaining REAL;
+ALTER TABLE result ADD COLUMN stalled REAL;
+CREATE INDEX result_raised ON result (workunit) WHERE {_GOOD} AND validity = 0 AND problem != '';
+CREATE TABLE pace (
+    program TEXT NOT NULL, function TEXT NOT NULL, host INTEGER NOT NULL, tasks INTEGER NOT NULL,
+    mean REAL NOT NULL, variance REAL NOT NULL, PRIMARY KEY (program, function, host)
+) WITHOUT ROWID;
+CREATE TRIGGER pace_gone AFTER DELETE ON function_tally BEGIN
+    DELETE FROM pace WHERE program = OLD.program AND function = OLD.function;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -368,6 +393,7 @@ CREATE TABLE IF NOT EXISTS notice (
     "host_file": _VOLUNTEERS_DISKS,
     # The name of the client's task whose worker has asked for the result; "" if the client has.
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
+    "pace": _FORECASTS,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

@@ -2,7 +2,8 @@
 
 Clients don't report that. But each request lists the large files that have arrived, and a client computes
 its tasks in the order in which it got them, one on each processor (BOINC's client/cpu_sched.cpp). Only a
-client that also works for other projects may give the processor to a task of theirs.
+client that also works for other projects may give the processor to a task of theirs. Such a client is asked
+for its estimates of the remaining times, which change only while a task runs.
 """
 
 from __future__ import annotations
@@ -10,24 +11,28 @@ from __future__ import annotations
 import hashlib
 import sqlite3
 from collections import Counter
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.statuses import State
 from pymw.boinc.protocol.waiting_reasons import Stage
 
+from pymw_server.embedded.records.attendance import Attendance
+
 _HELD = f"""
-SELECT result.id, result.name, result.sent, result.card, result.stage, result.started, workunit.job,
-    app_version.platform,
+SELECT result.id, result.name, result.sent, result.card, result.stage, result.started, result.worked,
+    result.remaining, result.stalled, workunit.job, app_version.platform,
     EXISTS (SELECT 1 FROM message WHERE result = result.id) AS has_reported,
     EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
         OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
 FROM result JOIN workunit ON workunit.id = result.workunit
     LEFT JOIN app_version ON app_version.id = result.app_version
-WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
-_CHANGE = "UPDATE result SET stage = ?, started = ? WHERE id = ?"
+WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = ''"""
+_COLUMNS = ("stage", "started", "worked", "remaining", "stalled")
+_CHANGE = f"UPDATE result SET ({', '.join(_COLUMNS)}) = (?, ?, ?, ?, ?) WHERE id = ?"
 _ACTIVE = (Stage.COMPUTING, Stage.HELD)
+_MEASURABLE = 5.0  # seconds in which the estimate for a running task surely changes
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,43 +44,78 @@ class Client:
         files: The large files that it has, or is downloading.
         downloads: Those of them that have not arrived yet.
         has_other_projects: Whether it also works for other projects.
+        attendance: What it has done since its previous request.
+        remaining: Its estimates of its tasks' remaining seconds, by name; None if it sends none.
     """
 
     places: dict[str, int]
     files: Collection[str] = ()
     downloads: Collection[str] = ()
     has_other_projects: bool = False
+    attendance: Attendance = field(default_factory=Attendance)
+    remaining: Mapping[str, float] | None = None
 
 
 def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
     """Update the stages of a computer's results after its request. Call it in a transaction."""
     free = Counter(client.places)
     changes = []
-    for row in sorted(db.execute(_HELD, (host,)), key=_order):
+    for row in sorted(db.execute(_HELD, (host,)), key=lambda row: _order(row, client)):
         workunit = jobs.read(row["job"])
-        if row["is_paused"]:  # it leaves its processor to others, and waits for one again
-            stage = Stage.QUEUED
-        elif row["has_reported"]:
-            stage = Stage.COMPUTING
-        elif _is_downloading(workunit.on(row["platform"]), client, is_new=row["sent"] >= now):
-            stage = Stage.DOWNLOADING
-        elif free[row["card"]] <= 0:
-            stage = Stage.QUEUED
-        else:
-            stage = Stage.HELD if client.has_other_projects else Stage.COMPUTING
-        started = None
+        has_place = free[row["card"]] > 0
+        stage = _stage(row, workunit, client, has_place, now)
+        started = stalled = None
         if stage in _ACTIVE:
-            free[row["card"]] -= 1 if row["card"] else workunit.cores
             started = row["started"] or now
-        if (stage.value, started) != (row["stage"], row["started"]):
-            changes.append((stage.value, started, row["id"]))
+        elif stage is Stage.QUEUED and has_place and not row["is_paused"]:  # another project has that place
+            stalled = row["stalled"] or now - client.attendance.seconds
+        if started is not None or stalled is not None:
+            free[row["card"]] -= 1 if row["card"] else workunit.cores
+        remaining = (client.remaining or {}).get(row["name"])
+        values = (stage.value, started, _worked(row, client), remaining, stalled)
+        if values != tuple(row[column] for column in _COLUMNS):
+            changes.append((*values, row["id"]))
     db.executemany(_CHANGE, changes)
 
 
-def _order(row: sqlite3.Row) -> tuple[bool, bool, float, str]:
+def _stage(row: sqlite3.Row, workunit: jobs.Workunit, client: Client, has_place: bool, now: float) -> Stage:
+    advances = _advances(row, client)
+    if row["is_paused"]:  # it leaves its processor to others, and waits for one again
+        return Stage.QUEUED
+    if advances or (advances is None and row["has_reported"]):
+        return Stage.COMPUTING
+    if _is_downloading(workunit.on(row["platform"]), client, is_new=row["sent"] >= now):
+        return Stage.DOWNLOADING
+    if advances is False or not has_place:
+        return Stage.QUEUED
+    return Stage.HELD if client.has_other_projects else Stage.COMPUTING
+
+
+def _advances(row: sqlite3.Row, client: Client) -> bool | None:
+    """Return whether a result has run since the previous request; None if the client does not show it."""
+    if client.remaining is None or row["remaining"] is None:
+        return None
+    remaining = client.remaining.get(row["name"], 0.0)
+    # The estimate stays at 0 for a task that has far exceeded it.
+    if remaining != row["remaining"] or not remaining:
+        return True
+    return False if client.attendance.seconds >= _MEASURABLE else None
+
+
+def _worked(row: sqlite3.Row, client: Client) -> float:
+    """Return the seconds for which a result has run."""
+    if client.attendance.has_restarted and not row["has_reported"]:  # few tasks have checkpoints
+        return 0.0
+    advances = _advances(row, client)
+    has_run = row["started"] is not None and not row["is_paused"] if advances is None else advances
+    return float(row["worked"] + (client.attendance.computed if has_run else 0.0))
+
+
+def _order(row: sqlite3.Row, client: Client) -> tuple[bool, bool, float, str]:
     """Sort results as a client runs them. Those of one reply are ordered by the MD5 of their names."""
     name_hash = hashlib.md5(row["name"].encode(), usedforsecurity=False).hexdigest()
-    return not row["has_reported"], row["started"] is None, row["sent"], name_hash
+    is_known_to_run = row["has_reported"] or _advances(row, client)
+    return not is_known_to_run, row["started"] is None, row["sent"], name_hash
 
 
 def _is_downloading(workunit: jobs.Workunit, client: Client, is_new: bool) -> bool:

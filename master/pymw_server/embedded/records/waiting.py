@@ -16,6 +16,7 @@ from pymw_packager import names
 
 from pymw_server.embedded.records import (
     app_versions,
+    attendance,
     builds,
     database,
     functions,
@@ -28,12 +29,14 @@ from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.scheduling import pauses, workload
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
+from pymw_server.embedded.validation.transitions import Role
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
 _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
 _RESULTS = """
-SELECT result.*, host.last_rpc, (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
+SELECT result.*, host.last_rpc, host.period, host.paused_since,
+    (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT reason FROM postponement WHERE result = result.id) AS postponed
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ? ORDER BY result.id"""
 
@@ -142,6 +145,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         url=settings.url,
         builds=() if stopped else builds.unfinished(db),
         packaging=partial(packaging.command, db, database.layout_of(db), settings),
+        suspended=attendance.all_paused_since(db, active_since(settings, now), now),
     )
 
 
@@ -164,19 +168,7 @@ def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> 
 def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now: float) -> JobFacts:
     rows = db.execute(_RESULTS, (workunit["id"],)).fetchall()
     successes = sum(row["outcome"] == Outcome.SUCCESS and row["validity"] != Validity.INVALID for row in rows)
-    holders = [
-        Holder(
-            row["host"],
-            row["deadline"],
-            row["last_rpc"] or row["sent"],
-            messages.suspended_since(db, row["id"]),
-            Stage(row["stage"]),
-            row["progress"] or 0.0,
-            row["postponed"] or "",
-        )
-        for row in rows
-        if row["state"] == State.IN_PROGRESS
-    ]
+    holders = [_holder(db, row, now) for row in rows if row["state"] == State.IN_PROGRESS]
     time_limit = workunit["delay_bound"] if successes else settings.retry_patience
     unsent = [row["created"] + time_limit for row in rows if row["state"] == State.UNSENT]
     return JobFacts(
@@ -191,6 +183,23 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
             (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
         ),
         unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
+    )
+
+
+def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
+    last_request = result["last_rpc"] or result["sent"]
+    return Holder(
+        computer=result["host"],
+        deadline=result["deadline"],
+        last_request=last_request,
+        suspended=messages.suspended_since(db, result["id"]),
+        stage=Stage(result["stage"]),
+        progress=result["progress"] or 0.0,
+        postponed=result["postponed"] or "",
+        paused=result["paused_since"],
+        is_silent=now - last_request > attendance.patience(result["period"] or 0),
+        is_displaced=result["stalled"] is not None,
+        is_copy=result["role"] == Role.COPY.value,
     )
 
 

@@ -24,11 +24,13 @@ from pymw_worker.boinc.exit_codes import true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
 from pymw_server.embedded.records import damaged_inputs, hosts, messages
-from pymw_server.embedded.scheduling import learning, volunteer_disk
+from pymw_server.embedded.scheduling import learning, paces, volunteer_disk
+from pymw_server.embedded.scheduling.forecast import benchmark
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, comparisons, transitions
 from pymw_server.embedded.validation.causes import Cause
+from pymw_server.embedded.validation.transitions import Role
 
 log = logging.getLogger("pymw.server")
 
@@ -38,13 +40,16 @@ _LATE = (UNSTARTED_LATE, OVERDUE)  # exit statuses
 
 _FIND = """
 SELECT result.name, result.id, result.workunit, result.state, result.outcome, result.nonce, result.sent,
-    result.deadline, result.host, result.app_version, workunit.job, workunit.error_mask
+    result.deadline, result.host, result.app_version, result.received, result.role, workunit.job,
+    workunit.error_mask, workunit.min_quorum, workunit.calls
 FROM json_each(:names) CROSS JOIN result ON result.name = value
 JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = :host OR result.account = (SELECT account FROM host WHERE id = :host)"""
 _END = f"""
 UPDATE result SET state = {State.OVER:d}, outcome = ?, fault = ?, digest = ?, host = ?, received = ?,
     exit_status = ?, cpu = ?, elapsed = ?, stderr = ?, problem = ? WHERE id = ?"""
+_STOPPED = f"""
+UPDATE result SET received = ?, exit_status = {ABORTED_BY_PROJECT}, cpu = ?, elapsed = ? WHERE id = ?"""
 
 
 def digests(uploads: Uploads, reports: Iterable[ReportedResult]) -> dict[str, Digest]:
@@ -87,10 +92,24 @@ def take(
     successes = 0
     for report in reports:
         row = rows.pop(report.name, None)
-        if row is not None and (row["state"] == State.IN_PROGRESS or row["outcome"] in _LOST):
+        if row is None:
+            continue
+        if _is_awaited(row, report):
             successes += _take(db, row, host, report, digests, request.authenticator, now)
+        elif row["outcome"] == Outcome.DIDNT_NEED and row["received"] is None:
+            db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
     if successes:
         hosts.raise_quota(db, host, successes, settings)
+
+
+def _is_awaited(row: sqlite3.Row, report: ReportedResult) -> bool:
+    """Return whether a report decides how its result has ended."""
+    if row["outcome"] != Outcome.DIDNT_NEED:
+        return row["state"] == State.IN_PROGRESS or row["outcome"] in _LOST
+    # The project has stopped it, but it was finished before its computer learned that. The computer of a
+    # moved result may have got the workunit again, and must not confirm itself.
+    may_count = row["role"] != Role.MOVED.value or row["min_quorum"] == 1
+    return may_count and row["received"] is None and report.exit_status == 0
 
 
 def _take(
@@ -182,7 +201,11 @@ def _learn(
     )
     arrived = [digest for digest in outputs if digest is not None]
     memory = max(digest.memory for digest in arrived)
-    learning.note(db, workunit, host, min(report.elapsed, now - row["sent"]), memory, arrived[0].nbytes, now)
+    seconds = min(report.elapsed, now - row["sent"])
+    learning.note(db, workunit, host, seconds, memory, arrived[0].nbytes, now)
+    if not arrived[0].problem:  # a task that raises often ends early
+        fpops = db.execute("SELECT fpops FROM host WHERE id = ?", (host,)).fetchone()["fpops"]
+        paces.note(db, row["workunit"], host, seconds, row["calls"], benchmark(fpops, bool(workunit.gpu)))
 
 
 def _may_differ(

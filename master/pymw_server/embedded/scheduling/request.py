@@ -73,6 +73,7 @@ class Computer:
             "Intel(R) Core(TM) i7 [Family 6 Model 158 Stepping 10]" and "fpu vme de sse2".
         lent_memory, lent_disk: bytes that the volunteer gives to the project's tasks; 0 if the client does
             not report them.
+        usage: the part of each second in which the volunteer lets it compute. `on_fraction` includes it.
         cards: its graphics cards, with the work that it asks for them.
     """
 
@@ -90,6 +91,21 @@ class Computer:
     lent_memory: float = 0.0
     lent_disk: float = 0.0
     cards: tuple[Cards, ...] = ()
+    usage: float = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class Clocks:
+    """A client's clocks, in seconds; 0 if it has none.
+
+    Attributes:
+        session: when it was started, by its own time.
+        uptime, active_time: how long it has ever run, and how much of that it was not suspended.
+    """
+
+    session: float = 0.0
+    uptime: float = 0.0
+    active_time: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +125,7 @@ class SchedulerRequest:
         no_new_tasks: whether the volunteer wants no tasks, not even lost ones again.
         taken: how many of the reports the database has already.
         has_other_projects: whether any has a resource share.
+        remaining: the client's estimates of its tasks' remaining seconds, by name; None unless it was asked.
     """
 
     authenticator: str
@@ -131,6 +148,8 @@ class SchedulerRequest:
     no_new_tasks: bool = False
     taken: int = 0
     has_other_projects: bool = False
+    clocks: Clocks = Clocks()
+    remaining: dict[str, float] | None = None
 
 
 def read(body: bytes) -> SchedulerRequest:
@@ -172,6 +191,7 @@ class _Elements:
         self.others: set[str] | None = None
         self.files: list[str] = []
         self.downloads: set[str] = set()
+        self.remaining: dict[str, float] | None = None
         self.trickles = 0
         self.messages: list[tuple[int, str, TaskMessages]] = []
         text, sections = markup.without_raw_text(text)
@@ -185,6 +205,9 @@ class _Elements:
             elif tag == "other_results":
                 listed = markup.elements(inner)
                 self.others = {Fields(part).name() for child, part in listed if child == "other_result"}
+            elif tag == "in_progress_results":
+                tasks = (Fields(part) for _, part in islice(markup.elements(inner), _RESULTS))
+                self.remaining = {task.name(): task.number("time_remaining") for task in tasks}
             elif tag == "file_info":
                 self._add_file(Fields(inner))
             elif tag == "msg_from_host":
@@ -213,7 +236,8 @@ def _read(text: str) -> SchedulerRequest:
     platforms = filter(None, [fields.name("platform_name"), *elements.alternative_platforms])
     version = "core_client_major_version", "core_client_minor_version", "core_client_release"
     seconds = max(fields.number("work_req_seconds"), fields.number("cpu_req_secs"))
-    instances, computer = fields.number("cpu_req_instances"), _computer(fields)
+    times = Fields(fields.get("time_stats", ""))
+    instances, computer = fields.number("cpu_req_instances"), _computer(fields, times)
     asks = seconds > 0 or instances > 0 or any(each.want_work for each in computer.cards)
     return SchedulerRequest(
         authenticator=fields.text("authenticator"),
@@ -235,17 +259,24 @@ def _read(text: str) -> SchedulerRequest:
         multiple_clients=fields.integer("allow_multiple_clients") != 0,
         no_new_tasks=fields.integer("dont_send_work") != 0,
         has_other_projects=fields.number("resource_share_fraction", 1) < 1,
+        clocks=Clocks(
+            session=times.number("client_start_time"),
+            uptime=times.number("total_duration"),
+            active_time=times.number("total_active_duration"),
+        ),
+        remaining=elements.remaining,
     )
 
 
-def _computer(request: Fields) -> Computer:
-    fields, times = Fields(request.get("host_info", "")), Fields(request.get("time_stats", ""))
+def _computer(request: Fields, times: Fields) -> Computer:
+    fields = Fields(request.get("host_info", ""))
     preferences = Fields("")  # which are many, and few are used
     preferences.update(_PREFERENCES.findall(request.get("working_global_preferences", "")))
     ncpus, memory = fields.integer("p_ncpus", 1, 1, 4096), fields.number("m_nbytes")
     # A client starts a task if it fits while the computer is idle.
     lent = max(preferences.number(f"ram_max_used_{when}_pct", 0, 0, 100) for when in ("busy", "idle"))
-    on_fraction = (preferences.number("cpu_usage_limit") or 100) / 100  # 0 stands for no limit, too
+    usage = (preferences.number("cpu_usage_limit") or 100) / 100  # 0 stands for no limit, too
+    on_fraction = usage
     for name in ("on_frac", "active_frac"):  # of the time, and of the time in which the client runs
         on_fraction *= times.number(name, 1)
     return Computer(
@@ -264,6 +295,7 @@ def _computer(request: Fields) -> Computer:
         lent_memory=memory * (lent or 100) / 100,
         lent_disk=_lent_disk(fields, Fields(request.get("disk_usage", "")), preferences),
         cards=cards.read(request.get("coprocs", "")),
+        usage=min(1.0, max(_LEAST_ON, usage)),
     )
 
 

@@ -5,12 +5,13 @@
                Scheduler    in the server's writer, one request at a time:
                  │          takes reports (reports.py) ─► settles their workunits (validation/)
                  │          chooses work (work_choice.py), sets the pause (pauses.py), replies (replies.py)
+                 │          which also moves and copies late tasks (last_tasks.py, forecast.py)
               database ◄─── programs and `pymw project`, in other processes, submit and cancel jobs
 
-Only the database is shared. What a Scheduler keeps in memory (positions in the queue, app versions)
-is a hint that a restart or a rollback may drop. Each request may come twice, late, or after its reply was
-lost. So the scheduler compares the tasks that a client has with those that it was given: missing ones are
-sent again, useless ones are aborted.
+Only the database is shared. What a Scheduler keeps in memory (positions in the queue, app versions,
+the forecast, computers' last requests) is a hint that a restart or a rollback may drop. Each request may come
+twice, late, or after its reply was lost. So the scheduler compares the tasks that a client has with those
+that it was given: missing ones are sent again, useless ones are aborted.
 
 What must never happen:
 
@@ -37,6 +38,7 @@ from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
+    attendance,
     bans,
     hosts,
     messages,
@@ -46,15 +48,17 @@ from pymw_server.embedded.records import (
 )
 from pymw_server.embedded.records.accounts import Account
 from pymw_server.embedded.records.app_versions import AppVersion
+from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host, TooManyHosts
 from pymw_server.embedded.records.input_files import Staged
 from pymw_server.embedded.scheduling import learning, pauses, replies, reports, volunteer_disk
+from pymw_server.embedded.scheduling.last_tasks import Outlooks
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
-from pymw_server.embedded.scheduling.work_choice import Assignment, ResultQueue, SilentHosts, WorkRequest
-from pymw_server.embedded.scheduling.workload import Task, Workload, share_of, width
+from pymw_server.embedded.scheduling.work_choice import Assignment, ResultQueue, StayingWorker, WorkRequest
+from pymw_server.embedded.scheduling.workload import Share, Task, Workload, share_of, width
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import transitions
 
@@ -69,17 +73,21 @@ _UNKNOWN_KEY = (
     "and add it again."
 )
 _MAX_TASKS = 5000  # of a client, that are looked up in a request
+_REMEMBERED = 20_000  # computers whose last request is kept
+# Seconds that a task costs besides its run time: for a worker that stays, for a client, and for a client
+# whose processors are all busy with other projects.
+_WORKER_LATENCY, _CLIENT_LATENCY, _BUSY_LATENCY = 0.5, 10.0, 600.0
 
 # Also those that another computer has: see reports.take.
 _HELD = f"""
-SELECT result.name, result.state, workunit.error_mask, workunit.canonical
+SELECT result.name, result.state, result.outcome, workunit.error_mask, workunit.canonical
 FROM json_each(?) CROSS JOIN result ON result.name = value JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? OR (result.account = ? AND result.state = {State.IN_PROGRESS:d})"""
 _REMOVED = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM input_file WHERE name = value)"""
 _IN_PROGRESS = f"""
-SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, result.card, workunit.job,
-    workunit.error_mask, workunit.canonical
+SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, result.card, result.stay,
+    workunit.job, workunit.error_mask, workunit.canonical
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
 
@@ -114,14 +122,16 @@ class Scheduler:
         self._forget = forget
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
-        self._silent_hosts = SilentHosts(settings)
+        self._outlooks = Outlooks(settings)
+        self._requests: dict[int, SchedulerRequest] = {}  # by computer, for its workers that stay
         self._versions: Sequence[AppVersion] = ()
         self._newest = 0
         self._last_work = 0.0  # unix time at which the project last had unfinished results
 
     def start_again(self) -> None:
-        """Forget the positions in the queue, because a transaction was rolled back."""
+        """Forget the positions in the queue and the forecast, because a transaction was rolled back."""
         self._queue = ResultQueue(self.settings.one_result_per_account)
+        self._outlooks.forget()
 
     def answer(
         self,
@@ -170,6 +180,47 @@ class Scheduler:
         reports.take(db, request, request.hostid, digests, now, self.settings)
         return True
 
+    def next_job(
+        self,
+        db: sqlite3.Connection,
+        host_id: int,
+        fits: Callable[[jobs.Workunit, AppVersion], bool],
+        now: float,
+        stay: str,
+    ) -> Assignment | None:
+        """Return the job for one idle processor, whose worker asks itself. Call it in a transaction.
+
+        Other computers' tasks become late as time passes, so call it again while the worker waits.
+
+        Args:
+            host_id: the worker's computer. It gets nothing until its client has asked this server once.
+            fits: returns whether the worker can run a workunit.
+            stay: the name of the client's job in which the worker runs.
+        """
+        request, host = self._requests.get(host_id), hosts.find(db, host_id)
+        if request is None or host is None or bans.is_banned(db, host.account, host.id):
+            return None
+        if not (hosts.allowance(host, self.settings, now) and hosts.left_today(db, host, self.settings, now)):
+            return None
+        attendance.note_computing(db, host.id)
+        wanted = WorkRequest(
+            request=request,
+            host=host,
+            versions=app_versions.choose(self._all_versions(db), request.platforms),
+            limit=1,
+            workload=Workload(request.computer.processors),
+            share=Share(tasks=1, processors=1, soon=0),
+            estimates=Estimates(db, host),
+            outlook=self._outlooks.get(db, now),
+            latency=_WORKER_LATENCY,
+            receiver=StayingWorker(stay, fits),
+        )
+        return next(iter(self._take(db, wanted, now)), None)
+
+    def take_back(self, db: sqlite3.Connection, result_id: int, now: float) -> None:
+        """Give a result in progress to whichever computer asks next. Call it in a transaction."""
+        transitions.take_back(db, result_id, now)
+
     def refusal(self, text: str, seconds: float = REFUSED_SECONDS) -> str:
         """Return the reply to a client that gets nothing for `seconds`."""
         notice = message(text, "notice") + element("request_delay", f"{seconds:.0f}")
@@ -192,7 +243,13 @@ class Scheduler:
         parts = [self._head(), element("next_rpc_delay", f"{pause.maximum:g}")]
         if pause.minimum:  # the last one counts, so a longer one may follow
             parts.append(element("request_delay", f"{pause.minimum:g}"))
+        if request.has_other_projects and request.remaining is None:  # see stages.py
+            parts.append("<send_full_workload/>\n")
         parts.append(_client_identity(account, host))
+        attended = attendance.note(db, host.id, request, pause.maximum, now)
+        self._remember(host, request, now)
+        if attended.is_paused:  # it asks for work even so, which would only wait there
+            request = replace(request, wants_work=False)
         hosts.keep_tasks(db, request, host)
         messages.take(db, host.id, request.messages, now)
         reports.take(db, request, host.id, digests, now, self.settings)
@@ -209,8 +266,18 @@ class Scheduler:
             )
         else:
             parts.append(self._work(db, request, host, pause.minimum, now))
-        stages.note(db, host.id, _as_client(request), now)
+        stages.note(db, host.id, _as_client(request, attended), now)
         return block("scheduler_reply", *parts)
+
+    def _remember(self, host: Host, request: SchedulerRequest, now: float) -> None:
+        """Keep a computer's description, as a request for one task."""
+        self._outlooks.note_request(now)
+        self._requests.pop(host.id, None)
+        if len(self._requests) >= _REMEMBERED:
+            del self._requests[next(iter(self._requests))]
+        self._requests[host.id] = replace(
+            request, seconds=0, instances=1, reports=[], others=None, files=[], messages=[], remaining=None
+        )
 
     def _pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
         tally = tallies.tally(db)
@@ -274,6 +341,7 @@ class Scheduler:
             processors = cards.number if cards else request.computer.processors
             workload = _workload(request, processors, held, resent, host, estimates, now)
             share = share_of(db, host, workload, self.settings.next_rpc_delay, pause, now)
+            is_occupied = request.has_other_projects and not asked.instances
             wanted = WorkRequest(
                 request=request,
                 host=host,
@@ -282,27 +350,19 @@ class Scheduler:
                 workload=workload,
                 share=share,
                 estimates=estimates,
-                disk=disk,
+                outlook=self._outlooks.get(db, now),
+                latency=pause + (_BUSY_LATENCY if is_occupied else _CLIENT_LATENCY),
+                receiver=disk,
                 cards=cards,
             )
-            assigned += (new := self._take(db, wanted, not held, now))
+            assigned += (new := self._take(db, wanted, now))
             if not new and workload.lacking:
                 notes.add(workload.lacking)
         log_lines += "".join(map(message, sorted(notes)))
         return assigned, log_lines
 
-    def _take(
-        self, db: sqlite3.Connection, wanted: WorkRequest, is_idle: bool, now: float
-    ) -> list[Assignment]:
-        """Assign queued results; if there are none and it is idle, copies of those on silent computers."""
-        new, most = self._queue.take(db, wanted, now), min(wanted.limit, wanted.workload.processors)
-        if (
-            is_idle
-            and not new
-            and (extra := self._silent_hosts.replace(db, wanted.host, most, now, bool(wanted.cards)))
-        ):
-            new = self._queue.take(db, wanted, now)
-            self._silent_hosts.withdraw(db, extra)
+    def _take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
+        new = self._queue.take(db, wanted, now)
         if new:
             hosts.count_sent(db, wanted.host.id, len(new), now)
         return new
@@ -363,7 +423,7 @@ def _lost(request: SchedulerRequest, in_progress: Sequence[sqlite3.Row]) -> list
     if request.others is None and request.hostid:
         return []
     has = (request.others or set()) | {report.name for report in request.reports}
-    return [row for row in in_progress if row["name"] not in has]
+    return [row for row in in_progress if row["name"] not in has and not row["stay"]]
 
 
 def _workload(
@@ -389,10 +449,17 @@ def _workload(
     return workload
 
 
-def _as_client(request: SchedulerRequest) -> stages.Client:
+def _as_client(request: SchedulerRequest, attended: Attendance) -> stages.Client:
     places = {cards.type: cards.number for cards in request.computer.cards}
     places[""] = request.computer.processors
-    return stages.Client(places, set(request.files), request.downloads, request.has_other_projects)
+    return stages.Client(
+        places=places,
+        files=set(request.files),
+        downloads=request.downloads,
+        has_other_projects=request.has_other_projects,
+        attendance=attended,
+        remaining=request.remaining,
+    )
 
 
 def _client_identity(account: Account, host: Host) -> str:
@@ -417,7 +484,8 @@ def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host
     useless, unneeded = list[str](), list[str]()
     for name in names:
         row = rows.get(name)
-        if row is None or row["error_mask"] != ErrorMask.NONE:
+        # A moved task is aborted outright, because clients are often wrong about which tasks have started.
+        if row is None or row["error_mask"] != ErrorMask.NONE or row["outcome"] == Outcome.DIDNT_NEED:
             useless.append(name)
         elif row["canonical"] is not None or row["state"] == State.OVER:
             unneeded.append(name)

@@ -5,32 +5,34 @@ workunit. So the queue remembers for each computer the position up to which noth
 costs as much as it hands out, however long the queue is.
 
 It gets only what it can finish before the deadline, after what it has already; and while there is little
-work, only its share.
+work, only its share. Before and after the queue, it may take over other computers' tasks (last_tasks.py).
 """
 
 from __future__ import annotations
 
 import sqlite3
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
+from itertools import islice
 
 from pymw.boinc.protocol import jobs
-from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.protocol.statuses import Outcome, State
-from pymw_platforms import BROWSER
+from pymw.boinc.protocol.statuses import State
+from pymw.boinc.protocol.waiting_reasons import Stage
 
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import homogeneous, learning
 from pymw_server.embedded.scheduling.cards import ANY, Cards
+from pymw_server.embedded.scheduling.forecast import Function
+from pymw_server.embedded.scheduling.last_tasks import Outlook, Takeover
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
-from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, deadlines, transitions
 
 _FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
@@ -40,15 +42,20 @@ _UNKNOWN = 4
 _MAX_INPUT = 50e6  # bytes of the tasks' own input files that a computer gets in advance, for each processor
 # Results that a computer may skip because it is too busy, before the search ends.
 _MAX_POSTPONED = 64
+_MAX_TAKEOVERS = 64  # other computers' results that are examined at once
 # After this time a computer looks at the whole queue again: it may have more memory now.
 _REMEMBER_SECONDS = 600.0
 _HOSTS = 100_000  # whose position in the queue is remembered
 
-_QUEUE = f"""
-SELECT result.id, result.name, result.nonce, result.workunit, workunit.job, alike.kind
-FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id
+_RESULTS = f"""
+SELECT result.id, result.name, result.nonce, result.workunit, result.created, result.stage, workunit.job,
+    workunit.function, workunit.calls, workunit.network, {program_of("workunit")} AS program, alike.kind
+FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id"""
+_QUEUE = f"""{_RESULTS}
 WHERE result.state = {State.UNSENT:d} AND result.card = ? AND result.retry = ? AND result.id > ?
 ORDER BY result.id LIMIT ?"""
+_STILL_NEEDED = f"""{_RESULTS}
+WHERE result.id = ? AND result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0"""
 _HAD_BY_HOST = (
     f"SELECT 1 FROM result WHERE workunit = :workunit AND host = :host AND {deadlines.BARS} LIMIT 1"
 )
@@ -59,36 +66,7 @@ _INPUT_BYTES = "SELECT total(nbytes) FROM input_file WHERE name = ?"
 _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
     deadline = ?, card = ? WHERE id = ?"""
-
-_SILENT_SECONDS, _PERIODS = 600.0, 20.0  # seconds without a request; multiples of next_rpc_delay
-_CLOSED = 5  # a page in a browser is often closed, so that a fifth of this time without a request is enough
-_PAUSE = 5.0  # seconds between checks
-_EXAMINED = 2000  # results in progress per check: those with the nearest deadlines, as they were sent first
-# Whether a result in progress is likely to arrive soon: its computer still asks, and has not postponed it.
-_IS_COMING = f"""(
-    host.last_rpc >= CASE host.platform WHEN '{BROWSER}' THEN :page_since ELSE :since END
-    AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = {{result}}.id))"""
-# Those that no other computer is about to complete, and that this computer has not had.
-_FIND = f"""
-SELECT workunit.id, workunit.name, workunit.target_nresults,
-    (SELECT count(*) FROM result WHERE workunit = workunit.id) AS results
-FROM (
-    SELECT id, host, workunit, deadline FROM result
-    WHERE state = {State.IN_PROGRESS:d} AND (card != '') = :on_card
-    ORDER BY deadline LIMIT {_EXAMINED}
-) AS held JOIN host ON host.id = held.host JOIN workunit ON workunit.id = held.workunit
-WHERE NOT {_IS_COMING.format(result="held")} AND canonical IS NULL AND error_mask = 0
-AND results < max_total_results + (
-    SELECT min(count(*), {transitions.UNFIT_EXCUSED}) FROM result
-    WHERE workunit = held.workunit AND fault = {Fault.UNFIT:d})
-AND NOT EXISTS (
-    SELECT 1 FROM result
-    WHERE workunit = held.workunit AND (host = :host OR account = :account) AND {deadlines.BARS})
-AND min_quorum > (
-    SELECT count(*) FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = held.workunit
-    AND (state = {State.UNSENT:d} OR outcome = {Outcome.SUCCESS:d}
-        OR (state = {State.IN_PROGRESS:d} AND {_IS_COMING.format(result="result")})))
-GROUP BY workunit.id ORDER BY min(held.deadline) LIMIT :limit"""
+_STAY = f"UPDATE result SET stay = ?, stage = '{Stage.COMPUTING.value}', started = sent WHERE id = ?"
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +77,7 @@ class Assignment:
         deadline: unix time.
         version: the app version for it.
         card: the type of its graphics card; "" for none.
+        id: the result's; 0 if it is not a new one.
     """
 
     name: str
@@ -107,6 +86,20 @@ class Assignment:
     workunit: Workunit
     version: AppVersion
     card: str = ""
+    id: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class StayingWorker:
+    """A worker that asks for a job itself, instead of its client.
+
+    Attributes:
+        stay: the name of the client's job in which it runs.
+        fits: returns whether it can run a workunit with the files and limits that it has.
+    """
+
+    stay: str
+    fits: Callable[[Workunit, AppVersion], bool]
 
 
 @dataclass(slots=True, kw_only=True)
@@ -121,7 +114,9 @@ class WorkRequest:
         workload: the tasks that it already has.
         share: its share of the waiting work.
         estimates: the learned run times and memory of functions on this computer.
-        disk: the layers that it has.
+        outlook: the expected ends of other computers' tasks.
+        latency: the seconds that it takes to start a task and to report it.
+        receiver: for a client, the layers that it has; or else the worker that asks.
         cards: the graphics cards that it is for; None for the processors.
     """
 
@@ -132,16 +127,28 @@ class WorkRequest:
     workload: Workload
     share: Share
     estimates: Estimates
-    disk: VolunteerDisk
+    outlook: Outlook
+    latency: float
+    receiver: VolunteerDisk | StayingWorker
     cards: Cards | None = None
 
 
 class _Choice(Enum):
-    """What becomes of a result that a search has examined."""
+    """Why a computer does not get a result."""
 
-    SENT = auto()
     UNSUITABLE = auto()  # the computer's position in the queue passes it
     LATER = auto()  # the computer is too busy or too full now, and looks at it again
+
+
+@dataclass(frozen=True, slots=True)
+class _Offer:
+    """A workunit as one computer would run it. `is_alike` says whether it binds replicas to one kind."""
+
+    workunit_id: int
+    workunit: Workunit
+    version: AppVersion
+    task: Task
+    is_alike: bool
 
 
 class _Search:
@@ -166,6 +173,7 @@ class _Search:
         self.cores = 0
         self.examined = 0
         self.postponed = 0
+        self._left: set[Function] = set()  # those whose results are for faster computers
 
     def unsent(self, db: sqlite3.Connection, retry: int, position: int) -> Iterator[sqlite3.Row]:
         """Yield the results after a position, until too many were examined."""
@@ -182,12 +190,41 @@ class _Search:
     def is_over(self) -> bool:
         """Return whether the computer has all that it asked for or may get, or is too busy for more."""
         wanted = self.wanted
-        asked = wanted.cards or wanted.request
-        if self.seconds >= asked.seconds and self.cores >= asked.instances:
-            return True
         if not wanted.share.allows_more(wanted.workload.cores, wanted.workload.seconds):
             return True
-        return len(self.taken) >= wanted.limit or self.postponed >= _MAX_POSTPONED
+        return self._has_all() or self.postponed >= _MAX_POSTPONED
+
+    def _has_all(self) -> bool:
+        asked = self.wanted.cards or self.wanted.request
+        is_satisfied = self.seconds >= asked.seconds and self.cores >= asked.instances
+        return is_satisfied or len(self.taken) >= self.wanted.limit
+
+    def is_busy(self) -> bool:
+        """Return whether the computer has a task for each processor, or all that it asked for or may get."""
+        workload = self.wanted.workload
+        return workload.cores >= workload.processors or self._has_all()
+
+    def leaves(self, db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer) -> bool:
+        """Return whether an unsent result is left to computers that would finish it clearly sooner."""
+        outlook, function = self.wanted.outlook, Function(row["program"], row["function"], bool(self.card))
+        if function not in self._left:
+            operations = outlook.forecast.pace(function).operations * row["calls"]
+            operations = operations or offer.workunit.rsc_fpops_est
+            if outlook.is_for_others(db, self.wanted.host.id, function, operations, row["created"]):
+                self._left.add(function)
+        return function in self._left
+
+    def adds(self, offer: _Offer) -> bool:
+        """Add a task to the computer's workload, if it has the time; return whether it has."""
+        workload, is_unknown = self.wanted.workload, learning.is_unknown(offer.workunit)
+        if is_unknown and workload.unknown >= _UNKNOWN * workload.processors:
+            return False
+        if not workload.add(offer.task):
+            return False
+        workload.unknown += is_unknown
+        self.seconds += offer.task.seconds * offer.task.cores
+        self.cores += offer.task.cores
+        return True
 
 
 class ResultQueue:
@@ -201,7 +238,17 @@ class ResultQueue:
     def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
         search = _Search(wanted)
-        positions = self._positions_of(wanted.host.id)
+        host, workload, on_card = wanted.host.id, wanted.workload, bool(wanted.cards)
+        stuck = wanted.outlook.stuck(host, on_card, wanted.latency + workload.next_start)
+        self._take_over(db, search, stuck, search.is_over, now)
+        self._take_unsent(db, search, now)
+        if not search.is_busy():
+            late = wanted.outlook.late(host, on_card, wanted.latency)
+            self._take_over(db, search, late, search.is_busy, now)
+        return search.taken
+
+    def _take_unsent(self, db: sqlite3.Connection, search: _Search, now: float) -> None:
+        positions = self._positions_of(search.wanted.host.id)
         for retry in (1, 0):
             position = positions.get((search.card, retry), 0)
             later: int | None = None  # the position before the first result that is for later
@@ -210,7 +257,10 @@ class ResultQueue:
                 if is_over := search.is_over():
                     break
                 search.examined += 1
-                if self._consider(db, search, row, bool(retry), now) is _Choice.LATER:
+                offer = self._offer(db, search, row, bool(retry), now)
+                if isinstance(offer, _Offer) and not search.leaves(db, row, offer) and search.adds(offer):
+                    self._send(db, search, row, offer, now)
+                elif offer is not _Choice.UNSUITABLE:
                     search.postponed += 1
                     if later is None:
                         later = position
@@ -218,40 +268,56 @@ class ResultQueue:
             positions[search.card, retry] = position if later is None else later
             if is_over:
                 break
-        return search.taken
 
-    def _consider(
+    def _take_over(
+        self,
+        db: sqlite3.Connection,
+        search: _Search,
+        takeovers: Iterable[Takeover],
+        has_enough: Callable[[], bool],
+        now: float,
+    ) -> None:
+        """Move or copy other computers' results to this one, as far as it can run them."""
+        for takeover in islice(takeovers, _MAX_TAKEOVERS):
+            if has_enough():
+                return
+            expected = takeover.prospect.row
+            row = db.execute(_STILL_NEEDED, (expected["id"],)).fetchone()
+            if row is None or row["stage"] != expected["stage"]:  # the forecast is out of date
+                continue
+            offer = self._offer(db, search, row, True, now)
+            if not isinstance(offer, _Offer):
+                continue
+            if _may_have_effects(row, offer.version) and not takeover.may_repeat_effects:
+                continue
+            if search.adds(offer):
+                substitute = transitions.make_substitute(db, row["id"], takeover.is_move, now)
+                self._send(db, search, substitute, offer, now)
+                search.wanted.outlook.note_taken(takeover)
+
+    def _offer(
         self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, is_retry: bool, now: float
-    ) -> _Choice:
-        """Send one result to the computer if it can take it now."""
+    ) -> _Offer | _Choice:
+        """Return how the computer would run a result's workunit, or why it cannot."""
         wanted = search.wanted
-        host, workload = wanted.host, wanted.workload
-        if not self._suits(db, row, host, search.kind, now):
+        if not self._suits(db, row, wanted.host, search.kind, now):
             return _Choice.UNSUITABLE
         workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
         version = _version(db, row, wanted.versions, workunit, is_retry)
-        run_time = workunit.seconds_on(host.fpops)
+        run_time = workunit.seconds_on(wanted.host.fpops)
         if version is None or run_time > workunit.delay_bound:
             return _Choice.UNSUITABLE
-        if _waits_for_disk(wanted, workunit):
+        if isinstance(wanted.receiver, StayingWorker):
+            if not wanted.receiver.fits(workunit, version):
+                return _Choice.LATER
+        elif _waits_for_disk(wanted, wanted.receiver, workunit):
             return _Choice.LATER
-        if _lacks(wanted, workunit):
+        elif _lacks(wanted, wanted.receiver, workunit):
             return _Choice.UNSUITABLE
-        if _has_enough_input(db, workload, workunit):
-            return _Choice.LATER
-        is_unknown = learning.is_unknown(workunit)
-        if is_unknown and workload.unknown >= _UNKNOWN * workload.processors:
+        if _has_enough_input(db, wanted.workload, workunit):
             return _Choice.LATER
         task = Task(workunit.delay_bound, run_time, width(workunit))
-        if not workload.add(task):
-            return _Choice.LATER
-        workload.unknown += is_unknown
-        if row["kind"] is not None:
-            homogeneous.bind(db, row["workunit"], search.kind)
-        search.taken.append(self._send(db, row, workunit, host, version, search.card, now))
-        search.seconds += run_time * task.cores
-        search.cores += task.cores
-        return _Choice.SENT
+        return _Offer(row["workunit"], workunit, version, task, is_alike=row["kind"] is not None)
 
     def start_again(self, host: int) -> None:
         """Forget a computer's position in the queue, because its assignments were rolled back."""
@@ -270,18 +336,24 @@ class ResultQueue:
         return db.execute(_HAD_BY_ACCOUNT if self._per_account else _HAD_BY_HOST, values).fetchone() is None
 
     def _send(
-        self,
-        db: sqlite3.Connection,
-        row: sqlite3.Row,
-        workunit: Workunit,
-        host: Host,
-        version: AppVersion,
-        card: str,
-        now: float,
-    ) -> Assignment:
-        deadline = now + workunit.delay_bound
-        db.execute(_SEND, (host.id, host.account, version.id, now, deadline, card, row["id"]))
-        return Assignment(row["name"], row["nonce"], deadline, workunit.on(version.platform), version, card)
+        self, db: sqlite3.Connection, search: _Search, result: sqlite3.Row, offer: _Offer, now: float
+    ) -> None:
+        """Give the computer an unsent result, of which the id, name and nonce are known."""
+        host, version, receiver = search.wanted.host, offer.version, search.wanted.receiver
+        if offer.is_alike:
+            homogeneous.bind(db, offer.workunit_id, search.kind)
+        deadline = now + offer.workunit.delay_bound
+        db.execute(_SEND, (host.id, host.account, version.id, now, deadline, search.card, result["id"]))
+        if isinstance(receiver, StayingWorker):
+            db.execute(_STAY, (receiver.stay, result["id"]))
+        workunit = offer.workunit.on(version.platform)
+        name, nonce = result["name"], result["nonce"]
+        search.taken.append(Assignment(name, nonce, deadline, workunit, version, search.card, result["id"]))
+
+
+def _may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:
+    """Return whether a task may use the network. Programs of earlier releases don't say it."""
+    return version.plan_class == "network" if row["network"] is None else bool(row["network"])
 
 
 def _version(
@@ -299,10 +371,10 @@ def _version(
     return version
 
 
-def _waits_for_disk(wanted: WorkRequest, workunit: Workunit) -> bool:
+def _waits_for_disk(wanted: WorkRequest, disk: VolunteerDisk, workunit: Workunit) -> bool:
     """Return whether a computer can run a workunit once it has deleted some of the project's files."""
     lacks_more = lacking(wanted.request.computer, workunit, wanted.cards, present=workunit.disk_bound)
-    return not lacks_more and wanted.disk.must_wait(workunit)
+    return not lacks_more and disk.must_wait(workunit)
 
 
 def _has_enough_input(db: sqlite3.Connection, workload: Workload, workunit: Workunit) -> bool:
@@ -317,50 +389,8 @@ def _has_enough_input(db: sqlite3.Connection, workload: Workload, workunit: Work
     return nbytes * (workload.cores + 1) > _MAX_INPUT * workload.processors
 
 
-def _lacks(wanted: WorkRequest, workunit: Workunit) -> bool:
+def _lacks(wanted: WorkRequest, disk: VolunteerDisk, workunit: Workunit) -> bool:
     """Return whether a computer cannot run a workunit, and note the reason for its volunteer."""
-    shortage = lacking(wanted.request.computer, workunit, wanted.cards, wanted.disk.present(workunit))
+    shortage = lacking(wanted.request.computer, workunit, wanted.cards, disk.present(workunit))
     wanted.workload.lacking = shortage or wanted.workload.lacking
     return bool(shortage)
-
-
-class SilentHosts:
-    """Creates extra results for workunits that are stuck: their computers are silent, or postpone them."""
-
-    def __init__(self, settings: Settings) -> None:
-        self._silent_seconds = max(_SILENT_SECONDS, _PERIODS * settings.next_rpc_delay)
-        self._per_account = settings.one_result_per_account
-        self._started = time.monotonic()
-        self._next = {False: 0.0, True: 0.0}  # for processors, and for graphics cards
-
-    def replace(
-        self, db: sqlite3.Connection, host: Host, limit: int, now: float, on_card: bool = False
-    ) -> list[str]:
-        """Make at most `limit` results for an idle computer; return their names. Call it in a transaction."""
-        if time.monotonic() < self._next[on_card]:
-            return []
-        self._next[on_card] = time.monotonic() + _PAUSE
-        account = host.account if self._per_account else None
-        values = {
-            "since": self._since(self._silent_seconds, now),
-            "page_since": self._since(self._silent_seconds / _CLOSED, now),
-            "host": host.id,
-            "account": account,
-            "limit": limit,
-            "on_card": on_card,
-            "now": now,
-        }
-        rows = db.execute(_FIND, values).fetchall()
-        for row in rows:
-            target = row["target_nresults"]
-            transitions.make_results(db, row["id"], row["name"], row["results"], 1, target, now)
-        return [f"{row['name']}_{row['results']}" for row in rows]
-
-    def _since(self, seconds: float, now: float) -> float:
-        """Return since when a computer must have asked; 0 until the server has run that long."""
-        return now - seconds if time.monotonic() - self._started >= seconds else 0.0
-
-    def withdraw(self, db: sqlite3.Connection, names: Sequence[str]) -> None:
-        """Remove the results of `replace` that the computer did not take."""
-        statement = f"DELETE FROM result WHERE name = ? AND state = {State.UNSENT:d}"
-        db.executemany(statement, [(name,) for name in names])

@@ -25,7 +25,7 @@ _PRESENT = pauses.SHARED + 15  # seconds since the last request of a client that
 _PERIODS = 5  # multiples of the time after which idle clients ask again
 _TRANSFERS = 10.0  # seconds that a client takes to ask, and to get the files
 _SHORT = 5  # times as long as a client takes to get more: such a task is short
-_POWER = "SELECT count(*), total(ncpus * fpops) FROM host WHERE last_rpc > ?"
+_POWER = "SELECT count(*), total(ncpus * fpops) FROM host WHERE last_rpc > ? AND paused_since IS NULL"
 
 
 # The most that any recently seen computer lends. A client that reports no limit counts as unlimited.
@@ -98,6 +98,11 @@ class Workload:
         self.cores += task.cores
         self.seconds += task.seconds * task.cores
         return True
+
+    @property
+    def next_start(self) -> float:
+        """The seconds until a processor is free."""
+        return self._free[0]
 
     def _schedule(self, tasks: Iterable[Task]) -> tuple[list[float], int]:
         """Return when each processor is free again, and how many tasks are late."""

@@ -3,7 +3,7 @@
 It also defines which results count as a computer's one attempt at a workunit. A task that it gave
 back unstarted does not count forever: an app version that refused the task may be replaced, and a wrong clock
 of the server or the computer may be corrected. Neither does one that it was too busy for, or whose files it
-had to download again (causes.py).
+had to download again (causes.py), or one that the project took from it.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from pymw_server.embedded.scheduling import cards, pauses
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, transitions
 from pymw_server.embedded.validation.causes import Cause
+from pymw_server.embedded.validation.transitions import Role
 
 CLOCK_SECONDS = 3600  # after which a task that seemed late may go to the same computer again
 BUSY_SECONDS = 3600  # the same for a task that the computer has given back for lack of memory or disk space
@@ -31,6 +32,7 @@ _IS_REPLACED = """EXISTS (
 COUNT = f"""NOT (
     (exit_status IS {exit_codes.INIT_FAILURE} AND {_IS_REPLACED})
     OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS})
+    OR (role = '{Role.MOVED.value}' AND outcome = {Outcome.DIDNT_NEED:d})
     OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}'))"""
 # Whether it keeps its computer from getting the workunit now:
 BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"
@@ -67,6 +69,12 @@ SELECT DISTINCT workunit FROM (
 ) AS waiting WHERE until < ? AND bound < ? AND EXISTS (
     SELECT 1 FROM result WHERE result.workunit = waiting.workunit AND host IS NOT NULL) LIMIT
     {_PER_TRANSACTION}"""
+# Workunits in which an exception waits for another copy, which may have stalled since (transitions.decide).
+_RAISED = f"""
+SELECT workunit FROM result INDEXED BY result_raised
+WHERE outcome = {Outcome.SUCCESS:d} AND validity = 0 AND problem != '' AND EXISTS (
+    SELECT 1 FROM result AS other WHERE other.workunit = result.workunit AND role = '{Role.COPY.value}')
+ORDER BY random() LIMIT {_PER_TRANSACTION}"""
 _NOT_TRIED = f"""
 SELECT id, CASE platforms WHEN '' THEN platform ELSE platforms END AS platforms
 FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
@@ -93,6 +101,8 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
         _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, active if uptime > active else _DAY)
     if uptime < settings.deadline_grace:
         return False
+    for row in db.execute(_RAISED).fetchall():
+        transitions.settle(db, row["workunit"], now)
     overdue = db.execute(_OVERDUE, (now - settings.deadline_grace,)).fetchall()
     for row in overdue:
         transitions.give_up(db, row, Outcome.NO_REPLY, now)

@@ -8,6 +8,9 @@
 and all its results and returns the next steps. It is called after each event and is idempotent, so repeated
 and late events do no harm. The other functions carry out its decisions in the database: call each of them in
 a transaction.
+
+A result may also be moved to another computer, or get a copy there (scheduling/last_tasks.py). Neither uses
+up an attempt. When the workunit has succeeded, its other copies are stopped.
 """
 
 from __future__ import annotations
@@ -16,13 +19,15 @@ import json
 import sqlite3
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from enum import Enum
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
-from pymw_server.embedded.records.schema import LEAST_QUOTA
+from pymw_server.embedded.records.attendance import IS_COMPUTING
+from pymw_server.embedded.records.schema import ACTIVE, LEAST_QUOTA
 
 PER_OPERATION = 200 / (86_400 * 1e9)
 LIMIT = 1e6  # for one result
@@ -36,9 +41,15 @@ FROM result JOIN host ON host.id = result.host WHERE result.id IN ({})"""
 _WORKUNIT = """
 SELECT name, target_nresults, min_quorum, max_error_results, max_total_results, error_mask, canonical
 FROM workunit WHERE id = ?"""
-_RESULTS = """
-SELECT id, state, outcome, validity, fault, digest, id IN (SELECT result FROM comparison) AS is_compared
-FROM result WHERE workunit = ? ORDER BY id"""
+_RESULTS = f"""
+SELECT id, state, outcome, validity, fault, digest, role, problem != '' AS has_raised,
+    id IN (SELECT result FROM comparison) AS is_compared,
+    state = {State.IN_PROGRESS:d} AND {ACTIVE}
+        AND (SELECT {IS_COMPUTING} FROM host WHERE host.id = result.host) AS is_running
+FROM result WHERE workunit = :workunit ORDER BY id"""
+_STOP = f"""
+UPDATE result SET state = {State.OVER:d}, outcome = {Outcome.DIDNT_NEED:d}
+WHERE id = ? AND state != {State.OVER:d}"""
 _THESE = "IN (SELECT value FROM json_each(?))"
 _OPEN = f"SELECT id FROM workunit WHERE id {_THESE} AND error_mask = 0 AND canonical IS NULL"
 _NOT_NEEDED = f"""
@@ -46,6 +57,18 @@ UPDATE result SET state = {State.OVER:d}, outcome = {Outcome.DIDNT_NEED:d}
 WHERE workunit {_THESE} AND state = {State.UNSENT:d}"""
 _NEW = """
 INSERT INTO result (workunit, name, retry, created, state, nonce) VALUES (?, ?, ?, ?, ?, ?)"""
+_ORIGINAL = """
+SELECT result.workunit, result.role, workunit.name,
+    (SELECT count(*) FROM result WHERE workunit = workunit.id) AS results
+FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.id = ?"""
+
+
+class Role(Enum):
+    """The values of the column result.role."""
+
+    ATTEMPT = ""
+    COPY = "copy"  # it runs beside another result, which was expected to end much later
+    MOVED = "moved"  # it was taken from its computer, and another result has its place
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +78,8 @@ class ResultFacts:
     Attributes:
         id: Higher for later results.
         digest: The hash of its validated outputs, equal for results that agree; None without outputs.
+        has_raised: Whether its output is an exception or a time-out, which for BOINC is a success.
+        is_running: Whether a computer is computing it now.
     """
 
     id: int
@@ -63,6 +88,9 @@ class ResultFacts:
     validity: Validity = Validity.INIT
     fault: Fault = Fault.NONE
     digest: bytes | None = None
+    role: Role = Role.ATTEMPT
+    has_raised: bool = False
+    is_running: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +124,7 @@ class Decision:
         error_mask: Why it fails now.
         canonical: The id of the result with which it succeeds now.
         validity: New verdicts, by result.
-        not_needed: Unsent results to drop.
+        not_needed: Unsent results to drop, and copies to stop.
     """
 
     create: int = 0
@@ -116,15 +144,25 @@ def decide(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> Decision:
         return _after_the_end(workunit, results)
     decision = Decision()
     successes = [each for each in results if _counts(each)]
+    has_copy = any(each.role is Role.COPY for each in results)
+    if has_copy:  # a value beats an exception
+        successes.sort(key=lambda each: each.has_raised)
     agreeing = _largest_group(successes)
+    # One copy may fail for a reason of its own computer, such as a time limit. Then the other one decides.
+    may_be_saved = has_copy and any(each.is_running for each in results)
+    errors = sum(each.fault == Fault.TASK for each in results) - has_copy
     if len(agreeing) >= workunit.min_quorum:
+        if may_be_saved and agreeing[0].has_raised and len(agreeing) == workunit.min_quorum:
+            return decision
         decision.canonical = agreeing[0].id
-    elif sum(each.fault == Fault.TASK for each in results) > workunit.max_error_results:
+    elif errors > workunit.max_error_results:
+        if may_be_saved:
+            return decision
         decision.error_mask = ErrorMask.TOO_MANY_ERRORS
     else:
         _ask_for_more(workunit, results, len(successes), len(agreeing), decision)
     if decision.canonical is not None or decision.error_mask:
-        ended = WorkunitFacts(error_mask=decision.error_mask, canonical=decision.canonical)
+        ended = replace(workunit, error_mask=decision.error_mask, canonical=decision.canonical)
         after = _after_the_end(ended, results)
         decision.validity, decision.not_needed = after.validity, after.not_needed
     elif len(successes) >= workunit.min_quorum:
@@ -143,6 +181,7 @@ def _ask_for_more(
         wanted = workunit.min_quorum - agreeing
     needed = max(0, wanted - pending)
     excused = min(UNFIT_EXCUSED, sum(each.fault == Fault.UNFIT for each in results))
+    excused += sum(each.role is not Role.ATTEMPT for each in results)
     allowed = workunit.max_total_results + excused - len(results)
     if needed > 0 and allowed <= 0:
         # Those under way, or late, may still complete it.
@@ -155,17 +194,21 @@ def _ask_for_more(
 
 
 def _after_the_end(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> Decision:
-    """Return the last steps after its end: judge the results that have come, drop those not sent."""
+    """Return the last steps after its end: judge the results that have come, drop the needless ones."""
     decision = Decision()
     digests = {each.id: each.digest for each in results}
+    # Replicas that the program has asked for may finish, and earn their credit.
+    has_race = workunit.canonical is not None and any(each.role is not Role.ATTEMPT for each in results)
     for each in results:
-        if each.state == State.UNSENT:
+        if each.state == State.UNSENT or (has_race and each.state == State.IN_PROGRESS):
             decision.not_needed.append(each.id)
         elif _counts(each) and workunit.canonical is None:
             decision.validity[each.id] = Validity.NO_CHECK
         elif _counts(each) and workunit.canonical is not None:
             same = each.digest == digests.get(workunit.canonical)
-            decision.validity[each.id] = Validity.VALID if same else Validity.INVALID
+            # Without a quorum, the task need not return the same twice: neither computer is wrong.
+            different = Validity.NO_CHECK if has_race and workunit.min_quorum == 1 else Validity.INVALID
+            decision.validity[each.id] = Validity.VALID if same else different
     return decision
 
 
@@ -214,7 +257,7 @@ def _claim(row: sqlite3.Row) -> float:
 def settle(db: sqlite3.Connection, workunit: int, now: float) -> None:
     """Take a workunit's next steps after something happened to it. Doing it twice is harmless."""
     row = db.execute(_WORKUNIT, (workunit,)).fetchone()
-    results = [_facts(row) for row in db.execute(_RESULTS, (workunit,))]
+    results = [_facts(row) for row in db.execute(_RESULTS, {"workunit": workunit, "now": now})]
     facts = WorkunitFacts(
         target_nresults=row["target_nresults"],
         min_quorum=row["min_quorum"],
@@ -246,6 +289,34 @@ def give_up(db: sqlite3.Connection, result: sqlite3.Row, outcome: Outcome, now: 
     settle(db, result["workunit"], now)
 
 
+def take_back(db: sqlite3.Connection, result: int, now: float) -> None:
+    """Return a result in progress to the head of the queue, for any computer. It counts as no attempt."""
+    if _withdraw(db, result):
+        settle(db, db.execute(_ORIGINAL, (result,)).fetchone()["workunit"], now)
+
+
+def make_substitute(db: sqlite3.Connection, original: int, is_move: bool, now: float) -> sqlite3.Row:
+    """Create an unsent result in place of one in progress, or as its copy; return its id, name and nonce."""
+    row = db.execute(_ORIGINAL, (original,)).fetchone()
+    if is_move:
+        _withdraw(db, original)
+    make_results(db, row["workunit"], row["name"], row["results"], 1, 0, now)
+    name = f"{row['name']}_{row['results']}"
+    db.execute(
+        "UPDATE result SET role = ? WHERE name = ?", (row["role"] if is_move else Role.COPY.value, name)
+    )
+    made: sqlite3.Row = db.execute("SELECT id, name, nonce FROM result WHERE name = ?", (name,)).fetchone()
+    return made
+
+
+def _withdraw(db: sqlite3.Connection, result: int) -> bool:
+    """Take a result from its computer; return whether it was in progress."""
+    if not db.execute(_STOP, (result,)).rowcount:
+        return False
+    db.execute("UPDATE result SET role = ? WHERE id = ?", (Role.MOVED.value, result))
+    return True
+
+
 def make_results(
     db: sqlite3.Connection, workunit: int, name: str, first: int, count: int, target: int, now: float
 ) -> None:
@@ -270,7 +341,7 @@ def fail(db: sqlite3.Connection, workunits: Iterable[int], mask: ErrorMask) -> i
 
 def _facts(row: sqlite3.Row) -> ResultFacts:
     if row["is_compared"]:  # it is not known yet whether it is valid
-        return ResultFacts(row["id"], State.IN_PROGRESS)
+        return ResultFacts(row["id"], State.IN_PROGRESS, role=Role(row["role"]))
     return ResultFacts(
         row["id"],
         State(row["state"]),
@@ -278,6 +349,9 @@ def _facts(row: sqlite3.Row) -> ResultFacts:
         Validity(row["validity"]),
         Fault(row["fault"]),
         row["digest"],
+        Role(row["role"]),
+        bool(row["has_raised"]),
+        bool(row["is_running"]),
     )
 
 
@@ -285,9 +359,7 @@ def _judge(db: sqlite3.Connection, decision: Decision, now: float) -> None:
     for result, validity in decision.validity.items():
         db.execute("UPDATE result SET validity = ? WHERE id = ?", (validity, result))
     for result in decision.not_needed:
-        db.execute(
-            "UPDATE result SET state = ?, outcome = ? WHERE id = ?", (State.OVER, Outcome.DIDNT_NEED, result)
-        )
+        db.execute(_STOP, (result,))
     # Only valid results make up for errors: a computer that invents results reports successes too.
     for result in decision.judged(Validity.VALID):
         db.execute(

@@ -15,6 +15,7 @@ from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.durations import duration
 
 from pymw_server.embedded.records.functions import IS_RUNNING
+from pymw_server.embedded.validation.transitions import Role
 from pymw_server.embedded.web import display
 
 WIDTH = 1000  # of the drawing, in its own units
@@ -29,14 +30,14 @@ _THINNEST = 1.0  # units, so that the shortest task is visible
 _STRAGGLER_FACTOR, _STRAGGLER_SECONDS = 3, 30.0
 
 _HOSTS = f"""
-SELECT host.id, host.last_rpc, max(1, host.processors) AS processors, host.domain_name,
-    account.name AS account_name,
+SELECT host.id, host.last_rpc, host.paused_since, max(1, host.processors) AS processors,
+    host.domain_name, account.name AS account_name,
     (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS held
 FROM host INDEXED BY host_seen LEFT JOIN account ON account.id = host.account
 WHERE last_rpc >= ? ORDER BY last_rpc DESC LIMIT {_COMPUTERS}"""
 _RESULTS = """
 SELECT result.workunit, result.sent, result.started, result.received, result.elapsed, result.outcome,
-    result.problem, workunit.name, workunit.function, workunit.calls
+    result.problem, result.role, workunit.name, workunit.function, workunit.calls
 FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.host = :host AND"""
 _FINISHED = f"""{_RESULTS} result.received >= :first AND (result.elapsed > 0 OR result.problem != '')
 ORDER BY result.received DESC LIMIT {_BARS_OF_COMPUTER}"""
@@ -64,11 +65,20 @@ class Attempt:
         return bool(self.row["problem"])
 
     @property
+    def was_stopped(self) -> bool:
+        """Whether the project has stopped it, because another computer was quicker."""
+        return bool(self.row["outcome"] == Outcome.DIDNT_NEED)
+
+    @property
     def description(self) -> str:
         """The text that appears under the pointer."""
         name, seconds = display.task(self.row), duration(self.end - self.start)
+        if self.row["role"] == Role.COPY.value:
+            name = f"a copy of {name}"
         if self.is_running:
             return f"{name}: running for {seconds}"
+        if self.was_stopped:
+            return f"{name}: stopped after {seconds}, as another computer was quicker"
         if self.has_failed:
             return f"{name}: failed after {seconds}: {display.line(self.row['problem'], 120)}"
         return f"{name}: {seconds}"
@@ -82,6 +92,7 @@ class Row:
         name: The computer's own, or else that of its account.
         held: The number of jobs that it has, running or not.
         silence: The seconds since its last request, if it no longer counts as active; otherwise 0.
+        pause: The seconds for which it has been suspended; None if it is not.
     """
 
     computer: int
@@ -90,6 +101,7 @@ class Row:
     attempts: Sequence[Attempt]
     held: int
     silence: float
+    pause: float | None = None
 
     @property
     def height(self) -> int:
@@ -101,8 +113,15 @@ class Row:
         """What the computer is doing now, in a few words."""
         if self.silence:
             return f"silent for {duration(self.silence)}"
-        running = sum(attempt.is_running for attempt in self.attempts)
-        counts = ((running, "running"), (self.held - running, "waiting"))
+        if self.pause is not None:
+            return f"suspended for {duration(self.pause)}"
+        running = [attempt for attempt in self.attempts if attempt.is_running]
+        copies = sum(attempt.row["role"] == Role.COPY.value for attempt in running)
+        counts = (
+            (len(running) - copies, "running"),
+            (copies, "copy" if copies == 1 else "copies"),
+            (self.held - len(running), "waiting"),
+        )
         return ", ".join(f"{count} {word}" for count, word in counts if count > 0) or "idle"
 
 
@@ -141,6 +160,8 @@ class Timeline:
         """Return the CSS classes of an attempt's bar."""
         if attempt.has_failed:
             return "bad"
+        if attempt.was_stopped:
+            return "stopped"
         if attempt.is_straggler:
             return "slow"
         colour = self.colour(attempt.row["function"])
@@ -165,7 +186,8 @@ def read(db: sqlite3.Connection, began: float, active_since: float, now: float) 
         attempts = _in_lanes([*running, *finished], lanes, now)
         silence = now - host["last_rpc"] if host["last_rpc"] < active_since else 0.0
         name = host["domain_name"] or host["account_name"] or ""
-        rows.append(Row(host["id"], name, lanes, attempts, host["held"], silence))
+        pause = None if host["paused_since"] is None else max(0.0, now - host["paused_since"])
+        rows.append(Row(host["id"], name, lanes, attempts, host["held"], silence, pause))
     every = [attempt for row in rows for attempt in row.attempts]
     _mark_stragglers(every)
     functions = sorted({attempt.row["function"] for attempt in every if attempt.end >= start})

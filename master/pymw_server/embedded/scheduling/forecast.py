@@ -1,0 +1,268 @@
+"""Predicts when each task in progress will end, from what its computer has really done.
+
+Three things decide that: the computer's speed (paces.py), the tasks before it in the computer's queue
+(records/stages.py), and whether it advances. A task stalls if its computer is suspended or silent, works for
+another project, postpones it, or is still downloading its files. The cause does not matter: the longer a task
+has stalled, the longer it is expected to stall. Likewise, the longer a task has been overdue, the longer it
+is expected to be, on any computer.
+"""
+
+from __future__ import annotations
+
+import heapq
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS
+from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.boinc.protocol.waiting_reasons import Stage
+
+from pymw_server.embedded.records import attendance
+from pymw_server.embedded.records.schema import program_of
+from pymw_server.embedded.scheduling import paces
+from pymw_server.embedded.scheduling.paces import Pace
+
+_PERSISTENCE = 3.0  # a stall is expected to last this many times as long again
+_UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
+_SESSION = 4 * 3600.0  # seconds; a task of this length meets half of its computer's usual pauses
+_LEAST_PROGRESS = 0.05  # below which a task's own report says little about its length
+_MOST_RESULTS = 2000  # those with the nearest deadlines, which were mostly sent first
+_MOST_HOSTS = 1000  # the most recently seen ones
+_ACTIVE = (Stage.COMPUTING.value, Stage.HELD.value)
+
+_COMPUTER = "SELECT id, fpops, processors, usage, availability, last_rpc, period, paused_since FROM host"
+_RECENT = f"{_COMPUTER} WHERE last_rpc > ? ORDER BY last_rpc DESC LIMIT {_MOST_HOSTS}"
+_RESULTS = f"""
+SELECT result.id, result.workunit, result.host, result.card, result.stage, result.sent, result.worked,
+    result.stay, result.stalled, workunit.job, workunit.calls, workunit.function, workunit.min_quorum,
+    {program_of("workunit")} AS program,
+    coalesce((SELECT since FROM suspension WHERE result = result.id),
+        (SELECT since FROM postponement WHERE result = result.id)) AS set_aside,
+    (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
+    (SELECT total(state != {State.OVER:d}) FROM result AS other WHERE workunit = workunit.id) AS pending,
+    (SELECT total(outcome = {Outcome.SUCCESS:d}) FROM result AS other WHERE workunit = workunit.id)
+        AS successes
+FROM result INDEXED BY result_deadline CROSS JOIN workunit ON workunit.id = result.workunit
+WHERE result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0
+ORDER BY result.deadline LIMIT {_MOST_RESULTS}"""
+
+
+class Function(NamedTuple):
+    """A function of a program, and whether it runs on graphics cards."""
+
+    program: str
+    name: str
+    on_card: bool
+
+
+@dataclass(slots=True)
+class Computer:
+    """A computer, with the columns of its row in `host`.
+
+    Attributes:
+        stalled: The seconds for which it has been suspended or silent; None if it computes.
+        busy: For each function that it runs, the seconds until each of those processors is free.
+        held: The number of results that it has for its processors.
+    """
+
+    id: int
+    fpops: float
+    processors: int
+    usage: float
+    availability: float
+    last_rpc: float
+    period: float
+    paused_since: float | None
+    stalled: float | None = None
+    busy: dict[Function, list[float]] = field(default_factory=dict)
+    held: int = 0
+
+    def with_pauses(self, seconds: float) -> float:
+        """Return how long it takes to compute for this long. Short tasks rarely meet one of its pauses."""
+        exposure = seconds / (seconds + _SESSION)
+        return seconds * (1 + exposure * (1 / self.availability - 1))
+
+
+class Prospect(NamedTuple):
+    """The expected end of a result in progress.
+
+    Attributes:
+        row: Its row of _RESULTS.
+        operations: The size of its task.
+        wait: The seconds until its end.
+        stalled: The seconds for which it has not advanced, although it should; 0 if it advances.
+        is_unstarted: Whether it will still be unstarted when its computer can next be told to drop it.
+    """
+
+    row: sqlite3.Row
+    function: Function
+    operations: float
+    wait: float
+    stalled: float
+    is_unstarted: bool
+
+
+def benchmark(fpops: float, on_card: bool) -> float:
+    """Return the operations a second that a computer is believed to do. Cards have no benchmark."""
+    return TYPICAL_FPOPS if on_card else max(fpops, 1.0)
+
+
+class Forecast:
+    """The project's computers and the prospects of their results, at one moment.
+
+    Attributes:
+        time: That moment.
+        computers: The recently seen ones and those that have results, by id.
+        prospects: Of the results that their workunits wait for. Of a task and its copy, that is the earlier.
+        rows_read: A measure of what it has cost.
+    """
+
+    def __init__(self, db: sqlite3.Connection, recent: float, serving_since: float, now: float) -> None:
+        """Read the database.
+
+        Args:
+            recent: The unix time after which a computer without results must have asked.
+            serving_since: The unix time of the server's start, before which no computer could ask.
+        """
+        self.time = now
+        self._db = db
+        self._serving_since = serving_since
+        self._paces: dict[Function, Pace] = {}
+        self.computers = {row["id"]: self._computer(row) for row in db.execute(_RECENT, (recent,))}
+        queues = defaultdict(list)
+        for row in db.execute(_RESULTS).fetchall():
+            queues[row["host"], row["card"]].append(row)
+        by_workunit = defaultdict(list)
+        for (host, _), rows in queues.items():
+            for prospect in self._of_queue(self.computer(host), rows):
+                by_workunit[prospect.row["workunit"]].append(prospect)
+        self.prospects = [each for prospects in by_workunit.values() for each in _awaited(prospects)]
+        self.rows_read = len(self.computers) + sum(map(len, queues.values()))
+
+    def computer(self, host: int) -> Computer:
+        """Return a computer, which may have joined after the forecast was made."""
+        if host not in self.computers:
+            row = self._db.execute(f"{_COMPUTER} WHERE id = ?", (host,)).fetchone()
+            self.computers[host] = self._computer(row)
+        return self.computers[host]
+
+    def pace(self, function: Function) -> Pace:
+        """Return what is known about a function's run times."""
+        if function not in self._paces:
+            self._paces[function] = paces.read(self._db, function.program, function.name)
+        return self._paces[function]
+
+    def speed(self, computer: Computer, function: Function) -> float:
+        """Return the operations that a computer does in a second of this function, on one processor."""
+        believed = benchmark(computer.fpops, function.on_card) * computer.usage
+        return believed / self.pace(function).slowness(computer.id)
+
+    def seconds(self, computer: Computer, function: Function, operations: float) -> float:
+        """Return how long a task takes on a computer, from its start to its end."""
+        return computer.with_pauses(operations / self.speed(computer, function))
+
+    def _computer(self, row: sqlite3.Row) -> Computer:
+        computer = Computer(*row)
+        silence = self.time - max(computer.last_rpc, self._serving_since)
+        if computer.paused_since is not None:
+            computer.stalled = max(0.0, self.time - computer.paused_since)
+        elif silence > attendance.patience(computer.period):
+            computer.stalled = silence
+        return computer
+
+    def _of_queue(self, computer: Computer, rows: Sequence[sqlite3.Row]) -> Iterator[Prospect]:
+        """Yield the prospects of a computer's results for its processors, or for one type of card."""
+        if not rows[0]["card"]:
+            computer.held = len(rows)
+        if len(rows) > 1:
+            self._note_running(computer, rows)
+        lanes: list[tuple[float, int]] = []  # for each processor: when it is free, and its last result
+        functions = {row["id"]: _function(row) for row in rows}
+        # Until a task has ended, the one that has run longest is taken to be half done, and typical.
+        guess = max(_UNKNOWN_SECONDS, 2 * max(map(self._worked, rows)))
+        for row in sorted(rows, key=lambda row: (_is_in_line(row), row["sent"])):
+            start = heapq.heappop(lanes)[0] if lanes and _is_in_line(row) else None
+            prospect = self._of_result(computer, row, functions[row["id"]], start, guess)
+            if row["set_aside"] is None:  # otherwise it has left its processor to others
+                heapq.heappush(lanes, (prospect.wait, row["id"]))
+            yield prospect
+        for free, result in lanes:
+            computer.busy.setdefault(functions[result], []).append(free)
+
+    def _note_running(self, computer: Computer, rows: Sequence[sqlite3.Row]) -> None:
+        operations = defaultdict(list)
+        for row in rows:
+            if row["stay"] or row["stage"] == Stage.COMPUTING.value:
+                believed = benchmark(computer.fpops, bool(row["card"])) * computer.usage
+                operations[_function(row)].append(self._worked(row) * believed / row["calls"])
+        for function, of_calls in operations.items():
+            self.pace(function).note_running(computer.id, of_calls)
+
+    def _of_result(
+        self, computer: Computer, row: sqlite3.Row, function: Function, start: float | None, guess: float
+    ) -> Prospect:
+        """Return a result's prospect.
+
+        Args:
+            start: In how many seconds its turn comes, if it is in line.
+            guess: Its run time, if nothing is known about its function.
+        """
+        speed, worked = self.speed(computer, function), self._worked(row)
+        operations = self.pace(function).operations * row["calls"] or jobs.read(row["job"]).rsc_fpops_est
+        seconds = _length(row, guess if operations == UNKNOWN_FPOPS else operations / speed, worked)
+        stalled = max(computer.stalled or 0.0, self.time - _stalled_since(row, self.time))
+        if start is None and stalled:
+            start = _PERSISTENCE * stalled
+        elif start is None:  # `worked` is as of the last request, unless the worker itself is in contact
+            start = 0.0 if row["stay"] else min(0.0, computer.last_rpc - self.time)
+        next_request = max(0.0, computer.last_rpc + computer.period - self.time)
+        is_idle = not row["stay"] and row["stage"] not in _ACTIVE
+        return Prospect(
+            row=row,
+            function=function,
+            operations=seconds * speed,
+            wait=start + computer.with_pauses(seconds - worked),
+            stalled=stalled,
+            is_unstarted=not worked and (stalled > 0 or is_idle) and start > next_request,
+        )
+
+    def _worked(self, row: sqlite3.Row) -> float:
+        """Return the seconds for which a result is known to have run."""
+        return float(max(0.0, self.time - row["sent"]) if row["stay"] else row["worked"])
+
+
+def _length(row: sqlite3.Row, usual: float, worked: float) -> float:
+    """Return a task's whole run time on its computer, on which such tasks usually take `usual` seconds."""
+    if worked and (row["progress"] or 0) >= _LEAST_PROGRESS:
+        return float(worked / min(1.0, row["progress"]))
+    overdue = max(0.0, worked - usual)
+    return usual + 2 * overdue
+
+
+def _function(row: sqlite3.Row) -> Function:
+    return Function(row["program"], row["function"], bool(row["card"]))
+
+
+def _is_in_line(row: sqlite3.Row) -> bool:
+    """Return whether a result only waits for those before it."""
+    return row["stage"] == Stage.QUEUED.value and row["stalled"] is None and row["set_aside"] is None
+
+
+def _stalled_since(row: sqlite3.Row, now: float) -> float:
+    """Return since when a result has not advanced for a reason of its own; `now` if there is none."""
+    if row["stage"] == Stage.DOWNLOADING.value:
+        return float(row["sent"])
+    return float(row["set_aside"] or row["stalled"] or now)
+
+
+def _awaited(prospects: Sequence[Prospect]) -> Sequence[Prospect]:
+    """Return the earliest prospects of one workunit that complete its quorum."""
+    row = prospects[0].row
+    if row["pending"] > len(prospects):  # one is unsent, or too recent for this forecast
+        return ()
+    needed = max(1, row["min_quorum"] - int(row["successes"]))
+    return sorted(prospects, key=lambda prospect: prospect.wait)[:needed]

@@ -1,0 +1,195 @@
+"""The rule that keeps a computer from holding up the end of a program.
+
+When a processor would be idle, it gets the task whose end it would bring forward most (forecast.py). A task
+that has not started is moved, which costs nothing. One that runs is copied, which costs electricity, so the
+copy must end clearly sooner. The first valid result counts, and the other is stopped (transitions.py).
+
+The same comparison has two more uses. A stalled task that has done next to nothing is moved even before the
+queue is empty, because a program that reads its values in order is waiting for it. And when work is scarce, a
+computer leaves it to those that would finish it clearly sooner.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from pymw_server.embedded.records import attendance, tallies
+from pymw_server.embedded.scheduling import pauses
+from pymw_server.embedded.scheduling.forecast import Computer, Forecast, Function, Prospect
+from pymw_server.embedded.settings import Settings
+
+# What is left of a task must take this many times as long as all of it would take elsewhere.
+_WORTH_A_MOVE, _WORTH_A_COPY = 1.1, 1.5
+_LEAST_GAIN = 5.0  # seconds, of a copy or of leaving a task to others
+_CLEARLY_SOONER = 1.25
+_NEGLIGIBLE = 0.1  # of the time for which a task has stalled: work that may be thrown away
+_EFFECTS_STALL = 600.0  # seconds, after which a task that may have effects is given to another computer
+_SCARCE = 5  # unsent results for each processor, above which every computer gets some
+_EXAMINED = 200  # prospects in one request
+# A forecast is reused for a time that grows with its cost, so that forecasts take a small and constant share
+# of the server's time. After reading this many rows, that is one next_rpc_delay.
+_ROWS_PER_PERIOD = 500
+_LONGEST_REUSE = 180.0  # seconds
+
+
+@dataclass(frozen=True, slots=True)
+class Takeover:
+    """A result in progress that a computer should get a copy of, or get in its place."""
+
+    prospect: Prospect
+    is_move: bool
+
+    @property
+    def may_repeat_effects(self) -> bool:
+        """Whether it has stalled for so long that even a task with effects may run again."""
+        return self.prospect.stalled >= _EFFECTS_STALL
+
+
+class Outlook:
+    """Answers, from one forecast, which tasks a computer should take over or leave."""
+
+    def __init__(self, forecast: Forecast, may_copy: bool) -> None:
+        self.forecast = forecast
+        self._may_copy = may_copy
+        self._present = [each for each in forecast.computers.values() if each.stalled is None]
+        self._processors = sum(each.processors for each in self._present)
+        self._fastest: dict[Function, list[Computer]] = {}
+        self._taken: set[int] = set()  # workunits whose prospects have changed since the forecast
+        stuck = [each for each in forecast.prospects if self._is_stuck(each)]
+        self._stuck = sorted(stuck, key=lambda each: each.row["workunit"])
+        self._late: list[Prospect] | None = None  # found when a processor is idle
+
+    def stuck(self, host: int, on_card: bool, start: float) -> Iterator[Takeover]:
+        """Yield the stalled tasks that come before the queue, oldest first.
+
+        Args:
+            start: The seconds until the computer could start one.
+        """
+        for prospect in self._open(self._stuck, host, on_card):
+            seconds = self._seconds(self.forecast.computer(host), prospect)
+            if prospect.wait > start + _WORTH_A_COPY * seconds:
+                yield Takeover(prospect, is_move=True)
+
+    def late(self, host: int, on_card: bool, start: float) -> list[Takeover]:
+        """Return the tasks for an idle processor, first the one whose end it would bring forward most."""
+        if self._late is None:
+            self._late = self._improvable()
+        computer = self.forecast.computer(host)
+        prospects = self._open(self._late, host, on_card)
+        gains = [(self._gain(computer, prospect, start), prospect) for prospect in prospects]
+        gains.sort(key=lambda pair: -pair[0])
+        return [Takeover(prospect, prospect.is_unstarted) for gain, prospect in gains if gain > 0]
+
+    def note_taken(self, takeover: Takeover) -> None:
+        """Leave a workunit alone until the next forecast."""
+        self._taken.add(takeover.prospect.row["workunit"])
+
+    def is_for_others(
+        self, db: sqlite3.Connection, host: int, function: Function, operations: float, created: float
+    ) -> bool:
+        """Return whether other computers would finish all unsent results clearly sooner than this one.
+
+        Args:
+            function, operations, created: Of the next unsent result.
+        """
+        unsent = tallies.tally(db).unsent
+        if unsent > _SCARCE * self._processors or function.on_card:
+            return False
+        seconds = self.forecast.seconds(self.forecast.computer(host), function, operations)
+        limit = seconds / _CLEARLY_SOONER - _LEAST_GAIN
+        for other in self._by_speed(function, operations):
+            run_time = self.forecast.seconds(other, function, operations)
+            if run_time >= limit or unsent <= 0:
+                break
+            starts = self._starts(other, function, created)
+            unsent -= sum(int((limit - start) / run_time) for start in starts if start < limit)
+        return unsent <= 0
+
+    def _starts(self, computer: Computer, function: Function, created: float) -> list[float]:
+        """Return in how many seconds a computer's processors could start a result that was created then.
+
+        An idle computer that has asked since then cannot run it. So no result waits for ever.
+        """
+        starts = [max(0.0, free) for free in computer.busy.get(function, ())]
+        if computer.last_rpc < created:
+            next_request = max(0.0, computer.last_rpc + computer.period - self.forecast.time)
+            starts += [next_request] * (computer.processors - computer.held)
+        return starts
+
+    def _is_stuck(self, prospect: Prospect) -> bool:
+        is_cheap = self._may_copy and prospect.row["worked"] < _NEGLIGIBLE * prospect.stalled
+        return prospect.stalled > attendance.BRIEF_PAUSE and (prospect.is_unstarted or is_cheap)
+
+    def _improvable(self) -> list[Prospect]:
+        """Return the prospects that the fastest computer would improve, the most promising first."""
+        gains = []
+        for prospect in self.forecast.prospects:
+            for fastest in self._by_speed(prospect.function, prospect.operations)[:1]:
+                gains.append((self._gain(fastest, prospect, 0.0), prospect))
+        gains.sort(key=lambda pair: (-pair[0], pair[1].row["workunit"]))
+        return [prospect for gain, prospect in gains if gain > 0]
+
+    def _gain(self, computer: Computer, prospect: Prospect, start: float) -> float:
+        """Return by how many seconds a computer would bring an end forward; 0 if that is not worth it."""
+        seconds = self._seconds(computer, prospect)
+        if prospect.is_unstarted:
+            is_worth_it = prospect.wait > start + _WORTH_A_MOVE * seconds
+        else:
+            is_worth_it = self._may_copy and prospect.wait > start + _WORTH_A_COPY * seconds + _LEAST_GAIN
+        return prospect.wait - start - seconds if is_worth_it else 0.0
+
+    def _seconds(self, computer: Computer, prospect: Prospect) -> float:
+        return self.forecast.seconds(computer, prospect.function, prospect.operations)
+
+    def _by_speed(self, function: Function, operations: float) -> list[Computer]:
+        """Return the computers that compute, first the one that would finish such a task soonest."""
+        if function not in self._fastest:
+            seconds = self.forecast.seconds
+            self._fastest[function] = sorted(self._present, key=lambda it: seconds(it, function, operations))
+        return self._fastest[function]
+
+    def _open(self, prospects: list[Prospect], host: int, on_card: bool) -> Iterator[Prospect]:
+        """Yield the first prospects that a computer's processors or cards could take over."""
+        examined = 0
+        for prospect in prospects:
+            row = prospect.row
+            if prospect.function.on_card != on_card or row["host"] == host or row["workunit"] in self._taken:
+                continue
+            yield prospect
+            examined += 1
+            if examined == _EXAMINED:
+                return
+
+
+class Outlooks:
+    """Keeps a recent outlook, so that requests share the cost of a forecast."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._outlook: Outlook | None = None
+        self._serving_since = 0.0
+        self._last_request: float | None = None
+
+    def note_request(self, now: float) -> None:
+        """Note a request of any computer. If none has asked for long, the server was away, not they."""
+        silence = pauses.silence(self._settings.next_rpc_delay)
+        if self._last_request is None or abs(now - self._last_request) > silence:
+            self._serving_since = now
+        self._last_request = now
+
+    def get(self, db: sqlite3.Connection, now: float) -> Outlook:
+        """Return the outlook for a request."""
+        period = self._settings.next_rpc_delay
+        if self._outlook is not None:
+            forecast = self._outlook.forecast
+            if 0 <= now - forecast.time < min(_LONGEST_REUSE, period * forecast.rows_read / _ROWS_PER_PERIOD):
+                return self._outlook
+        forecast = Forecast(db, now - pauses.silence(period), self._serving_since, now)
+        self._outlook = Outlook(forecast, self._settings.copy_late_tasks)
+        return self._outlook
+
+    def forget(self) -> None:
+        """Drop the outlook, because a transaction was rolled back."""
+        self._outlook = None

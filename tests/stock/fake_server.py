@@ -109,6 +109,7 @@ class FakeServer:
         self._versions = self._read_versions()
         self.active = computers  # of them take part
         self.paused = False
+        self.suspended: set[int] = set()  # computers that take a job, but never report it
         self.error: BaseException | None = None
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._play, name="fake server")
@@ -233,7 +234,7 @@ class FakeServer:
 
     def _serve(self, computer: Computer) -> None:
         """Take what a computer has done, and give it something to do."""
-        if computer.answers:
+        if computer.answers and computer.number not in self.suspended:
             self._report(computer, computer.answers.popleft())
         if computer.result is not None and (said := computer.said()) != computer.told:
             computer.told = said

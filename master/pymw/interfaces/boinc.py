@@ -23,7 +23,15 @@ from pymw_worker.arguments import Live
 
 from pymw import results
 from pymw.boinc import servers
-from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, NotStaged, Unreachable, batch_of
+from pymw.boinc.protocol.backend import (
+    Backend,
+    FinishedJob,
+    Job,
+    LimitExceeded,
+    NotStaged,
+    Unreachable,
+    batch_of,
+)
 from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
@@ -31,6 +39,7 @@ from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import ArgumentError, InterfaceError, PyMWError
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.boinc_copies import Copies
 from pymw.interfaces.boinc_jobs import JobMaker
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.held_tasks import HeldTasks
@@ -73,6 +82,8 @@ class BOINCInterface(Interface):
     """The longest run time in seconds that is planned for a job with calls of a map."""
     message_seconds: float = 60.0
     """Minimum seconds between two messages about a running task."""
+    max_copies: int = 2
+    """How often an overdue job is copied on a stock server, at the end of the program's work; 0 for never."""
     _processors = 0  # of the project's computers
     _next_count = 0.0  # when they are counted again
 
@@ -109,6 +120,7 @@ class BOINCInterface(Interface):
         self._batch = f"pymw_{uuid.uuid4().hex[:12]}"
         self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args), self.preparation)
         self._held = HeldTasks(self._start_held)
+        self._copies = Copies(self._backend, self._make_copy)
         self.origin: dict[str, Any] = {
             "name": "boinc",
             "project_home": _absolute(project_home),
@@ -304,10 +316,14 @@ class BOINCInterface(Interface):
         self._platforms.update((name, job.platforms) for name, job in jobs.items() if job.platforms)
         try:
             self._submit(jobs, tasks_by_name, self._batch)
-        except (PyMWError, OSError):
+        except (PyMWError, OSError) as error:
             for task in tasks_by_name.values():  # the project may have some of the jobs
                 self.cancel(task)
-            raise
+            if not isinstance(error, LimitExceeded) or not error.jobs:
+                raise
+            refusal = Ending(ending.REFUSED, error=error)
+            self.listener.ended([(tasks_by_name[name], refusal) for name in error.jobs])
+            self._start([task for name, task in tasks_by_name.items() if name not in error.jobs])
         finally:
             self._submitting = frozenset()
 
@@ -331,6 +347,31 @@ class BOINCInterface(Interface):
                     demand = error
         self.listener.ended([(task, Ending(ending.REFUSED, error=demand))])
         return None
+
+    def _make_copy(self, task: Task) -> Job | None:
+        """Return another job for a task that has one; None if that is impossible now. Raises PyMWError."""
+        call, bundle = task.call, task.bundle
+        if call is None or bundle is None:
+            return None
+        demand = self._jobs.demand_of(task, bundle, self.job_limits(task.options)[0])
+        if isinstance(demand, PyMWError):
+            return None
+        self._last_number += 1
+        name = f"{self._batch}_{self._last_number}"
+        try:
+            return self._jobs.make(name, task, bundle, call, demand, self._live(task))
+        except ArgumentError:  # one of its files has changed since
+            return None
+
+    def _copy_overdue(self) -> None:
+        if self._backend.learns or not self._making.acquire(blocking=False):
+            return
+        try:
+            with self._lock:
+                tasks = dict(self._tasks)
+            self._copies.look(tasks, self.max_copies)
+        finally:
+            self._making.release()
 
     def _submit(self, jobs: Mapping[str, Job], tasks: Mapping[str, Task], batch: str) -> None:
         try:
@@ -447,7 +488,7 @@ class BOINCInterface(Interface):
         names = {task: name for task in tasks if (name := self._names.get(task))}
         reasons = self._delays.of(list(names.values()))
         return self._held.reasons(tasks) | {
-            task: with_card(reasons[name], task.options.card)
+            task: with_card(self._copies.explained(name, reasons[name]), task.options.card)
             for task, name in names.items()
             if name in reasons
         }
@@ -476,6 +517,7 @@ class BOINCInterface(Interface):
         left = wanted()
         with self._lock:
             self._cancelled += self._tasks.keys() - set(left)
+            self._cancelled += self._copies.unfinished()
         try:
             self._cancel_jobs()
             for batch in self._batches - {batch_of(name) for name in left}:
@@ -526,6 +568,7 @@ class BOINCInterface(Interface):
                     self._submit_lost()
                     self._report_started()
                     self._submit_with_more_packages()
+                    self._copy_overdue()
                     self._read_messages()
                     with self._lock:
                         names = list(self._tasks)
@@ -563,6 +606,7 @@ class BOINCInterface(Interface):
 
     def _cancel_jobs(self) -> None:
         with self._lock:
+            self._cancelled += self._copies.take_losers()
             # A project ignores the cancellation of a job that it does not have yet.
             names = {name for name in self._cancelled if name not in self._submitting}
         if names:
@@ -572,7 +616,7 @@ class BOINCInterface(Interface):
 
     def _report(self, jobs: Sequence[FinishedJob]) -> None:
         with self._lock:
-            ended = [(self._tasks.pop(job.name), job) for job in jobs if job.name in self._tasks]
+            ended = [(self._tasks.pop(job.name), job) for job in self._copies.settle(jobs, self._tasks)]
             for task, _ in ended:
                 self._names.pop(task, None)
         reports = []

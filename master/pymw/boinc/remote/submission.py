@@ -65,7 +65,9 @@ class Submission:
 
         A name must always mean the same content. Raises ProjectError.
         """
-        absent = {name: files[name] for name in self._absent(list(files))}
+        # Small ones come first, so that a refusal tells of all files that are too large.
+        names = sorted(self._absent(list(files)), key=lambda name: contents.size(files[name]))
+        absent = {name: files[name] for name in names}
         with progress.bar(UPLOAD_TITLE, sum(map(contents.size, absent.values()))) as advance:
             upload_group = partial(self._upload, progress=progress, advance=advance)
             uploads = [self._executor.submit(upload_group, group) for group in self._groups(absent)]

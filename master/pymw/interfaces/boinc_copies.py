@@ -1,0 +1,208 @@
+"""Copies the overdue jobs at the end of a program's work, so that no computer of a stock server holds it up.
+
+An embedded project does that itself, and better. A stock server tells a program only whether a job was sent,
+and by URL it can be given nothing but new workunits. So a copy is another workunit for the same task, with
+the same quorum. The first one that succeeds counts, and the others are cancelled. A copy has no priority:
+with batch acceleration, only computers that BOINC rates as quick would get it.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections import defaultdict, deque
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, batch_of
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.errors import PyMWError
+from pymw.interfaces.base import Task
+from pymw.interfaces.packing.job import PackedJob
+
+_RECENT = 20  # finished jobs of a function whose times count
+_SLACK = 60.0  # seconds: clients take that long to download, start and report even the shortest job
+_AT_ONCE = 100  # copies; their arguments are in memory together
+_PAUSE = 60.0  # seconds after a failure to submit
+
+log = logging.getLogger("pymw")
+
+
+class _Times:
+    """How long the finished jobs of one function have taken, in seconds."""
+
+    def __init__(self) -> None:
+        self.calls = 0
+        self._seconds = 0.0
+        self._runs: deque[float] = deque(maxlen=_RECENT)
+        self._waits: deque[float] = deque(maxlen=_RECENT)  # on their computers, but not running
+
+    def note(self, calls: int, run: float, wait: float) -> None:
+        self.calls += calls
+        self._seconds += run
+        self._runs.append(run)
+        self._waits.append(wait)
+
+    def patience(self, calls: int, estimate: float) -> float:
+        """Return how long a computer may have a job. `estimate` is the user's for one call, or 0."""
+        run = max(calls * self._seconds / self.calls, calls * estimate, *self._runs)
+        # Clients work off hours of jobs one by one, so the next one waits one run longer than the last did.
+        return max(self._waits) + 2 * run + _SLACK
+
+
+@dataclass
+class _Race:
+    """The jobs of one task.
+
+    Attributes:
+        taken: by the name of each unfinished one, when it was first seen on a computer; None: not yet.
+        copies: how many were made.
+    """
+
+    taken: dict[str, float | None] = field(default_factory=dict)
+    copies: int = 0
+
+
+class Copies:
+    """The copies of one program's jobs. The interface knows only the originals. Any thread may use it."""
+
+    def __init__(self, backend: Backend, make: Callable[[Task], Job | None]) -> None:
+        """`make` returns a job with a new name for a task; None if there cannot be one now."""
+        self._backend = backend
+        self._make = make
+        self._lock = threading.Lock()
+        self._races: dict[str, _Race] = {}  # by the original
+        self._originals: dict[str, str] = {}  # by the copy
+        self._losers: list[str] = []
+        self._times = defaultdict[str, _Times](_Times)  # by function
+        self._next_try = 0.0
+
+    def look(self, tasks: Mapping[str, Task], most: int) -> None:
+        """Copy overdue jobs, each at most `most` times. `tasks` has all unfinished ones by their originals.
+
+        Raises PyMWError.
+        """
+        now = time.monotonic()
+        self._follow(tasks, now)
+        with self._lock:
+            races = list(self._races.items())
+            overdue = [name for name, race in races if race.copies < most and self._is_due(race, tasks[name])]
+        # A copy must not take the computer that a first attempt is waiting for.
+        if not overdue or len(races) < len(tasks) or now < self._next_try:
+            return
+        originals = [name for name, race in races if name in race.taken]
+        if len(self._backend.working(originals)) == len(originals):
+            self._submit({name: tasks[name] for name in overdue[:_AT_ONCE]})
+
+    def settle(self, jobs: Iterable[FinishedJob], tasks: Mapping[str, Task]) -> list[FinishedJob]:
+        """Return the ends that decide their tasks, with the names of the originals."""
+        decisive: dict[str, FinishedJob] = {}
+        with self._lock:
+            for job in jobs:
+                original = self._originals.get(job.name, job.name)
+                if original not in tasks or original in decisive:
+                    continue
+                race = self._races.setdefault(original, _Race())
+                taken = race.taken.pop(job.name, None)
+                self._originals.pop(job.name, None)
+                if job.result is not None:
+                    self._note_times(tasks[original], job, taken)
+                elif not job.disagreeing and any(since is not None for since in race.taken.values()):
+                    continue  # another computer may still succeed
+                self._end(original)
+                decisive[original] = replace(job, name=original)
+        return list(decisive.values())
+
+    def take_losers(self) -> list[str]:
+        """Return the jobs that should be cancelled, once."""
+        with self._lock:
+            losers, self._losers = self._losers, []
+        return losers
+
+    def unfinished(self) -> list[str]:
+        """Return the copies that have not ended. A later program would not know them."""
+        with self._lock:
+            return list(self._originals)
+
+    def explained(self, name: str, reason: Reason) -> Reason:
+        """Add to the reason why an original has not ended."""
+        race = self._races.get(name)
+        if race is None or not race.copies:
+            return reason
+        return replace(reason, text=f"{reason.text}; it is overdue, so another computer may take a copy")
+
+    def _follow(self, tasks: Mapping[str, Task], now: float) -> None:
+        """Record which jobs computers have taken, and forget those that are gone."""
+        copies = self.unfinished()
+        working: Collection[str] = self._backend.working(copies) if copies else ()
+        lost = self._backend.lost(copies) if copies else set()
+        with self._lock:
+            for original in self._races.keys() - tasks.keys():
+                self._end(original)
+            for name, task in tasks.items():
+                if task.running() and name not in self._races:
+                    self._races[name] = _Race({name: now})
+            for copy, original in list(self._originals.items()):
+                race = self._races[original]
+                if copy in lost:
+                    self._drop(copy)
+                elif copy in working and race.taken[copy] is None:
+                    race.taken[copy] = now
+
+    def _is_due(self, race: _Race, task: Task) -> bool:
+        """Return whether all jobs of a task are overdue on their computers."""
+        times = self._times.get(task.work.name)
+        if times is None or task.options.network:  # running it twice may have an effect twice
+            return False
+        latest = time.monotonic() - times.patience(_calls(task), task.options.seconds or 0.0)
+        return all(since is not None and since < latest for since in race.taken.values())
+
+    def _submit(self, tasks: Mapping[str, Task]) -> None:
+        jobs: list[Job] = []
+        try:
+            for original, task in tasks.items():
+                if (job := self._make(task)) is not None and self._enter(job.name, original):
+                    jobs.append(job)
+            if jobs:
+                self._backend.submit(jobs, batch_of(jobs[0].name))
+        except (PyMWError, OSError) as error:
+            log.info("overdue jobs cannot be copied now: %s", error)
+            self._next_try = time.monotonic() + _PAUSE
+            with self._lock:
+                for job in jobs:
+                    self._drop(job.name)
+
+    def _enter(self, copy: str, original: str) -> bool:
+        """Record a copy, unless its task has ended meanwhile."""
+        with self._lock:
+            if race := self._races.get(original):
+                race.taken[copy] = None
+                race.copies += 1
+                self._originals[copy] = original
+            return race is not None
+
+    def _drop(self, copy: str) -> None:
+        """Take back a copy that the project may not have."""
+        if original := self._originals.pop(copy, None):
+            race = self._races[original]
+            del race.taken[copy]
+            race.copies -= 1
+            self._losers.append(copy)
+
+    def _end(self, original: str) -> None:
+        race = self._races.pop(original)
+        if race.copies:
+            self._losers += race.taken
+        for name in race.taken:
+            self._originals.pop(name, None)
+
+    def _note_times(self, task: Task, job: FinishedJob, taken: float | None) -> None:
+        """Learn from a success. A volunteer cannot claim a longer run time than is possible."""
+        turnaround = 0.0 if taken is None else time.monotonic() - taken
+        run = min(turnaround + _SLACK, max(0.0, float(job.by.get("elapsed", turnaround))))
+        self._times[task.work.name].note(_calls(task), run, max(0.0, turnaround - run))
+
+
+def _calls(task: Task) -> int:
+    return max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1

@@ -21,6 +21,7 @@ from pymw_server.stock.home import ServerHome
 from pymw_server.stock.layers.binding import Binding
 
 _REST = 10  # a chore rests for this many times as long as it took, which limits its load on large projects
+_SHORT_REST = 3  # the same for chores that jobs wait for, and that take no longer on large projects
 _LONGEST_REST = 60.0  # seconds
 _PROBE_SECONDS = 30.0  # between two requests to the scheduler: each leaves lines in its log
 _REREAD_SECONDS = 5.0  # at least, between two times that the feeder is emptied
@@ -40,11 +41,19 @@ WHERE appid IN %s AND assimilate_state = 0 AND error_mask = 0"""
 
 @dataclass
 class _Chore:
-    """Work that is repeated: its name in the log, the seconds between two turns, and the next one's time."""
+    """Work that is repeated.
+
+    Attributes:
+        name: in the log.
+        period: the least seconds between two turns.
+        rest: the same, as a multiple of the last turn's length.
+        due: the monotonic time of the next turn.
+    """
 
     name: str
     run: Callable[[], None]
     period: float
+    rest: float = _REST
     due: float = 0.0
 
 
@@ -69,8 +78,8 @@ class Upkeep:
             self._chores[:0] = [
                 _Chore("Removing variants", self._remove_variants, 2.0),
                 _Chore("Counting computers", self._binding.count_computers, 3.0),
-                _Chore("Finding held jobs", self._binding.sweep, 0.0),
-                _Chore("Choosing platforms", self._bind, 0.0),
+                _Chore("Finding held jobs", self._binding.sweep, 0.0, _SHORT_REST),
+                _Chore("Choosing platforms", self._bind, 0.0, _SHORT_REST),
                 _Chore("Looking for cancelled jobs", self._find_withdrawn, 2.0),
                 _Chore("Publishing the status", self._publish, 3.0),
             ]
@@ -93,7 +102,7 @@ class Upkeep:
                 self._log.fault(chore.name, f"{chore.name} failed: {error}; trying again")
             else:
                 self._log.recovered(chore.name)
-            rest = min(_REST * (time.monotonic() - started), _LONGEST_REST)
+            rest = min(chore.rest * (time.monotonic() - started), _LONGEST_REST)
             chore.due = started + max(chore.period, rest)
 
     def close(self) -> None:

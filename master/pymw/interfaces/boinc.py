@@ -121,13 +121,7 @@ class BOINCInterface(Interface):
         self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args), self.preparation)
         self._held = HeldTasks(self._start_held)
         self._copies = Copies(self._backend, self._make_copy)
-        self.origin: dict[str, Any] = {
-            "name": "boinc",
-            "project_home": _absolute(project_home),
-            "custom_args": list(custom_args),
-            "key": key and _absolute(key),
-            "account": account and _absolute(account),
-        }
+        self.origin: dict[str, Any] = _origin(project_home, custom_args, key, account)
         self._delays = Delays(self._backend.reasons)
         # By job, including ended ones: users' functions that compare results, and maximum sizes of these.
         self._functions: dict[str, tuple[Function, int]] = {}
@@ -670,6 +664,19 @@ class BOINCInterface(Interface):
             self._names.clear()
             self._tasks.clear()
         self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in tasks])
+
+
+def _origin(
+    project_home: str | Path, custom_args: Iterable[str], key: str | Path | None, account: str | Path | None
+) -> dict[str, Any]:
+    """Return what another program needs to open the same project."""
+    return {
+        "name": "boinc",
+        "project_home": _absolute(project_home),
+        "custom_args": list(custom_args),
+        "key": key and _absolute(key),
+        "account": account and _absolute(account),
+    }
 
 
 def _absolute(path: str | Path) -> str:

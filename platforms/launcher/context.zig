@@ -3,6 +3,7 @@ const std = @import("std");
 const arguments = @import("arguments.zig");
 const config = @import("config.zig");
 const messages = @import("messages.zig");
+const installation = @import("installation.zig");
 const Job = @import("find/job.zig");
 const folders = @import("unpack/folders.zig");
 const Requirement = @import("find/search.zig").Requirement;
@@ -113,19 +114,20 @@ pub const Context = struct {
                 "failed to read the worker archive {s}: {s}; it is tried again later",
                 .{ path, system.files.cause(context.arena) },
             ),
-            else => return messages.because(
-                error.Unusable,
-                "failed to read the worker archive {s}: {s}; reset the project, so that the client downloads it again",
+            else => return installation.damaged(
+                context.arena,
+                path,
+                "failed to read the worker archive {s}: {s}",
                 .{ path, system.files.cause(context.arena) },
             ),
         };
         var hash: fast.Sha256 = .init;
         const found = hash.finish(bytes);
         if (std.mem.eql(u8, &found, &context.config.worker_sha256)) return path;
-        return messages.because(
-            error.Unusable,
-            "failed to use the worker archive {s}: it is another file ({d} bytes with the SHA-256 {s}); " ++
-                "reset the project, so that the client downloads it again",
+        return installation.damaged(
+            context.arena,
+            path,
+            "failed to use the worker archive {s}: it is another file ({d} bytes with the SHA-256 {s})",
             .{ path, bytes.len, std.fmt.bytesToHex(found, .lower) },
         );
     }

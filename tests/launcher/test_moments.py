@@ -106,16 +106,17 @@ def slot_without_room(application: Application, pages: int) -> list[str]:
 @pytest.mark.fault("the disk is full while the runtime is unpacked")
 @pytest.mark.parametrize("pages", [1, 0])
 def test_a_full_disk_has_room_for_the_temporary_exit_file(embedded: Application, pages: int) -> None:
-    folders = (embedded.project, embedded.home, embedded.temporary)
-    commands = [*map(read_only, folders), *slot_without_room(embedded, pages)]
+    full = [f"mount -t tmpfs -o size=300k none '{path}'" for path in (embedded.home, embedded.temporary)]
+    commands = [read_only(embedded.project), *full, *slot_without_room(embedded, pages)]
     if pages == 0:  # nothing could be reserved: it is tried until there is some room
         commands.append("(sleep 1; rm filler) &")
     look = ["sh", "-c", '"$@"; echo "status $?"; cat boinc_temporary_exit; ls', "sh"]
     done = embedded.run("--python", VERSION, before=[*mounted(*commands), *look])
     status, seconds, reason, *names = done.stdout.splitlines()
     assert (status, int(seconds) > 0) == ("status 0", True), done.stderr
-    assert "Read-only file system" in reason
-    assert set(names) - {"filler"} == {"boinc_temporary_exit", "init_data.xml"}
+    assert "less than 2 MB free" in reason
+    expected = {"boinc_temporary_exit", "init_data.xml", "pymw_postponed_0"}
+    assert set(names) - {"filler", "trickle_up.xml"} == expected
 
 
 def touch(folder: Path) -> None:

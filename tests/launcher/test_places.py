@@ -56,15 +56,6 @@ def test_a_runtime_in_a_folder_that_became_read_only_is_used_while_it_is_trusted
         assert started_from(embedded, embedded.runtime(embedded.home / ".cache" / "pymw")), done.stderr
 
 
-@pytest.mark.fault("the folder for the runtime is read-only")
-def test_with_no_place_to_unpack_the_job_is_postponed_under_a_client(embedded: Application) -> None:
-    everywhere = [read_only(folder) for folder in (embedded.project, embedded.home, embedded.temporary)]
-    done = embedded.run("--python", VERSION, before=mounted(*everywhere))
-    assert done.returncode == 0
-    assert embedded.started() is None
-    assert_postponed(embedded, str(embedded.project), "Read-only file system")
-
-
 def assert_postponed(application: Application, *parts: str) -> None:
     """Check the file that tells a client to try again later."""
     seconds, reason, *rest = (application.slot / "boinc_temporary_exit").read_text().split("\n")

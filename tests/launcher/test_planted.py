@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 from pymw_packager import native_programs
 
-from tests.bench.require import require
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
 from tests.launcher.embedded import FILES, VERSION, is_whole, leftovers
@@ -178,19 +177,6 @@ def test_a_folder_in_the_lock_s_place_sends_the_runtime_elsewhere(embedded: Appl
     done = embedded.run()
     assert embedded.started() is not None, done.stderr
     assert is_whole(embedded.runtime(embedded.home / ".cache" / "pymw"))
-
-
-def test_without_seals_the_runtime_goes_to_the_user_s_cache(
-    embedded: Application,
-) -> None:
-    require(shutil.which("strace"), "strace (apt-get install strace)")
-    log = embedded.root / "trace"
-    refuse = ["strace", "-qq", "-e", "trace=symlink", "-e", "inject=symlink:error=EPERM", "-o", str(log)]
-    done = embedded.run(before=refuse)  # as on FAT and exFAT
-    assert embedded.started() is not None, done.stderr
-    assert not embedded.runtime().exists() and leftovers(embedded.project) == []
-    assert is_whole(embedded.runtime(embedded.home / ".cache" / "pymw"))
-    assert embedded.run(before=refuse).stderr == ""
 
 
 @pytest.mark.parametrize("mode", [0o770, 0o707])

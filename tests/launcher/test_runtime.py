@@ -158,7 +158,8 @@ def test_a_damaged_payload_is_never_unpacked(embedded: Application, damage: str)
     assert not embedded.runtime().exists()
     assert leftovers(embedded.project) == []
     assert f"the payload {payload}" in done.stderr
-    assert "reset the project" in done.stderr
+    assert "reset the project" in done.stderr and "pymw unloadable: installation\n" in done.stderr
+    assert not payload.exists(), "so that the client downloads it again"
 
 
 def archive(*members: tarfile.TarInfo) -> bytes:

@@ -25,12 +25,13 @@ class Unloadable(Exception):
         UNTRUSTED: see Untrusted.
         PROGRAM: the program's own code raises an exception, as it would everywhere.
         DAMAGED: this computer's copy of a file is damaged; a new download would help.
+        INSTALLATION: a file of the app version is missing or damaged; only the launcher says so.
         BUSY: the computer has lacked memory, disk space or the like at several starts.
         OTHER: any other reason.
     """
 
     PYTHON, MODULE, UNTRUSTED, PROGRAM, OTHER = "python", "module", "untrusted", "program", ""
-    DAMAGED, BUSY = "damaged", "busy"
+    DAMAGED, INSTALLATION, BUSY = "damaged", "installation", "busy"
 
     def __init__(self, message, kind=OTHER):
         Exception.__init__(self, message)

@@ -54,6 +54,14 @@ pub fn failure() Error {
     };
 }
 
+/// Whether the last error may go away by itself: the same list as in the worker's supervisor/postponing.py.
+pub fn canPass() bool {
+    return switch (@as(c.E, @fromBackingInt(@intCast(last)))) {
+        .NOSPC, .DQUOT, .NOMEM, .AGAIN, .MFILE, .NFILE, .NOLCK, .BUSY, .TXTBSY, .INTR, .IO, .STALE => true,
+        else => false,
+    };
+}
+
 /// Facts about a file or folder, of what a link points to, or null if there is none.
 pub fn look(arena: Allocator, path: []const u8) ?Facts {
     return lookAt(arena, path, 0);

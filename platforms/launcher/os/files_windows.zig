@@ -65,6 +65,14 @@ pub fn failureOf(number: u32) Error {
     };
 }
 
+/// Whether the last error may go away by itself: the same list as in the worker's supervisor/postponing.py.
+pub fn canPass() bool {
+    return switch (last) {
+        4, 5, 8, 14, 32, 33, 39, 112, 1450, 1455 => true,
+        else => false,
+    };
+}
+
 const literal = std.unicode.wtf8ToWtf16LeStringLiteral;
 
 /// A path as calls want it: absolute, UTF-16, without the limit of 260 characters.

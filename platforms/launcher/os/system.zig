@@ -16,6 +16,7 @@ pub const std_options: std.Options = if (is_mac32) .{ .page_size_min = 4096, .pa
 pub const files = if (is_windows) @import("files_windows.zig") else @import("files_posix.zig");
 pub const process = if (is_windows) @import("process_windows.zig") else @import("process_posix.zig");
 pub const seals = if (is_windows) @import("seals_windows.zig") else @import("seals_posix.zig");
+pub const client_memory = if (is_windows) @import("client_memory_windows.zig") else @import("client_memory_posix.zig");
 pub const threads = if (is_windows) @import("threads_windows.zig") else @import("threads_posix.zig");
 
 /// Whose Python is started: one of this machine, or one that we have unpacked, which brings its own libraries.

@@ -269,7 +269,9 @@ pub extern "kernel32" fn LockFileEx(
     high: u32,
     overlapped: *Overlapped,
 ) callconv(win) Bool;
+pub extern "kernel32" fn MapViewOfFile(mapping: Handle, access: u32, high: u32, low: u32, size: usize) callconv(win) ?[*]u8;
 pub extern "kernel32" fn MoveFileExW(from: [*:0]const u16, to: [*:0]const u16, flags: u32) callconv(win) Bool;
+pub extern "kernel32" fn OpenFileMappingW(access: u32, inherit: Bool, name: [*:0]const u16) callconv(win) ?Handle;
 pub extern "kernel32" fn OpenProcess(access: u32, inherit: Bool, id: u32) callconv(win) ?Handle;
 pub extern "kernel32" fn PeekNamedPipe(
     pipe: Handle,
@@ -315,6 +317,7 @@ pub extern "kernel32" fn SetPriorityClass(process: Handle, class: u32) callconv(
 pub extern "kernel32" fn SetStdHandle(which: u32, handle: Handle) callconv(win) Bool;
 pub extern "kernel32" fn Sleep(milliseconds: u32) callconv(win) void;
 pub extern "kernel32" fn TerminateProcess(process: Handle, status: u32) callconv(win) Bool;
+pub extern "kernel32" fn UnmapViewOfFile(memory: [*]u8) callconv(win) Bool;
 pub extern "kernel32" fn WaitForSingleObject(handle: Handle, milliseconds: u32) callconv(win) u32;
 pub extern "kernel32" fn WideCharToMultiByte(
     page: u32,

@@ -6,6 +6,8 @@
 const std = @import("std");
 const boot_id = @import("boot_id.zig");
 const hashed_file = @import("hashed_file.zig");
+const installation = @import("../installation.zig");
+const Lock = @import("lock.zig");
 const marker = @import("marker.zig");
 const messages = @import("../messages.zig");
 const Payload = @import("../config.zig").Payload;
@@ -53,11 +55,13 @@ pub fn prepare(runtime: Runtime) Error![]const u8 {
     var failures: std.ArrayList([]const u8) = .empty;
     var bytes: ?[]const u8 = null;
     var does_start = true;
+    var may_pass = false;
     for (runtime.places) |place| {
         runtime.unpackInto(place, &bytes) catch |err| switch (err) {
             error.OutOfMemory, error.Unusable => |e| return e,
             error.Busy => return error.Temporary,
-            error.NoPlace, error.Refused => {
+            error.NoPlace, error.NoPlaceNow, error.Refused => {
+                if (err == error.NoPlaceNow) may_pass = true;
                 if (err == error.Refused) does_start = false;
                 try failures.append(runtime.arena, messages.reason);
                 continue;
@@ -71,7 +75,8 @@ pub fn prepare(runtime: Runtime) Error![]const u8 {
         try std.mem.join(runtime.arena, ", and ", failures.items),
         runtime.remedy("; install Python "),
     });
-    return messages.because(error.Temporary, "failed to unpack {s}: {s}; free some space or make a folder writable", .{
+    const kind: Error = if (may_pass) error.Temporary else error.Unusable;
+    return messages.because(kind, "failed to unpack {s}: {s}; free some space or make a folder writable", .{
         runtime.payload.file,
         try std.mem.join(runtime.arena, ", and ", failures.items),
     });
@@ -112,15 +117,15 @@ pub fn path(runtime: Runtime, place: Place, suffix: []const u8) ![]const u8 {
     ));
 }
 
-/// `Refused`: the Python does not start from there.
-const PlaceError = error{ NoPlace, Refused, Busy, Unusable, OutOfMemory };
+/// `NoPlaceNow`: for a reason that may pass. `Refused`: the Python does not start from there.
+const PlaceError = error{ NoPlace, NoPlaceNow, Refused, Busy, Unusable, OutOfMemory };
 
 /// First look, lock, second look, act. In the end the runtime is in use.
 fn unpackInto(runtime: Runtime, place: Place, bytes: *?[]const u8) PlaceError!void {
     if (try runtime.refusedBefore(place)) |why| return refuse(place, why);
     place.prepare(runtime.arena) catch |err| return runtime.noPlace(place, err);
     const lock = try runtime.takeLock(place);
-    defer files.close(lock);
+    defer lock.close();
     if (try runtime.refusal(place)) |why| return refuse(place, why);
     const folder = try runtime.path(place, "");
     const is_ready = switch (try runtime.look(place)) {
@@ -222,12 +227,12 @@ fn unpackAnew(runtime: Runtime, place: Place, bytes: *?[]const u8) PlaceError!vo
     });
 }
 
-fn takeLock(runtime: Runtime, place: Place) PlaceError!files.Handle {
+fn takeLock(runtime: Runtime, place: Place) PlaceError!Lock {
     const name = try runtime.path(place, ".lock");
-    const handle = files.openToWrite(runtime.arena, name) catch |err| return runtime.noPlace(place, err);
-    errdefer files.close(handle);
+    var lock = Lock.open(runtime.arena, name) catch |err| return runtime.noPlace(place, err);
+    errdefer lock.close();
     const deadline = process.milliseconds() + lock_limit;
-    while (!(files.tryLock(handle) catch |err| return runtime.noPlace(place, err))) {
+    while (!(lock.tryToTake() catch |err| return runtime.noPlace(place, err))) {
         if (process.milliseconds() > deadline) return messages.because(
             error.Busy,
             "failed to lock {s}: another process has held it for {d} s; it is tried again later",
@@ -235,7 +240,7 @@ fn takeLock(runtime: Runtime, place: Place) PlaceError!files.Handle {
         );
         process.sleep(20);
     }
-    return handle;
+    return lock;
 }
 
 /// The whole payload, compared with its hash before the first byte of it is looked at.
@@ -248,17 +253,16 @@ fn readPayload(runtime: Runtime) PlaceError![]const u8 {
             "failed to read the payload {s}: {s}; it is tried again later",
             .{ name, files.cause(runtime.arena) },
         ),
-        else => return messages.because(
-            error.Unusable,
-            "failed to read the payload {s}: {s}; reset the project, so that the client downloads it again",
-            .{ name, files.cause(runtime.arena) },
-        ),
+        else => return installation.damaged(runtime.arena, name, "failed to read the payload {s}: {s}", .{
+            name,
+            files.cause(runtime.arena),
+        }),
     };
     if (std.mem.eql(u8, &found.sha256, &runtime.payload.sha256)) return found.bytes;
-    return messages.because(
-        error.Unusable,
-        "failed to use the payload {s}: it is damaged ({d} bytes with the SHA-256 {s}); " ++
-            "reset the project, so that the client downloads it again",
+    return installation.damaged(
+        runtime.arena,
+        name,
+        "failed to use the payload {s}: it is damaged ({d} bytes with the SHA-256 {s})",
         .{ name, found.bytes.len, std.fmt.bytesToHex(found.sha256, .lower) },
     );
 }
@@ -353,7 +357,7 @@ fn temporaryName(runtime: Runtime, place: Place) ![]const u8 {
 }
 
 /// Why a place can't be used, as part of a sentence.
-fn noPlace(runtime: Runtime, place: Place, err: anyerror) error{ NoPlace, Unusable, OutOfMemory } {
+fn noPlace(runtime: Runtime, place: Place, err: anyerror) PlaceError {
     return switch (err) {
         error.OutOfMemory => error.OutOfMemory,
         // The same in every folder, until the user changes the limit.
@@ -364,10 +368,14 @@ fn noPlace(runtime: Runtime, place: Place, err: anyerror) error{ NoPlace, Unusab
         ),
         error.Untrusted => messages.because(error.NoPlace, "{s} belongs to another user, or others may write in it", .{place.folder}),
         error.TooSmall => messages.because(
-            error.NoPlace,
+            error.NoPlaceNow,
             "{s} has less than {d} MB free",
             .{ place.folder, (runtime.payload.size + runtime.payload.size / 8) / 1_000_000 + 1 },
         ),
-        else => messages.because(error.NoPlace, "{s}: {s}", .{ place.folder, files.cause(runtime.arena) }),
+        else => messages.because(
+            @as(PlaceError, if (files.canPass()) error.NoPlaceNow else error.NoPlace),
+            "{s}: {s}",
+            .{ place.folder, files.cause(runtime.arena) },
+        ),
     };
 }

@@ -69,7 +69,8 @@ def _lock(descriptor):
         error = sys.exc_info()[1].errno
         if error in (errno.EACCES, errno.EAGAIN):
             return False
-        if error not in (errno.ENOSYS, errno.ENOLCK):  # a file system without locks must not stop the work
+        # A file system without locks must not stop the work.
+        if error not in (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP, errno.EINVAL):
             raise
     return True
 

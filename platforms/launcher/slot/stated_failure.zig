@@ -2,11 +2,11 @@
 //! up to hours. The worker does the same: see `STATED` in its boinc/exit_codes.py.
 const std = @import("std");
 const fast = @import("fast");
-const files = @import("os/system.zig").files;
-const process = @import("os/system.zig").process;
-const folder_tree = @import("os/folder_tree.zig");
-const messages = @import("messages.zig");
-const small_files = @import("os/small_files.zig");
+const files = @import("../os/system.zig").files;
+const process = @import("../os/system.zig").process;
+const folder_tree = @import("../os/folder_tree.zig");
+const messages = @import("../messages.zig");
+const small_files = @import("../os/small_files.zig");
 const Allocator = std.mem.Allocator;
 
 /// Writes all files that a client expects of a finished job. After an error, only an error exit can end the job.

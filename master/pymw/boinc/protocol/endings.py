@@ -17,7 +17,7 @@ from pymw_worker.errors import Unloadable
 
 from pymw import results
 from pymw.boinc.protocol.backend import FinishedJob, Replica
-from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
+from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES, NOT_STARTED
 from pymw.boinc.protocol.markup import as_printed
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
@@ -43,6 +43,15 @@ _MARKS = re.compile(
 )
 # A message of the launcher or the worker: YYYY-mm-dd HH:MM:SS (pid): text.
 MESSAGE = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+\): (.+)$", re.MULTILINE)
+# Why a client has not started the launcher (client/app_start.cpp). If execv fails, the exit status is errno.
+_NOT_PREPARED = re.compile(r"couldn(?:'|&apos;)t start app: ([^<\n]*)")
+_NOT_EXECUTED = re.compile(r"^Process creation \([^\n]*\nexecv: ([^<\n]*)", re.MULTILINE)
+_LARGEST_ERRNO = 191  # BOINC's own statuses follow
+_NOT_STARTED = (
+    "BOINC could not start PyMW on this computer ({reason}): a virus scanner may have removed or blocked one "
+    "of the project's files, or BOINC's disk does not allow programs"
+)
+_LONGEST_REASON = 120  # characters in those brackets
 _LONGEST_CAUSE = 300  # characters
 _MAX_STDERR = 4000  # characters of an attempt's stderr, from its end
 
@@ -148,12 +157,30 @@ def describe(result: str, host: int, outcome: str, exit_status: int | None, stde
 
 def cause(exit_status: int | None, stderr: str) -> str:
     """Explain in one line why an attempt failed: the last message of PyMW, or the last printed line."""
+    if reason := _not_started(exit_status, stderr):
+        return reason
     text = _MARKS.sub("", unwrap_stderr(stderr))
     lines = MESSAGE.findall(text) or [line.strip() for line in text.splitlines() if line.strip()]
     if lines:
         return str(lines[-1])[:_LONGEST_CAUSE]
     known = EXIT_STATUSES.get(exit_status or 0)
     return known.meaning if known else f"exit status {exit_status}"
+
+
+def has_damaged_installation(exit_status: int | None, stderr: str) -> bool:
+    """Return whether an attempt failed before the worker had started, because of the app version's files."""
+    if exit_status == exit_codes.INIT_FAILURE:
+        return unloadable_kind(stderr) == Unloadable.INSTALLATION
+    return bool(_not_started(exit_status, stderr))
+
+
+def _not_started(exit_status: int | None, stderr: str) -> str:
+    """Explain why the client could not start the launcher; return "" if it could."""
+    if exit_status == NOT_STARTED:
+        reasons = _NOT_PREPARED.findall(stderr) or ["it does not say why"]
+    else:
+        reasons = _NOT_EXECUTED.findall(stderr) if 0 < (exit_status or 0) <= _LARGEST_ERRNO else []
+    return _NOT_STARTED.format(reason=reasons[-1].strip()[:_LONGEST_REASON]) if reasons else ""
 
 
 def unwrap_stderr(stderr: str) -> str:
@@ -248,6 +275,8 @@ def _failed(job: FinishedJob) -> Ending:
     if not job.cancelled and job.exit_status is not None:
         status = _STATUSES.get(job.exit_status, ending.LOST)
     messages = MESSAGE.findall(job.stderr)
+    if reason := _not_started(job.exit_status, job.stderr):
+        messages.append(reason)
     kind = unloadable_kind(job.stderr) if status == ending.UNLOADABLE else ""
     if kind == ending.DIED:  # the worker died under every Python of the computer
         status, kind = ending.DIED, ""

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from pymw_worker.boinc import exit_codes
 
 DOWNLOAD_FAILED = -186
+NOT_STARTED = -185
 UNSTARTED_LATE = 200
 ABORTED_BY_PROJECT = 202
 ABORTED_VIA_GUI = 203
@@ -53,6 +54,7 @@ EXIT_STATUSES = {
     # A client gives up a task after a hundred temporary exits.
     -226: ExitStatus("ended again and again without a result", Fault.HOST),
     DOWNLOAD_FAILED: ExitStatus("the computer could not download one of its files", Fault.HOST),
+    NOT_STARTED: ExitStatus("BOINC could not start PyMW on this computer", Fault.HOST),
     -161: ExitStatus("an output was missing", Fault.TASK),
     -131: ExitStatus("an output was too large", Fault.TASK),
     192: ExitStatus("the client could not write its state", Fault.HOST),

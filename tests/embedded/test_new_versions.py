@@ -79,6 +79,7 @@ def test_without_arguments_the_doctor_tries_this_computer(
     said = capsys.readouterr().out
     assert "tasks run here" in said and "a BOINC client is installed" in said
     assert f"`pymw doctor {project.folder.name}`" in said
+    assert "on this computer, the sandbox stops tasks from reading and changing files, and from" in said
 
 
 def test_a_program_adds_the_app_versions_of_its_custom_app_dir(

@@ -117,7 +117,8 @@ def test_the_end_of_100_mb_of_output_is_kept(windows: FakeVolunteer) -> None:
 
 def test_the_log_says_what_protected_the_computer(windows: FakeVolunteer) -> None:
     """Wine has no labels for files: there a task does not get low integrity."""
-    assert log_facts(windows.folder("shout") / "pymw_log")["sandbox"] == "no privileges, network"
+    facts = log_facts(windows.folder("shout") / "pymw_log")
+    assert (facts["sandbox"], facts["sandbox-stopped"]) == ("no privileges, network", "nothing")
 
 
 @pytest.mark.fault("returns what cannot be pickled")

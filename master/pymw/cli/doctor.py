@@ -87,6 +87,7 @@ def _this_computer() -> Iterator[Finding]:
     from pymw_packager.client_process import ClientProcess  # noqa: PLC0415
 
     import pymw  # noqa: PLC0415  other checks do without the master
+    from pymw.cli import sandbox_check  # noqa: PLC0415
 
     yield ok(f"PyMW {__version__}, Python {platform.python_version()}, {platform.system()}")
     try:
@@ -95,6 +96,7 @@ def _this_computer() -> Iterator[Finding]:
         yield ok("tasks run here, in the worker that volunteers have")
     except (PyMWError, TimeoutError) as error:
         yield fault(f"a task that does nothing fails here: {error}", "")
+    yield sandbox_check.of_this_computer()
     try:
         ClientProcess(Path())
         yield ok("a BOINC client is installed, so that this computer can take part in projects")

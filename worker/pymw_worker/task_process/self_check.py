@@ -69,7 +69,8 @@ def from_words(words):
 
 def abilities(stopped):
     """Return what a task can do although these are stopped, such as "read files and use the network"."""
-    return " and ".join([_ABILITIES[name] for name in EVERYTHING if name not in stopped])
+    possible = [_ABILITIES[name] for name in EVERYTHING if name not in stopped]
+    return ", ".join(possible[:-2] + [" and ".join(possible[-2:])])
 
 
 def _is_file_refused(path, flags):

@@ -299,13 +299,13 @@ class TestTime:
         submit(delay_bound=0.5, rsc_fpops_est=1e8)
         client = new_client()
         client.ask()
-        client.fail("wu_0", -185)
+        client.fail("wu_0", 193)
         client.ask()
         assert project.wait_for_news(0, 10)
         (finished,) = project.finished_since(0)
         assert isinstance(finished.outcome, Failure)
         assert finished.outcome.mask == ErrorMask.COULDNT_SEND
-        assert [attempt.exit_status for attempt in finished.outcome.attempts] == [-185]
+        assert [attempt.exit_status for attempt in finished.outcome.attempts] == [193]
 
 
 class TestStrangers:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from importlib import metadata
 from pathlib import Path
 
+from pymw.cli import sandbox_check
 from pymw.cli.doctor import check_app_version
 from pymw.cli.findings import Finding, fault, ok
 from pymw.terminal import typed
@@ -14,8 +15,10 @@ from pymw.terminal import typed
 from pymw_server.cli.project_tables import failures
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, app_versions_in
+from pymw_server.embedded.records.job_queries import HostSummary
 from pymw_server.stock.setup import check, preflight
 
+_NAMED = 5  # computers in one finding
 _MISSING = re.compile(r"No module named '(\w+)")
 
 
@@ -44,10 +47,20 @@ def check_embedded(folder: Path) -> Iterator[Finding]:
                 module = _MISSING.search(problem)
                 command = project.packaging_command([computer.platform])
                 yield fault(problem, f"{command} {_with_package(module[1])}" if module else "")
+        yield from _sandboxes(computers)
         for sentence in [*project.problems(), *project.weaknesses()]:
             yield fault(sentence.rstrip("."), "")
         for version in app_versions_in(layout):
             yield from check_app_version(version)
+
+
+def _sandboxes(computers: Sequence[HostSummary]) -> Iterator[Finding]:
+    """Report what the computers' sandboxes have stopped, in one finding for those that are alike."""
+    for stopped in sorted({computer.sandbox for computer in computers if computer.sandbox}):
+        numbers = sorted(computer.id for computer in computers if computer.sandbox == stopped)
+        named = ", ".join(map(str, numbers[:_NAMED]))
+        more = f" and {len(numbers) - _NAMED} more" if len(numbers) > _NAMED else ""
+        yield sandbox_check.finding(f"on computer{'s' * (len(numbers) > 1)} {named}{more}", stopped)
 
 
 def _with_package(module: str) -> str:

@@ -31,6 +31,10 @@ _FORGOTTEN_RUNTIME = (
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
 )
 _WHY_SUSPENDED = "BOINC pauses on request, and by default while the computer is busy or in use"
+_PAUSING = (
+    "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
+    '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
+)
 _ORDINALS = {2: "second", 3: "third"}
 _SLOW = "is slow"
 _LONGEST_PROBLEM = 200  # characters
@@ -123,6 +127,7 @@ class Holder:
 
     Attributes:
         progress: from 0 to 1, as the task has reported it.
+        is_pausing: whether its client pauses again and again, as it does for other programs' load.
         postponed: why the computer cannot start it now, in its own words; "" if it can.
         paused: since when the whole computer is suspended; None if it is not.
         is_silent: whether it has missed several requests, though perhaps not for long.
@@ -141,6 +146,7 @@ class Holder:
     is_silent: bool = False
     is_displaced: bool = False
     is_copy: bool = False
+    is_pausing: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -313,6 +319,9 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     if now - holder.last_request > project.silence:
         silence = duration(now - holder.last_request)
         return Reason("vanished", f"{name} has it and was not heard of for {silence}; {deadline}", True)
+    if holder.is_pausing:
+        is_running = holder.paused is None and holder.stage in (Stage.HELD, Stage.COMPUTING)
+        return Reason("pausing", _PAUSING.format(name=name), True, is_running=is_running)
     if holder.suspended is not None:
         since = moment(holder.suspended, now)
         return Reason("suspended", f"suspended by the volunteer of {name} since {since}; {deadline}", True)

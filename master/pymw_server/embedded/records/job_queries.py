@@ -81,6 +81,7 @@ class HostSummary:
         errors: The number of consecutive failures.
         in_progress: The number of results that it has.
         problem: The cause of its last failure.
+        sandbox: What the sandbox of its last task has stopped, as in a log; "" if that is not known.
     """
 
     id: int
@@ -95,6 +96,7 @@ class HostSummary:
     errors: int
     in_progress: int
     problem: str = ""
+    sandbox: str = ""
 
 
 _ATTEMPTS = """
@@ -106,7 +108,7 @@ _FINISHED = """
 SELECT finished.sequence, workunit.* FROM finished JOIN workunit ON workunit.id = finished.workunit"""
 _HOSTS = f"""
 SELECT host.id, account.name AS account, domain_name, platform, os, client, ncpus, last_rpc, host.credit,
-    errors,
+    errors, sandbox,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     coalesce({problems.LAST_OF_HOST}, '') AS problem

@@ -390,6 +390,12 @@ CREATE TABLE IF NOT EXISTS notice (
     "result.stage": _STAGES,
     "workunit.raised": _RAISED,
     "function_tally": _FUNCTIONS,
+    # What a computer's sandbox stops (records/sandboxes.py), and its pauses (records/load_pauses.py).
+    "host.sandbox": """
+ALTER TABLE host ADD COLUMN sandbox TEXT NOT NULL DEFAULT '';
+ALTER TABLE host ADD COLUMN short_pauses REAL NOT NULL DEFAULT 0;
+ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
+""",
     "host_file": _VOLUNTEERS_DISKS,
     # The name of the client's task whose worker has asked for the result; "" if the client has.
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",

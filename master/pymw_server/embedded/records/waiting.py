@@ -21,6 +21,7 @@ from pymw_server.embedded.records import (
     database,
     functions,
     hosts,
+    load_pauses,
     messages,
     packaging,
     problems,
@@ -34,11 +35,11 @@ from pymw_server.embedded.validation.transitions import Role
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
 _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
-_RESULTS = """
-SELECT result.*, host.last_rpc, host.period, host.paused_since,
+_RESULTS = f"""
+SELECT result.*, host.last_rpc, host.period, host.paused_since, {load_pauses.IS_PAUSING} AS is_pausing,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT reason FROM postponement WHERE result = result.id) AS postponed
-FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = ? ORDER BY result.id"""
+FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
 
 _SAMPLE = 50  # workunits of each group whose reasons are looked up
 _OPEN = "SELECT name, calls FROM workunit WHERE canonical IS NULL AND error_mask = 0"
@@ -166,7 +167,7 @@ def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> 
 
 
 def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now: float) -> JobFacts:
-    rows = db.execute(_RESULTS, (workunit["id"],)).fetchall()
+    rows = db.execute(_RESULTS, {"workunit": workunit["id"], "now": now}).fetchall()
     successes = sum(row["outcome"] == Outcome.SUCCESS and row["validity"] != Validity.INVALID for row in rows)
     holders = [_holder(db, row, now) for row in rows if row["state"] == State.IN_PROGRESS]
     time_limit = workunit["delay_bound"] if successes else settings.retry_patience
@@ -199,6 +200,7 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
         paused=result["paused_since"],
         is_silent=now - last_request > attendance.patience(result["period"] or 0),
         is_displaced=result["stalled"] is not None,
+        is_pausing=bool(result["is_pausing"]),
         is_copy=result["role"] == Role.COPY.value,
     )
 

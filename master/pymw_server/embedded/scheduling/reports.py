@@ -23,7 +23,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
-from pymw_server.embedded.records import damaged_inputs, hosts, messages
+from pymw_server.embedded.records import damaged_inputs, hosts, messages, sandboxes
 from pymw_server.embedded.scheduling import learning, paces, volunteer_disk
 from pymw_server.embedded.scheduling.forecast import benchmark
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
@@ -124,7 +124,7 @@ def _take(
     """Record a reported result; return whether it is a success."""
     report = replace(report, exit_status=true_status(report.exit_status, report.stderr))
     outcome, digest = Outcome.CLIENT_ERROR, None
-    fault = _fault(report.exit_status, row["deadline"], now)
+    fault = _fault(report, row["deadline"], now)
     if report.exit_status == 0 and report.state == FILES_UPLOADED:
         workunit = jobs.read(row["job"])
         digest = _verified(row["nonce"], workunit, report, digests)
@@ -140,6 +140,7 @@ def _take(
     facts = (report.exit_status, report.cpu, report.elapsed, stderr, problem)
     values = (outcome, fault, digest, host, now, *facts, row["id"])
     db.execute(_END, values)
+    sandboxes.note(db, host, stderr)
     if digest is not None:
         messages.forget(db, row["id"])
     elif _note_cause(db, row, host, report) == Cause.DAMAGED:
@@ -155,10 +156,12 @@ def _take(
     return digest is not None
 
 
-def _fault(exit_status: int, deadline: float, now: float) -> Fault:
-    if exit_status in _LATE and now >= deadline:  # as after a night in which the computer was closed
+def _fault(report: ReportedResult, deadline: float, now: float) -> Fault:
+    if report.exit_status in _LATE and now >= deadline:  # as after a night in which the computer was closed
         return Fault.VOLUNTEER
-    return fault_of(exit_status)
+    if endings.has_damaged_installation(report.exit_status, report.stderr):
+        return Fault.HOST
+    return fault_of(report.exit_status)
 
 
 def _cause_of_failure(exit_status: int, fault: Fault, stderr: str) -> str:

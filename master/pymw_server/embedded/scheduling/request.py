@@ -22,7 +22,8 @@ _ELEMENTS = 30_000  # the same, with all else that is in it
 _MESSAGES = 1000
 _PRESENT = 1  # the status of a file that a client has downloaded
 _PREFERENCES = re.compile(
-    "<(cpu_usage_limit|max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20})>([^<]*)</"
+    "<(cpu_usage_limit|max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20}"
+    "|(?:niu_)?suspend_cpu_usage)>([^<]*)</"
 )
 _GIGABYTE = 2**30  # in preferences
 _END, _REPORT_END = "</scheduler_request>", "</result>"
@@ -74,6 +75,7 @@ class Computer:
         lent_memory, lent_disk: bytes that the volunteer gives to the project's tasks; 0 if the client does
             not report them.
         usage: the part of each second in which the volunteer lets it compute. `on_fraction` includes it.
+        yields_to_programs: whether the client pauses while other programs keep the processors busy.
         cards: its graphics cards, with the work that it asks for them.
     """
 
@@ -92,6 +94,7 @@ class Computer:
     lent_disk: float = 0.0
     cards: tuple[Cards, ...] = ()
     usage: float = 1.0
+    yields_to_programs: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -296,6 +299,7 @@ def _computer(request: Fields, times: Fields) -> Computer:
         lent_disk=_lent_disk(fields, Fields(request.get("disk_usage", "")), preferences),
         cards=cards.read(request.get("coprocs", "")),
         usage=min(1.0, max(_LEAST_ON, usage)),
+        yields_to_programs=any(preferences.number(f"{when}suspend_cpu_usage") for when in ("", "niu_")),
     )
 
 

@@ -41,6 +41,7 @@ from pymw_server.embedded.records import (
     attendance,
     bans,
     hosts,
+    load_pauses,
     messages,
     problems,
     stages,
@@ -51,7 +52,7 @@ from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host, TooManyHosts
 from pymw_server.embedded.records.input_files import Staged
-from pymw_server.embedded.scheduling import learning, pauses, replies, reports, volunteer_disk
+from pymw_server.embedded.scheduling import installation, learning, pauses, replies, reports, volunteer_disk
 from pymw_server.embedded.scheduling.last_tasks import Outlooks
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
@@ -246,6 +247,7 @@ class Scheduler:
         if request.has_other_projects and request.remaining is None:  # see stages.py
             parts.append("<send_full_workload/>\n")
         parts.append(_client_identity(account, host))
+        load_pauses.note(db, host.id, request, now)
         attended = attendance.note(db, host.id, request, pause.maximum, now)
         self._remember(host, request, now)
         if attended.is_paused:  # it asks for work even so, which would only wait there
@@ -255,6 +257,7 @@ class Scheduler:
         reports.take(db, request, host.id, digests, now, self.settings)
         # Unknown and late ones too: a client reports a task until it is acknowledged.
         parts.append(named("result_ack", [report.name for report in request.reports]))
+        parts.append(installation.reply(db, host.id, now))
         if request.trickles:
             parts.append("<message_ack/>\n")
         if not request.code_sign_key:

@@ -27,6 +27,7 @@ class Cause(Enum):
     PLATFORM = "platform"  # the app version lacks a module
     BUSY = "busy"  # the computer has postponed the task several times, and has given it back
     DAMAGED = "damaged"  # the computer's copy of an input was damaged, or did not arrive
+    INSTALLATION = "installation"  # the same for its copy of the app version, so that the task never started
 
 
 # Older app versions call a damaged file untrusted, so only the message tells.
@@ -37,6 +38,10 @@ _DAMAGE = re.compile(
 _ABSENT = "No module named"
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
 _WAS_DAMAGED = f"SELECT 1 FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
+# A client may need a second failure to notice the damage, and fails all tasks until its download has ended.
+_REPAIRS = 3
+_FAILED_STARTS = f"""
+SELECT count(*) FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.INSTALLATION.value}'"""
 _LACKING = f"""
 SELECT app_version FROM result WHERE workunit = :workunit AND cause = '{Cause.PLATFORM.value}'
 GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE id = :workunit)"""
@@ -44,6 +49,9 @@ GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE i
 
 def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: str) -> Cause:
     """Return why an attempt has failed, given its row with `workunit`, `host` and `app_version`."""
+    if endings.has_damaged_installation(exit_status, stderr):
+        earlier = db.execute(_FAILED_STARTS, (result["workunit"], result["host"])).fetchone()[0]
+        return Cause.INSTALLATION if earlier < _REPAIRS else Cause.OTHER
     is_unloadable = exit_status == exit_codes.INIT_FAILURE
     kind = endings.unloadable_kind(stderr) if is_unloadable else None
     is_damaged = kind == Unloadable.DAMAGED or (is_unloadable and _DAMAGE.search(stderr))

@@ -28,6 +28,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 from pymw_server.embedded.records.attendance import IS_COMPUTING
 from pymw_server.embedded.records.schema import ACTIVE, LEAST_QUOTA
+from pymw_server.embedded.validation.causes import Cause
 
 PER_OPERATION = 200 / (86_400 * 1e9)
 LIMIT = 1e6  # for one result
@@ -42,7 +43,7 @@ _WORKUNIT = """
 SELECT name, target_nresults, min_quorum, max_error_results, max_total_results, error_mask, canonical
 FROM workunit WHERE id = ?"""
 _RESULTS = f"""
-SELECT id, state, outcome, validity, fault, digest, role, problem != '' AS has_raised,
+SELECT id, state, outcome, validity, fault, digest, role, cause, problem != '' AS has_raised,
     id IN (SELECT result FROM comparison) AS is_compared,
     state = {State.IN_PROGRESS:d} AND {ACTIVE}
         AND (SELECT {IS_COMPUTING} FROM host WHERE host.id = result.host) AS is_running
@@ -80,6 +81,7 @@ class ResultFacts:
         digest: The hash of its validated outputs, equal for results that agree; None without outputs.
         has_raised: Whether its output is an exception or a time-out, which for BOINC is a success.
         is_running: Whether a computer is computing it now.
+        is_unstarted: Whether it failed because its computer's installation was damaged.
     """
 
     id: int
@@ -91,6 +93,7 @@ class ResultFacts:
     role: Role = Role.ATTEMPT
     has_raised: bool = False
     is_running: bool = False
+    is_unstarted: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,7 +183,7 @@ def _ask_for_more(
     if successes >= workunit.min_quorum:  # they do not agree: more of the same kind may decide it
         wanted = workunit.min_quorum - agreeing
     needed = max(0, wanted - pending)
-    excused = min(UNFIT_EXCUSED, sum(each.fault == Fault.UNFIT for each in results))
+    excused = min(UNFIT_EXCUSED, sum(each.fault == Fault.UNFIT or each.is_unstarted for each in results))
     excused += sum(each.role is not Role.ATTEMPT for each in results)
     allowed = workunit.max_total_results + excused - len(results)
     if needed > 0 and allowed <= 0:
@@ -352,6 +355,7 @@ def _facts(row: sqlite3.Row) -> ResultFacts:
         Role(row["role"]),
         bool(row["has_raised"]),
         bool(row["is_running"]),
+        row["cause"] == Cause.INSTALLATION.value,
     )
 
 

@@ -100,6 +100,7 @@ def test_a_removed_file_comes_back_and_no_task_is_lost(lab: Lab, suite: str, fil
             root = roots.debian(suite, "amd64", "boinc-client", "python3")
             folder = stack.enter_context(root.folder()) / "client"
             client = lab.add_client(folder=folder, prefix=root.prefix(folder))
+            stack.callback(client.stop, 10)  # before its folder goes
         else:
             client = lab.add_client()
         master = stack.enter_context(pymw.Master(BOINCInterface(lab.project.folder), portable=True))
@@ -110,7 +111,7 @@ def test_a_removed_file_comes_back_and_no_task_is_lost(lab: Lab, suite: str, fil
         futures = [master.submit(where) for _ in range(3)]
         assert all(future.result(SECONDS) for future in futures)
         assert removed.exists()
-        assert "make your virus scanner leave" in client.answer("--get_notices")
+        assert "make your virus scanner leave" in client.log()
 
 
 def keep_shared_memory():  # type: ignore[no-untyped-def]

@@ -44,7 +44,9 @@ def test_failures_of_guests_are_reported_and_the_stay_continues(carrier, project
     assert outcome.read(late.outputs[names.RESULT]).type == outcome.TOO_LATE
     printing = carrier.ending_of(project.job("def task():\n    print('größe')"))
     assert log_in(printing).stdout == "größe\n".encode()
-    assert float(log_in(printing).facts["memory"]) > 1e6
+    facts = log_in(printing).facts
+    assert float(facts["memory"]) > 1e6
+    assert 0 < float(facts["call"]) <= float(facts["elapsed"]) + 0.001
 
 
 def test_cancelling_a_guest_does_not_end_the_stay(carrier, project):

@@ -23,6 +23,7 @@ SCRATCH = "pymw_scratch"
 SANDBOX = "pymw_sandbox"
 STOPPED = "pymw_stopped"
 CARD = "pymw_card"
+CALL_TIME = "pymw_call_time"
 LACKS = "pymw_lacks"
 LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
 CHECKPOINT = "pymw_checkpoint"

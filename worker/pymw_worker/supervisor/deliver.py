@@ -91,6 +91,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     facts = _facts(workspace, run)
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
+    facts.update(_call_time(workspace, run))
     lacking = lacks.read(workspace.path(names.LACKS))
     if lacking:
         facts[lacks.FACT] = lacking
@@ -140,6 +141,16 @@ def explain(workspace, delivered, run):
         say_unloadable(delivered.message, delivered.type)
     else:
         say(delivered.message)
+
+
+def _call_time(workspace, run):
+    """Return the fact with the seconds of the function's call alone; none if it has not returned."""
+    try:
+        seconds = float(_read(workspace.path(names.CALL_TIME)).decode("ascii"))
+    except ValueError:
+        return {}
+    # The task's own clock has continued while it was suspended.
+    return seconds >= 0 and {"call": "%.6f" % min(seconds, run.state.elapsed)} or {}
 
 
 def _traceback(workspace):

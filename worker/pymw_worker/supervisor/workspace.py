@@ -22,6 +22,7 @@ _FILES = (
     names.SANDBOX,
     names.STOPPED,
     names.CARD,
+    names.CALL_TIME,
     names.LACKS,
     names.CHECKPOINT,
     names.STATE,
@@ -202,6 +203,7 @@ class Workspace(object):
             names.SANDBOX,
             names.STOPPED,
             names.CARD,
+            names.CALL_TIME,
         ):
             remove(self._slot.path(name))
         for path in (self.task_folder, self._slot.path(names.SCRATCH)):

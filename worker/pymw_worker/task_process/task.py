@@ -7,6 +7,7 @@ The job's data files and layers may follow. The current folder is the task's fol
 
 import os
 import sys
+import time
 import types
 
 from pymw_worker import arguments, durable, names, outcome, text
@@ -27,6 +28,8 @@ _COMMON = (
     "faulthandler",
     "cloudpickle",
 )
+
+_now = getattr(time, "perf_counter", time.time)  # taken now: a task may replace it
 
 _first_main = []  # keeps that module alive, because Python 2 would clear its names
 
@@ -124,13 +127,25 @@ def _called(slot, folder, called, args, kwargs):
     """Call the function in the task's folder; return keyword arguments for outcome.write."""
     from pymw_worker.task_process import function
 
+    began = _now()
     try:
         value = function.call(called, args, kwargs)
     except MemoryError:
         return _out_of_memory(slot)
     except:  # includes SystemExit and KeyboardInterrupt, which only the function can have raised
         return _raised(slot, folder)
+    _note_time(slot, _now() - began)
     return _returned(value)
+
+
+def _note_time(slot, seconds):
+    """Write how long the call itself has taken: the master learns from it what the rest of a job costs."""
+    if sys.platform == "wasi":  # its clocks are not real
+        return
+    try:
+        durable.write_in_place(os.path.join(slot, names.CALL_TIME), ("%.6f" % seconds).encode("ascii"))
+    except EnvironmentError:
+        pass  # the task may have used up the disk or its descriptors
 
 
 def _returned(value):

@@ -15,7 +15,7 @@ _MOST_STATE = 64 << 20  # bytes
 _MOST_ACCOUNT = 4096  # bytes at the beginning of an account's file
 _STATE_PERIOD = 1.0  # seconds; the client writes its state no more often
 
-_ATTACHED = re.compile("<account>\\s*<master_url>(https?://[!-~]+?/)</master_url>")
+_ATTACHED = re.compile("\\s*(https?://[!-.0-;=-~][!-;=-~]*?)/?\\s*</master_url>")
 _LIMITS = ("max_bytes_sec_up", "max_bytes_sec_down", "daily_xfer_limit_mb", "network_wifi_only")
 _THROTTLES = ("cpu_usage_limit", "niu_cpu_usage_limit")  # percent; the second holds while the user is away
 _NO_NEW_TASKS, _SUSPENDED = "<dont_request_more_work/>", "<suspended_via_gui/>"
@@ -36,14 +36,14 @@ def attached_url(folder, project):
         data = durable.read_bytes(os.path.join(folder, "account_%s.xml" % project), _MOST_ACCOUNT)
     except EnvironmentError:
         raise Forbidden("the project's URL cannot be read from the client's files")
-    attached = _ATTACHED.match(data.decode("latin-1"))
+    attached = _ATTACHED.match(data.decode("latin-1").partition("<master_url>")[2])  # a server's texts follow
     if not attached or _folder_of(attached.group(1)) != project:
         raise Forbidden("the client's files have no URL for the project")
-    return attached.group(1)
+    return attached.group(1) + "/"
 
 
 def _folder_of(url):
-    return re.sub("[^A-Za-z0-9._-]", "_", url.partition("://")[2][:-1])
+    return re.sub("[^A-Za-z0-9._-]", "_", url.partition("://")[2])
 
 
 class Preferences(object):

@@ -1,0 +1,194 @@
+"""A worker that stays obeys the client and the volunteer's settings."""
+
+import contextlib
+import random
+from pathlib import Path
+
+import pytest
+from pymw_worker.stay import manners, messages, settings
+from pymw_worker.stay.settings import Forbidden, Preferences
+
+from tests.bench.soak import rounds
+from tests.stay.bench import RETURN, value_in
+from tests.worker.job import alive
+
+HTTP_PROXY = (
+    "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>%d</http_server_port>"
+)
+NO_NEW_TASKS = "<dont_request_more_work/>"
+
+
+def init_data(preferences="", proxy="", before=""):
+    proxy = proxy and f"<proxy_info>{proxy}</proxy_info>"
+    text = f"{before}<host_info></host_info>\n{proxy}<global_preferences>{preferences}</global_preferences>"
+    return text.encode()
+
+
+def is_stopped(pid):
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
+
+
+@pytest.mark.slow
+def test_a_guest_stops_while_it_is_suspended_and_survives_throttling(carrier, project):
+    name = carrier.begin().count()
+    pid = int(carrier.counted()[0])
+    for _ in range(3):
+        carrier.client.send("<suspend/>")
+        carrier.attend(lambda: is_stopped(pid), "the guest to stop")
+        carrier.attend(lambda: project.asks[-1].state == messages.SUSPENDED, "the project to hear of it")
+        carrier.client.send("<resume/>")
+        carrier.attend(lambda: project.asks[-1].state == messages.RUNNING, "the project to hear of it")
+    (carrier.guest_slot / "enough").touch()
+    assert value_in(carrier.hear(name, messages.DONE)) == "enough"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("request_", "reason"), [("suspend", "computing is suspended"), ("quit", "(quit)"), ("abort", "(abort)")]
+)
+def test_a_stay_ends_when_the_client_wants_and_gives_its_guest_back(carrier, project, request_, reason):
+    carrier.begin(seconds={"manners.PAUSE": 0}).count()
+    pid = int(carrier.counted()[0])
+    carrier.client.send(f"<{request_}/>")
+    assert reason in carrier.finish()
+    assert not alive(pid)
+    assert any((ask.job, ask.left) == ("", 0) for ask in project.asks)
+
+
+@pytest.mark.slow
+def test_a_stay_ends_without_another_word_when_the_network_is_suspended(carrier, project):
+    carrier.begin().count()
+    carrier.heartbeat = "<heartbeat/><network_suspended/>"
+    assert "the network is suspended" in carrier.finish()
+    assert {ask.job for ask in project.asks if not ask.left} == set()
+
+
+@pytest.mark.slow
+def test_no_connection_is_made_if_the_network_is_suspended_or_limited(carriers, project):
+    suspended, limited = carriers(), carriers()
+    suspended.heartbeat = "<heartbeat/><network_suspended/>"
+    limited.set_preferences("<daily_xfer_limit_mb>100.000000</daily_xfer_limit_mb>")
+    assert "the network is suspended" in suspended.begin().finish()
+    assert "limited transfers" in limited.begin().finish()
+    assert project.paths == []
+
+
+@pytest.mark.slow
+def test_a_limit_that_the_volunteer_sets_ends_the_stay(carrier):
+    carrier.begin().count()
+    carrier.set_preferences("<max_bytes_sec_up>1024.000000</max_bytes_sec_up>")
+    assert "limited transfers" in carrier.finish()
+
+
+@pytest.mark.slow
+def test_after_no_new_tasks_the_running_guest_is_the_last(carrier, project):
+    name = carrier.begin().count()
+    carrier.set_projects(own=NO_NEW_TASKS)
+    carrier.attend(lambda: project.asks[-1].left == 0, "the worker to notice")
+    (carrier.guest_slot / "enough").touch()
+    assert "stayed for 1 more: it takes no more" in carrier.finish()
+    assert (value_in(project.asks[-1]), project.asks[-1].job, project.asks[-1].left) == ("enough", name, 0)
+
+
+@pytest.mark.slow
+def test_a_stay_hardly_waits_if_another_project_could_use_the_processor(carriers, project):
+    shared, alone = carriers(), carriers()
+    shared.set_projects(other="")
+    assert "the project has no more" in shared.begin().finish()
+    assert sum(ask.wait for ask in project.asks) <= manners.WAIT_IF_SHARED
+    alone.set_projects(other=NO_NEW_TASKS)
+    alone.begin().attend(lambda: project.asks[-1].wait == messages.HOLD, "a long wait")
+
+
+@pytest.mark.slow
+def test_a_stay_takes_new_jobs_only_for_a_while(carrier, project):
+    for number in range(500):
+        project.offer(project.job(RETURN, number))
+    assert "it takes no more" in carrier.begin(seconds={"manners.LENGTH": 1.0}).finish()
+    assert project.asks[-1].left == 0
+
+
+def test_all_stays_of_a_computer_end_together_and_those_of_others_do_not():
+    starts = [1_800_000_000 + 7.0 * number for number in range(100)]
+    lengths = [manners.length(start, 1) for start in starts]
+    assert 100 <= min(lengths) <= max(lengths) <= 400
+    assert (
+        len({(start + length) % manners.LENGTH for start, length in zip(starts, lengths, strict=True)}) == 1
+    )
+    assert len({manners.length(starts[0], computer) for computer in range(50)}) == 50
+
+
+@pytest.mark.slow
+def test_the_client_s_http_proxy_is_used_and_a_task_cannot_name_another(carriers, project):
+    carrier = carriers(url="http://project.invalid/lab/")
+    carrier.set_preferences(proxy=HTTP_PROXY % project.port)
+    assert carrier.begin().call(RETURN, 1) == (1,)
+    assert set(project.paths) == {"http://project.invalid/lab/stay"}
+    source = "def task(proxy):\n    text = open('../init_data.xml').read()\n"
+    source += "    open('../init_data.xml', 'w').write(text.replace('</host_info>', '</host_info>' + proxy))"
+    forging = carriers(source, f"<proxy_info>{HTTP_PROXY % project.port}</proxy_info>")
+    assert "the client's proxy has changed" in forging.begin().finish()
+
+
+@pytest.mark.parametrize(
+    ("data", "reason"),
+    [
+        (init_data("<max_bytes_sec_down>1.000000</max_bytes_sec_down>"), "limited"),
+        (init_data("<network_wifi_only>1</network_wifi_only>"), "limited"),
+        (init_data(proxy="<use_socks_proxy/>"), "not for HTTP"),
+        (init_data(proxy="<autodetect_server_name>7</autodetect_server_name>"), "not for HTTP"),
+        (init_data(proxy=HTTP_PROXY % 1 + "<use_http_auth/>"), "password"),
+        # The project's preferences are the server's text.
+        (init_data(before=f"</host_info><proxy_info>{HTTP_PROXY % 1}</proxy_info>"), "cannot be read"),
+        (
+            init_data("<max_bytes_sec_up>0</max_bytes_sec_up><max_bytes_sec_up>9</max_bytes_sec_up>"),
+            "cannot be read",
+        ),
+    ],
+)
+def test_preferences_that_rule_a_stay_out(data, reason):
+    with pytest.raises(Forbidden, match=reason):
+        Preferences(data, "lab.example")
+
+
+def test_preferences_that_allow_a_stay():
+    exempt = "<use_socks_proxy/><no_proxy>other.example, http://lab.example:80/</no_proxy>"
+    assert Preferences(init_data(proxy=exempt), "lab.example").proxy is None
+    forged = f"<source_project><proxy_info>{HTTP_PROXY % 1}</proxy_info></source_project>"
+    assert Preferences(init_data(forged), "lab.example").proxy is None
+    throttled = "<cpu_usage_limit>5.000000</cpu_usage_limit><niu_cpu_usage_limit>-1.0</niu_cpu_usage_limit>"
+    assert Preferences(init_data(throttled), "lab.example").throttled_for == 20
+
+
+def test_any_preferences_are_read_or_refused():
+    chance = random.Random(76)
+    whole = init_data(
+        "<cpu_usage_limit>50.0</cpu_usage_limit>", HTTP_PROXY % 3128 + "<no_proxy>a,b</no_proxy>"
+    )
+    pieces = [b"", b"<", b">", b"-", b"nan", b"1e999", b"\xff", b"</host_info>", b"0", b"\n", b"9" * 400]
+    for _ in range(rounds(1000, 50_000)):
+        start = chance.randrange(len(whole))
+        data = whole[:start] + chance.choice(pieces) + whole[start + chance.randrange(6) :]
+        with contextlib.suppress(Forbidden):
+            assert 1 <= Preferences(data, "lab.example").throttled_for <= 100
+
+
+@pytest.mark.parametrize(
+    ("account", "url"),
+    [
+        ("<master_url>https://lab.example:8/p/</master_url>", "https://lab.example:8/p/"),
+        ("<master_url> http://lab.example:8/p </master_url>", "http://lab.example:8/p/"),
+        (
+            "<master_url>http://other.example/</master_url><master_url>http://lab.example:8/p/</master_url>",
+            "",
+        ),
+        ("<master_url>ftp://lab.example:8/p/</master_url>", ""),
+    ],
+)
+def test_the_url_is_the_one_that_the_volunteer_has_attached_to(tmp_path, account, url):
+    (tmp_path / "account_lab.example_8_p.xml").write_text(f"<account>\n{account}\n</account>\n")
+    if url:
+        assert settings.attached_url(str(tmp_path), "lab.example_8_p") == url
+    else:
+        with pytest.raises(Forbidden):
+            settings.attached_url(str(tmp_path), "lab.example_8_p")

@@ -1,0 +1,147 @@
+"""A guest's result is the one that a new process under a client gives, whatever has run before it."""
+
+import random
+
+import pytest
+from pymw_worker import bundle, names
+
+from tests.bench.soak import rounds
+from tests.stay.bench import RETURN, value_in
+
+pytestmark = pytest.mark.slow
+
+# Each step returns what it finds, and then changes it for whatever may come later.
+MEDDLER = """
+import builtins, decimal, os, signal, sys, tempfile, warnings
+import helper
+
+def swap(found, change):
+    change()
+    return found
+
+STEPS = {
+    "global": lambda n: swap(list(helper.SEEN), lambda: helper.SEEN.append(n)),
+    "builtin": lambda n: swap(getattr(builtins, "mark", None), lambda: setattr(builtins, "mark", n)),
+    "variable": lambda n: swap(os.environ.get("MARK"), lambda: os.environ.update(MARK=str(n))),
+    "decimal": lambda n: swap(str(decimal.Decimal(1) / 7), lambda: setattr(decimal.getcontext(), "prec", n)),
+    "limit": lambda n: swap(sys.getrecursionlimit(), lambda: sys.setrecursionlimit(500 + n)),
+    "umask": lambda n: os.umask(n % 8),
+    "signal": lambda n: int(signal.signal(signal.SIGUSR1, signal.SIG_IGN)),
+    "file": lambda n: swap(os.path.exists("left"), lambda: open("left", "w").close()),
+    "data": lambda n: swap(open("table.txt").read(), lambda: open("table.txt", "w").write(str(n))),
+    "scratch": lambda n: swap(len(os.listdir(tempfile.gettempdir())), tempfile.mkdtemp),
+    "descriptor": lambda n: swap(len(os.listdir("/proc/self/fd")), os.pipe),
+    "names": lambda n: sorted(os.environ),
+    "set": lambda n: list({str(number) for number in range(n)}),
+    "stdin": lambda n: (sys.stdin.read(), os.cpu_count(), len(sys.argv)),
+    "numpy": lambda n: swap(numpy().geterr(), lambda: numpy().seterr(all="raise")),
+    "printing": lambda n: swap(str(numpy().ones(2) / 3), lambda: numpy().set_printoptions(precision=n)),
+    "array": lambda n: numpy().linalg.inv(numpy().random.default_rng(n).random((3, 3))),
+    "warning": lambda n: swap(warnings.warn("careful"), lambda: warnings.simplefilter("error")),
+}
+
+def numpy():
+    import numpy
+    return numpy
+
+def task(*steps):
+    return [STEPS[name](number) for name, number in steps]
+"""
+STEPS = [
+    "global",
+    "builtin",
+    "variable",
+    "decimal",
+    "limit",
+    "umask",
+    "signal",
+    "file",
+    "data",
+    "scratch",
+    "descriptor",
+    "names",
+    "set",
+    "stdin",
+]
+STEPS += ["numpy", "printing", "array", "warning"]
+# Tells whether numpy was there before the task, and draws random numbers.
+DRAWING = """
+import os, sys
+def task(threads=None):
+    was_loaded = "numpy" in sys.modules
+    if threads:
+        os.environ["OPENBLAS_NUM_THREADS"] = threads
+    import numpy, random
+    return was_loaded, numpy.random.random(), random.random()
+"""
+
+
+def test_both_roads_give_the_same_bytes(carriers, project):
+    chance = random.Random(76)
+    code = bundle.pack(
+        "source", "task", "3.6-", MEDDLER.encode(), {"helper.py": b"SEEN = []"}, {"table.txt": b"table"}
+    )
+    carrier = carriers().begin()
+    for _ in range(rounds(4, 60)):
+        # With each step once, a guest meets all that the one before has changed.
+        steps = [(name, chance.randrange(1, 20)) for name in chance.sample(STEPS, len(STEPS))]
+        steps += chance.sample(steps, chance.randrange(3))
+        as_guest = carrier.ending_of(project.job("", *steps, code=code))
+        by_client = carriers("", *steps, code=code)
+        (by_client.home / "client_state.xml").unlink()  # so that it does not stay
+        assert by_client.run() == 0
+        assert as_guest.outputs[names.RESULT] == by_client.path(names.RESULT).read_bytes(), steps
+        assert by_client.outcome().status == "value" or by_client.outcome().type == "UserWarning"
+
+
+def test_numpy_is_imported_once_and_each_task_draws_other_numbers(carrier):
+    carrier.begin()
+    loaded, of_numpy, of_python = zip(*[carrier.call(DRAWING) for _ in range(4)], strict=True)
+    assert loaded == (False, True, True, True)
+    assert len(set(of_numpy)) == len(set(of_python)) == 4
+    assert not carrier.call(DRAWING, program="other")[0]
+    assert not carrier.call(DRAWING + "# other code", program="other")[0]
+
+
+def test_a_task_that_prepares_numpy_s_import_always_imports_it_itself(carrier):
+    carrier.begin()
+    assert [carrier.call(DRAWING, "3")[0] for _ in range(2)] == [False, False]
+
+
+def test_shared_memory_that_a_task_has_left_does_not_reach_the_next(carrier):
+    source = """
+import os
+def task():
+    is_own = [line for line in open("/proc/self/mounts") if line.startswith("pymw /dev/shm")]
+    found = is_own and os.listdir("/dev/shm")
+    if is_own:
+        open("/dev/shm/left", "w").close()
+    return found
+"""
+    carrier.begin()
+    assert [carrier.call(source) for _ in range(2)] == [[], []]
+
+
+def test_a_task_gets_a_new_process_if_the_warm_one_has_died(carrier, project):
+    source = """
+import os, signal
+def task():
+    for pid in open("/proc/%d/task/%d/children" % (os.getppid(), os.getppid())).read().split():
+        if int(pid) != os.getpid() and b"warm_process" in open("/proc/%s/cmdline" % pid, "rb").read():
+            os.kill(int(pid), signal.SIGKILL)
+            return "killed"
+"""
+    carrier.begin()
+    assert [carrier.call(source) for _ in range(2)] == ["killed", None]
+    assert value_in(carrier.ending_of(project.job(RETURN, 1))) == (1,)
+
+
+@pytest.mark.parametrize(("version", "stays"), [("2.7", False), ("3.6", True), ("3.13", True)])
+def test_old_and_new_pythons(carriers, project, find_python, version, stays):
+    carrier = carriers(python=str(find_python(version))).begin()
+    if stays:
+        assert [carrier.call(RETURN, number) for number in range(2)] == [(0,), (1,)]
+        project.dismiss()
+    carrier.finish()
+    assert bool(project.asks) == stays
+    assert "Warning" not in carrier.stderr()

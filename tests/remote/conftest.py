@@ -45,10 +45,13 @@ def opened(folder: Path, packages: Packages, count: int, **settings: Any) -> Ite
 
 
 @contextmanager
-def quick() -> Iterator[None]:
-    """Shorten the pauses between polls."""
+def quick(fetching: bool = True) -> Iterator[None]:
+    """Shorten the pauses between polls. With `fetching`, all outputs are fetched, as on stock servers."""
     with pytest.MonkeyPatch.context() as patch:
+        if fetching:
+            patch.setattr("pymw_server.embedded.rpc.finished_jobs._SMALL", -1)
         patch.setattr("pymw.boinc.remote.backend._SOONEST", 0.05)
+        patch.setattr("pymw.boinc.remote.backend._BESIDE_NEWS", 0.05)
         patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)
         patch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
         patch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 0.2)

@@ -27,7 +27,7 @@ class TestRemote(Shared, OnProject):
         patient = {"deadline_grace": 0.5, "retry_patience": 0.5}
         with (
             pytest.MonkeyPatch.context() as patch,
-            quick(),
+            quick(fetching=False),
             opened(tmp_path_factory.mktemp("wide"), packages, 2, **patient) as wide,
             opened(tmp_path_factory.mktemp("narrow"), packages, 1, **patient) as narrow,
         ):

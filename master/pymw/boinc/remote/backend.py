@@ -53,6 +53,7 @@ from pymw.boinc.remote.job_states import (
     RemoteBatch,
 )
 from pymw.boinc.remote.limits import SMALLEST_PIECE, FileTooLarge
+from pymw.boinc.remote.news import News
 from pymw.boinc.remote.replies import Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
@@ -67,6 +68,7 @@ _RETRY_SECONDS = 180.0  # seconds for which failed calls are repeated
 _LAST_RETRY_SECONDS = 20.0  # the same at the program's end
 _GIVE_UP = 86_400.0  # seconds without an answer after which a project is given up: laptops sleep
 _SOONEST, _LATEST = 0.5, 10.0  # seconds between polls: longer ones if nothing has happened for some time
+_BESIDE_NEWS = 2.0  # the least such seconds if the project tells when jobs end: polls only show their starts
 _OVERLAP = 30.0  # seconds of the server's time that are queried twice: its computers' clocks may differ
 _MESSAGES = 5.0  # seconds between queries for messages of running tasks
 _SWEEP = 300.0  # seconds after which all jobs are queried, whether or not they have changed
@@ -107,6 +109,7 @@ class RemoteBackend(DescribedBackend):
         self._jobs = JobStates()
         self._submission = Submission(self._rpc, self._executor, self._closing)
         self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
+        self._news = News(self._quick_rpc, self._jobs, self._folder.path, is_offered=self.learns)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
         self._bundles: dict[str, bytes | Path] = {}
@@ -157,7 +160,8 @@ class RemoteBackend(DescribedBackend):
         for app, its_jobs in self._by_app(new).items():
             ready = self._for_layers_app(its_jobs, batch) if app == LAYERS_APP else its_jobs
             for start in range(0, len(ready), JOBS_IN_BATCH):
-                self._submit(ready[start : start + JOBS_IN_BATCH], batch, app)
+                with self._news.submitting():
+                    self._submit(ready[start : start + JOBS_IN_BATCH], batch, app)
 
     def _for_layers_app(self, jobs: Sequence[Job], batch: str) -> list[Job]:
         layers = {layer.file: self._bundles[layer.file] for job in jobs for layer in job.layers}
@@ -202,7 +206,11 @@ class RemoteBackend(DescribedBackend):
             self._create(workunits[half:], batch, app)
             return
         self._jobs.add(RemoteBatch(name, batch_id, {workunit.name for workunit in workunits}), {})
-        self._last_change, self._next_query = time.monotonic(), 0.0
+        self._last_change = time.monotonic()
+        self._next_query = min(self._next_query, self._last_change + _BESIDE_NEWS * self._news.is_offered)
+
+    def processors(self) -> int:
+        return self._news.processors() or super().processors()
 
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP
@@ -211,15 +219,19 @@ class RemoteBackend(DescribedBackend):
         """Return this program's jobs that have ended. Their files exist until the next call."""
         self._remove_files(self._reported)
         self._reported = []
-        if not self._jobs.unreported():
-            pause = self._next_query - time.monotonic()
-            if self._closing.wait(max(0.0, min(seconds, pause))) or pause > seconds:
-                return []
+        pause = (
+            0.0 if self._jobs.unreported() else max(0.0, min(seconds, self._next_query - time.monotonic()))
+        )
+        arrived = self._news.wait(pause)
+        if arrived is None and self._closing.wait(pause):
+            return []
+        if time.monotonic() >= self._next_query:
             self._query_jobs()
-        elif time.monotonic() >= self._next_query:  # results that cannot be fetched must not hide later ones
-            self._query_jobs()
+            arrived = arrived or self._news.wait(
+                0.0
+            )  # which is quicker than to fetch what the query has found
         ended = self._jobs.unreported()
-        finished = self._collection.fetch_some(ended)
+        finished = arrived or self._collection.fetch_some(ended)
         self._reported = [job for job in finished if self._jobs.mark_reported(job.name)]
         if ended and not finished:  # the project can't send them now
             self._closing.wait(seconds)
@@ -366,7 +378,8 @@ class RemoteBackend(DescribedBackend):
                 raise
         if self._jobs.unreported():
             self._last_change = now
-        pause = min(max((now - self._last_change) / 10, _SOONEST), _LATEST)
+        soonest = _BESIDE_NEWS if self._news.is_offered else _SOONEST
+        pause = min(max((now - self._last_change) / 10, soonest), _LATEST)
         self._next_query = time.monotonic() + pause
 
     def _query_batches(self, batches: Sequence[str], sweep: bool) -> float:

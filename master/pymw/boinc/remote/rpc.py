@@ -189,6 +189,16 @@ class Rpc:
         ]
         return Fields(content).integer("last_message", last, high=LARGEST_ID), messages
 
+    def wait_for_jobs(self, programs: Iterable[str], sequence: int, seconds: float) -> str:
+        """Wait until jobs of these programs' batches have ended after `sequence`; see news.py.
+
+        Only embedded projects support this call.
+        """
+        batches = (element("batch_name", name) for name in programs)
+        return self._query(
+            "wait_for_jobs", *batches, element("sequence", sequence), element("seconds", seconds)
+        )
+
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended. Only embedded projects support this call."""
         jobs = (element("job_name", name) for name in names)

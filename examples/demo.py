@@ -1,7 +1,8 @@
 """`make demo`: a whole BOINC project on this machine, from nothing to a result.
 
 Creates a project, packages PyMW for this machine, starts the project's server and two unmodified BOINC
-clients, lets examples/monte_pi.py run its tasks on them, and stops all that it started. Everything stays on
+clients, and lets two programs run their tasks on them: examples/monte_pi.py submits all at once, and
+examples/genetic_algorithm.py works in rounds. Then it stops all that it started. Everything stays on
 loopback.
 
 `make demo ARGS=--browser`: a browser runs the tasks instead of the clients, and yours may help it.
@@ -106,11 +107,13 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
         console.print(f"Volunteer {number}: {volunteer.version()}, process {volunteer.pid}.")
 
     console.rule(f"4. Run a program: python examples/monte_pi.py -i boinc -p lab{runtime}")
-    program = Path(__file__).with_name("monte_pi.py")
-    command = [sys.executable, str(program), "-i", "boinc", "-p", str(lab)]
+    command = _example("monte_pi.py", lab)
     tasks = TASKS // VOLUNTEERS if in_browser else TASKS  # there is only one browser
     command += ["--num_tests", str(DARTS), "--tasks", str(tasks), *runtime.split()]
     status = _run(command, lab)
+    if status == 0 and not in_browser:
+        console.rule("5. Run a program with rounds: python examples/genetic_algorithm.py -i boinc -p lab")
+        status = _run(_example("genetic_algorithm.py", lab), lab)
     if in_browser and sys.stdin.isatty():
         console.print(
             f"Open {page} to help from your browser. The program is repeated until you press Ctrl-C."
@@ -122,6 +125,11 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
         if not in_browser:
             console.print("To help from your browser: make demo ARGS=--browser")
     return status
+
+
+def _example(name: str, lab: Path) -> list[str]:
+    """Return the command that runs an example on the project."""
+    return [sys.executable, str(Path(__file__).with_name(name)), "-i", "boinc", "-p", str(lab)]
 
 
 def _run(command: Sequence[str], lab: Path) -> int:

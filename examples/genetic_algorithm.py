@@ -5,7 +5,7 @@ python examples/genetic_algorithm.py -i multicore -n 2
 
 import argparse
 import random
-from itertools import pairwise
+import time
 
 import pymw
 from pymw import interfaces
@@ -13,9 +13,10 @@ from pymw import interfaces
 Individual = tuple[int, ...]
 
 
-def fitness(genes: Individual) -> int:
+# What a worker runs, under whatever Python 3 it has: so it carries no annotations.
+def fitness(genes):  # type: ignore[no-untyped-def]
     """How good an individual is: the number of ones, less what neighbours that are equal cost."""
-    return 2 * sum(genes) - sum(a == b == 0 for a, b in pairwise(genes))
+    return 2 * sum(genes) - sum(genes[place : place + 2] == (0, 0) for place in range(len(genes)))
 
 
 def breed(rng: random.Random, pool: list[Individual], weights: list[int], rate: float) -> list[Individual]:
@@ -45,11 +46,14 @@ def main() -> None:
     rng = random.Random(options.seed)
     length = options.gene_length
     pool = [tuple(rng.randrange(2) for _ in range(length)) for _ in range(options.num_individuals)]
-    with pymw.Master(interfaces.get_interface(options)) as master:
+    with pymw.Master(interfaces.get_interface(options), portable=True) as master:
         for generation in range(options.total_generations):
+            started = time.monotonic()
             weights = list(master.map(fitness, pool))
-            average = sum(weights) / len(weights)
-            print(f"generation {generation:3}: best {max(weights):4}, average {average:7.2f}")
+            average, seconds = sum(weights) / len(weights), time.monotonic() - started
+            print(
+                f"generation {generation:3}: best {max(weights):4}, average {average:7.2f}, {seconds:.2f} s"
+            )
             pool = breed(rng, pool, weights, 1 / length)
 
 

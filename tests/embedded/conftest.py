@@ -94,6 +94,7 @@ def opened(
     url_port: if clients reach the server through another. signed: whether volunteers run only signed tasks.
     version: an app version; the default is one for this machine without a Python. settings: more of Settings.
     """
+    settings = {"stay_seconds": 0, **settings}  # most tests watch what the client does with each job
     port = free_port()
     url = f"http://127.0.0.1:{url_port or port}/pymw/"
     with Project.create(

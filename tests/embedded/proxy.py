@@ -12,8 +12,10 @@ class Proxy:
     offsets: with which each upload began, as the client said.
     """
 
-    def __init__(self, target: int, cut: int) -> None:
-        self._target = target
+    def __init__(self, target: int, cut: int, blocked: bytes = b"") -> None:
+        self._blocked = blocked  # it ends the connection of a request that begins so
+        self.refused = 0
+        self.target = target
         self._cut = cut
         self._has_cut = False
         self.offsets: list[int] = []
@@ -39,11 +41,14 @@ class Proxy:
 
     def _serve(self, client: socket.socket) -> None:
         client.settimeout(60)
-        with client, suppress(OSError), socket.create_connection(("127.0.0.1", self._target), 10) as server:
+        with client, suppress(OSError), socket.create_connection(("127.0.0.1", self.target), 10) as server:
             back = threading.Thread(target=self._pass_back, args=(server, client), daemon=True)
             back.start()
             seen, uploading, size = b"", False, 0
             while data := client.recv(65_536):
+                if self._blocked and data.startswith(self._blocked):
+                    self.refused += 1
+                    break
                 seen = (seen + data)[-70_000:]
                 size += len(data)
                 if match := re.search(rb"<offset>([0-9]+)</offset>\n<data>\n", seen):

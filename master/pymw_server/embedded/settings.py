@@ -116,6 +116,8 @@ class Settings:
             computers. Use it if strangers check each other's results, but not if they share one key.
         next_rpc_delay: An idle client asks for work again after this many seconds. A lower value starts tasks
             sooner, but causes more requests. Clients that have other projects wait longer.
+        stay_seconds: A worker that has finished a short job stays, and gets new jobs without its client for
+            at most this many seconds. With 0, every job goes through a client, which takes seconds longer.
         deadline_grace: Wait this many seconds after a task's deadline, and after the server's start, before
             the task counts as late.
         retry_patience: If a task has failed on every computer seen in the last 24 hours, wait this many
@@ -149,6 +151,7 @@ class Settings:
     create_accounts: bool = True
     one_result_per_account: bool = False
     next_rpc_delay: float = 5.0
+    stay_seconds: float = 400.0
     deadline_grace: float = 60.0
     retry_patience: float = 600.0
     copy_late_tasks: bool = True
@@ -184,7 +187,7 @@ class Settings:
             value = getattr(self, field.name)
             if isinstance(value, bool) or not isinstance(value, int | float):
                 continue
-            may_be_0 = field.name.startswith("keep_")
+            may_be_0 = field.name.startswith(("keep_", "stay_"))
             if not 0 < value < 1e9 and not (may_be_0 and value == 0):
                 least = "0 or more" if may_be_0 else "greater than 0"
                 raise WrongSetting(field.name, f"the setting {field.name} must be {least}, and is {value}")

@@ -39,6 +39,7 @@ from pymw_server.embedded.scheduling.replies import ProjectUrls
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.stays.handler import StayHandler
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.validation.validator import Validator
 from pymw_server.embedded.web.public import Pages
@@ -81,6 +82,7 @@ class Application:
             layout, settings, self._writer, self._uploads, disk, self._pages.read, news
         )
         self._validator = Validator(layout, self._writer)
+        self._stays = StayHandler(layout, self._scheduler, self._writer, self._files, news, self._validator)
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
@@ -92,7 +94,8 @@ class Application:
         """Return the application for a web server."""
         path = self.settings.path
         routes = [
-            *self._files.routes(),  # the router tries them in order, so the frequent ones come first
+            self._stays.route(),  # the router tries them in order, so the frequent ones come first
+            *self._files.routes(),
             Route(f"{path}cgi", self._answer, methods=["POST"]),
             *self._pages.routes(),
             *self._remote.routes(),
@@ -115,6 +118,7 @@ class Application:
             regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
             self._validator.run(),
             self._bell.run(),
+            self._stays.lobby.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
         try:

@@ -15,7 +15,7 @@ from pymw_worker.supervisor import live
 from pymw_server.embedded.scheduling import cards
 from pymw_server.embedded.scheduling.cards import Cards
 
-_STDERR = 65_536  # characters that are kept
+STDERR_LENGTH = 65_536  # characters that are kept
 _RESULTS = 10_000  # that are read of one request
 _LEAST_ON = 0.05  # of the time: a new client may report far too little
 _ELEMENTS = 30_000  # the same, with all else that is in it
@@ -128,6 +128,7 @@ class SchedulerRequest:
         no_new_tasks: whether the volunteer wants no tasks, not even lost ones again.
         taken: how many of the reports the database has already.
         has_other_projects: whether any has a resource share.
+        free_processors: if its workers stay, the most processors for which it may get tasks; else None.
         remaining: the client's estimates of its tasks' remaining seconds, by name; None unless it was asked.
     """
 
@@ -151,6 +152,7 @@ class SchedulerRequest:
     no_new_tasks: bool = False
     taken: int = 0
     has_other_projects: bool = False
+    free_processors: int | None = None
     clocks: Clocks = Clocks()
     remaining: dict[str, float] | None = None
 
@@ -339,6 +341,6 @@ def _report(text: str, sections: list[str]) -> ReportedResult | None:
         state=fields.integer("state"),
         cpu=fields.number("final_cpu_time", high=1e9),
         elapsed=fields.number("final_elapsed_time", high=1e9),
-        stderr=markup.as_printed(raw[-_STDERR:].encode("latin-1").decode("utf-8", "replace")),
+        stderr=markup.as_printed(raw[-STDERR_LENGTH:].encode("latin-1").decode("utf-8", "replace")),
         files=files,
     )

@@ -61,6 +61,7 @@ from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.work_choice import Assignment, ResultQueue, StayingWorker, WorkRequest
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, share_of, width
 from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.stays.carriers import Carriers
 from pymw_server.embedded.validation import transitions
 
 log = logging.getLogger("pymw.server")
@@ -125,6 +126,7 @@ class Scheduler:
         self._queue = ResultQueue(settings.one_result_per_account)
         self._outlooks = Outlooks(settings)
         self._requests: dict[int, SchedulerRequest] = {}  # by computer, for its workers that stay
+        self.carriers = Carriers(settings)
         self._versions: Sequence[AppVersion] = ()
         self._newest = 0
         self._last_work = 0.0  # unix time at which the project last had unfinished results
@@ -262,6 +264,7 @@ class Scheduler:
             parts.append("<message_ack/>\n")
         if not request.code_sign_key:
             parts.append(block("code_sign_key", self._code_sign_key))
+        request = self.carriers.for_scheduler(request, host, now)
         parts += [_useless_tasks(db, request, host), _unused_files(db, request.files)]
         if request.code_sign_key and request.code_sign_key != self._code_sign_key.strip():
             parts.append(
@@ -303,6 +306,7 @@ class Scheduler:
         disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
         disk.note_sent([assignment.workunit for assignment in assigned], now)
+        assigned = self.carriers.invite(assigned, host, now)
         if not assigned and (tidying := disk.tidying_task()):
             assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
         parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]

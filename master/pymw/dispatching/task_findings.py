@@ -36,6 +36,10 @@ _MESSAGES = {
         "{function} has computed another value than the program has cached of {name}, whose inputs or "
         "values have changed since: call its cache_clear() before you submit"
     ),
+    call_checks.OVERWRITTEN_VALUE: (
+        "{function} uses {name}, which an earlier task in the same process has changed, so its value may "
+        "depend on which tasks ran before it: pass the value as an argument, or set fresh=True"
+    ),
 }
 
 

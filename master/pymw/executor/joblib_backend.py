@@ -23,6 +23,7 @@ from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.programs.graph.traversal import take_snapshot
+from pymw.programs.notices import ReplacedPool
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 
@@ -36,6 +37,8 @@ class WorkerDied(broken_pool.WorkerDied, TerminatedWorkerError):  # type: ignore
 
 class _Pool(Executor):
     """An Executor for joblib's batches, whose processes get more environment variables."""
+
+    _replaced_pool = ReplacedPool.LOKY
 
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)

@@ -24,6 +24,7 @@ from pymw.master import Master
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
 from pymw.programs.graph.call_arguments import are_atoms
+from pymw.programs.notices import ReplacedPool
 from pymw.system import program_end
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
@@ -83,6 +84,7 @@ class Executor(Master, ProcessPoolExecutor):
     # Libraries such as adaptive accept only a ProcessPoolExecutor. Master replaces all of its methods.
 
     _collects = True
+    _replaced_pool = ReplacedPool.STANDARD
     _replaces_forks = False  # ProcessPoolExecutor refuses to
 
     def __init__(
@@ -128,9 +130,17 @@ class Executor(Master, ProcessPoolExecutor):
         else:
             self._dispatcher.shows_output = not self._interface.in_process
             self._prepare_jobs(initializer, initargs, max_tasks_per_child)
+        self._describe_pool(has_initializer=initializer is not None)
         self._dispatcher.keeps_running = bool(self._interface.chunk_width)
         if not self._dispatcher.can_detach:
             program_end.wait_for(self._dispatcher, partial(_finish, self._maps, self._dispatcher))
+
+    def _describe_pool(self, has_initializer: bool) -> None:
+        """Say which of the changes that tasks make are meant to stay in their processes."""
+        workers = self._functions.workers
+        workers.replaces = self._replaced_pool
+        is_single = isinstance(self._interface, MulticoreInterface) and self._interface.num_workers == 1
+        workers.keeps_changes = has_initializer or (is_single and workers.replaces is ReplacedPool.STANDARD)
 
     def _check_arguments(
         self, max_workers: int | None, context: BaseContext | None, initializer: object, max_tasks: int | None

@@ -37,7 +37,7 @@ from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.settings import values
-from pymw.programs.settings.packing import PackedSettings
+from pymw.programs.settings.packing import PackedSettings, imports_for_filters
 from pymw.programs.settings.values import Settings
 from pymw.tasks import task_keys
 from pymw.tasks.options import HERE
@@ -370,6 +370,7 @@ def _read_program(
     if own_modules - snapshot.modules.imported.keys():
         extra = [*extra, Dependencies(modules=frozenset(own_modules))]
         snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
+    snapshot.modules.submodules += sorted(imports_for_filters(settings, snapshot))
     return snapshot, sent_settings
 
 

@@ -15,6 +15,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
@@ -45,6 +46,14 @@ class _Environment:
         return sorted(self._ever_changed)
 
 
+class ReplacedPool(Enum):
+    """The pool in whose place a master runs. What that pool does as well needs no warning."""
+
+    NONE = auto()
+    STANDARD = auto()  # a process keeps whatever tasks change
+    LOKY = auto()  # a process keeps what tasks change in imported modules
+
+
 @dataclass
 class Workers:
     """The workers of one master.
@@ -54,6 +63,8 @@ class Workers:
         is_stored: Whether a run keeps the bundles. They need keys then, and may reach volunteers later.
         is_program: Whether tasks run in the program's own process, where nothing differs.
         gets_environment: Whether they follow the program's changes of environment variables.
+        replaces: The pool that the program was written for.
+        keeps_changes: Whether a process keeps all that tasks change, as after an initializer.
         sent_generators: The random generators that were arguments of their tasks, by id and state.
     """
 
@@ -61,6 +72,8 @@ class Workers:
     is_stored: bool = True
     is_program: bool = False
     gets_environment: bool = False
+    replaces: ReplacedPool = ReplacedPool.NONE
+    keeps_changes: bool = False
     sent_generators: dict[tuple[int, int], Any] = field(default_factory=dict)
     _environment: _Environment = field(default_factory=_Environment)
     _warnings: WarnOnce = field(default_factory=WarnOnce)

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.bench import soak
+from tests.master.programs import write
 
 pytestmark = pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own")
 
@@ -83,6 +84,48 @@ def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
     tmp_path: Path, interface: str
 ) -> None:
     run(tmp_path, "handles.py", interface)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("pool", ["multicore", "generic", "Executor", "joblib"])
+def test_a_call_starts_from_the_program_s_variables_but_keeps_caches(tmp_path: Path, pool: str) -> None:
+    run(tmp_path, "earlier_tasks.py", pool)
+
+
+FILTERS = """
+import sys, warnings, pymw, lab
+warnings.simplefilter("error", lab.Careless)
+def direct():
+    import lab
+    lab.compute()
+with pymw.Master(sys.argv[1], max_workers=1, fresh=True) as master:
+    print(type(master.submit(direct).exception()).__name__)
+    warnings.simplefilter("error", lab.Unrelated)
+    print(type(master.submit(lambda: __import__("la" + "b").unrelated()).exception()).__name__)
+"""
+LIBRARY_WITH_FILTER = """
+import warnings
+class Careless(UserWarning): pass
+class Unrelated(UserWarning): pass
+warnings.simplefilter("always", Careless)
+def compute(): warnings.warn("careless", Careless)
+def unrelated(): warnings.warn("unrelated", Unrelated)
+"""
+
+
+def test_a_filter_of_warnings_waits_for_a_library_that_only_the_function_imports(tmp_path: Path) -> None:
+    library = {"site/lab.py": LIBRARY_WITH_FILTER, "site/lab-1.dist-info/RECORD": "lab.py,,\n"}
+    write(tmp_path, {"main.py": FILTERS, **library})
+    done = subprocess.run(
+        [sys.executable, "main.py", "multicore"],
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": str(tmp_path / "site")},
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+    )
+    assert done.stdout == "Careless\nUnrelated\n", done.stderr
 
 
 def test_a_task_sees_every_change_of_a_variable_function_or_class(tmp_path: Path) -> None:

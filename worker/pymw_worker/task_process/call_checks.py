@@ -21,7 +21,7 @@ import time
 import types
 import weakref
 
-VERSION = 1
+VERSION = 2
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -29,6 +29,7 @@ COPIED_GENERATOR = "copied-generator"
 SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
+OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
 
@@ -175,7 +176,7 @@ class _Process(object):
                 check.excuse_seeding()
             if check.name not in names and _has_evidence(check):
                 names.append(check.name)
-                _report(check)
+                report(check.finding, check.name)
         self._seconds += time.time() - began
         return names
 
@@ -246,8 +247,9 @@ def _has_evidence(check):
         return True
 
 
-def _report(check):
-    line = "%s%s %s\n" % (REPORT, check.finding, check.name)
+def report(finding, name):
+    """Tell the master of a finding about a variable."""
+    line = "%s%s %s\n" % (REPORT, finding, name)
     try:
         # A pool's process shows its stderr at once, but can also save a line without showing it.
         keep = getattr(getattr(sys.stderr, "buffer", None), "keep", None)

@@ -11,7 +11,7 @@ State has the variables in groups: each group is one pickle, and no two share an
 arguments too, refer to named functions and classes by their names. A group is loaded
 
 * once for its function, or, if it belongs to the program's modules, once for each state of these;
-* for each call, if the called object is in it;
+* for each call, if the called object is in it, or if the last call has changed it (task_changes.py);
 * with a call's arguments, if they share an object with it.
 
 A variable is (module_name, path, name). The path leads from the module to the class, function or cell that
@@ -22,6 +22,7 @@ The master sends this file to workers that have another VERSION of it, or none. 
 workers have.
 """
 
+import functools
 import os
 import pickle
 import sys
@@ -29,14 +30,14 @@ import types
 import weakref
 
 from pymw_worker import text
-from pymw_worker.task_process import call_checks, library_settings
+from pymw_worker.task_process import call_checks, library_settings, task_changes
 
 try:
     from _thread import _local  # novm
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 2
+VERSION = 3
 CALLED = ("", (), "")  # stands for the function among the variables
 
 _here = _local()  # state, function: other libraries' workers run tasks in several threads
@@ -91,11 +92,12 @@ class State(object):
         self.context = {}  # the program's values of context variables
         self.settings = library_settings.Settings(settings)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
-        self._imported_names, self._token, _ = modules
+        self.changes = None  # task_changes.with_plan sets it, if calls can change any variable
+        self.imported_names, self._token, _ = modules
         self._submodules, self._importable_by_value = imports
-        self._groups = [_Group(*arguments) for arguments in groups]
+        self.groups = [_Group(*arguments) for arguments in groups]
         self._group_for_each_call = None
-        for group in self._groups:
+        for group in self.groups:
             if has_state and CALLED in group.variables:
                 self._group_for_each_call = group
         self._function = None
@@ -117,9 +119,11 @@ class State(object):
         _entered[:] = [self]
         _here.state = self
         imported = self._import_modules()
-        for group in self._groups:
+        for group in self.groups:
             self._load_if_stale(group, imported)
         self._is_new = False
+        if self.changes is not None:
+            self.changes.note_entry()
 
     def _load_if_stale(self, group, imported):
         """Load a group, unless its variables still have the values from when it was last loaded.
@@ -132,7 +136,7 @@ class State(object):
         shared = []
         for variable in group.variables:
             module_name, path, _ = variable
-            if module_name not in self._imported_names:
+            if module_name not in self.imported_names:
                 mark = weakref.ref(self)
             if module_name in imported:
                 shared.append((variable, imported[module_name].marks))
@@ -141,7 +145,7 @@ class State(object):
         stale = [variable for variable, marks in shared if marks.get(variable) != mark]
         has_private_variables = len(shared) < len(group.variables)
         if stale or (self._is_new and has_private_variables):
-            self._load(group)
+            self.load(group)
             for variable, marks in shared:
                 marks[variable] = mark
 
@@ -151,7 +155,7 @@ class State(object):
         defined: by class, the names that are sent with it and not as variables.
         """
         names_by_owner = {}
-        for group in self._groups:
+        for group in self.groups:
             for module_name, path, name in group.variables:
                 names_by_owner.setdefault((module_name, path), set()).add(name)
         for (module_name, qualified_name), cls in self.named.items():
@@ -169,14 +173,14 @@ class State(object):
 
     def _import_modules(self):
         """Import the modules, and reset those that have another state; return their _Imported by name."""
-        if [name for name in self._imported_names if sys.modules.get(name, self) not in _imported]:
+        if [name for name in self.imported_names if sys.modules.get(name, self) not in _imported]:
             library_settings.leave()  # an import may make its own settings, or warn
         if self._is_new:
             for name in self._submodules:
                 _import_or_none(name)
         records = {}
         has_new_module = False
-        for name in self._imported_names:
+        for name in self.imported_names:
             module = _import_or_none(name)
             if module is None:
                 continue
@@ -192,7 +196,8 @@ class State(object):
                 record.reset(self._token)
         return records
 
-    def _load(self, group):
+    def load(self, group):
+        """Give a group's variables the program's values."""
         try:
             self.assign(group.variables, _Unpickler(text.BytesIO(group.data)).load_all())
         except MemoryError:
@@ -216,6 +221,35 @@ class State(object):
                 self._function = _here.function = value
             elif module_name in self.homes or module_name in sys.modules:
                 _assign(self._find_owner(module_name, path), name, value)
+        task_changes.note_assignment(variables)
+        if self.changes is not None:
+            self.changes.note_assignment(variables)
+
+    def reader_of(self, variable):
+        """Return a function such as `dict.get`, and the name by which it reads a variable."""
+        module_name, path, name = variable
+        if not path:
+            return (self.homes.get(module_name) or vars(sys.modules[module_name])).get, name
+        owner = self._find_owner(module_name, path)
+        if isinstance(owner, type):
+            owner = vars(owner)
+        elif not isinstance(owner, dict):
+            return functools.partial(getattr, owner), name
+        return owner.get, name
+
+    def name_in_code(self, variable):
+        """Return the name by which code refers to a variable; for a function's defaults, that of the last."""
+        module_name, path, name = variable
+        if name == "cell_contents":
+            return self._find_owner(module_name, path[:-1]).__code__.co_freevars[path[-1]]
+        if name == "__defaults__":
+            code = self._find_owner(module_name, path).__code__
+            return code.co_varnames[code.co_argcount - 1]
+        return name
+
+    def describe(self, variable):
+        """Return a variable's name as the program writes it."""
+        return describe(variable)
 
     def _find_owner(self, module_name, path):
         """Return a variable's owner, by its qualified name followed by attributes and numbers of cells."""
@@ -233,25 +267,36 @@ class State(object):
     def __call__(*args, **kwargs):
         """Call the function."""
         self, args = args[0], args[1:]  # the function may have a keyword argument named self
-        function = self._function
         _here.state = self
+        changes = self.changes
+        if changes is not None:
+            changes.before_call()
+        tracer = _current_tracer()
+        checks_of_call = ()
+        try:
+            function = self._prepare_call()
+            checks_of_call = self.checks.before_call()
+            return function(*args, **kwargs)
+        finally:
+            if _current_tracer() is not tracer:  # the function's own would see, and disturb, the checks
+                sys.settrace(tracer)
+            self.checks.after_call(checks_of_call)
+            if changes is not None:
+                changes.after_call()
+
+    def _prepare_call(self):
+        """Put in place what each call gets anew, and return the function."""
+        function = self._function
         if self._group_for_each_call is not None:
             if vars(_here).pop("carried", None) is not self:  # otherwise the arguments have brought it
-                self._load(self._group_for_each_call)
+                self.load(self._group_for_each_call)
             function = _here.function
         for name in self._importable_by_value:
             _show(name, self.homes[name])
         for variable in self.context:
             variable.set(self.context[variable])
         self.settings.put_all()
-        checks_of_call = self.checks.before_call()
-        tracer = _current_tracer()
-        try:
-            return function(*args, **kwargs)
-        finally:
-            if _current_tracer() is not tracer:  # the function's own would see, and disturb, the checks
-                sys.settrace(tracer)
-            self.checks.after_call(checks_of_call)
+        return function
 
 
 class _Imported(object):

@@ -17,7 +17,7 @@ from pymw.programs.changes import fingerprint
 from pymw.programs.graph import parts
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data.shared_memory import is_shared, is_shared_array
-from pymw.programs.notices import Workers
+from pymw.programs.notices import ReplacedPool, Workers
 from pymw.programs.pickles import pickling, synchronizers
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
@@ -63,7 +63,8 @@ class Initializer:
         self._leave_out(
             [*filter(is_shared, given), *filter(_is_unsendable, take_snapshot(function).overwritten_values())]
         )
-        work = UserFunction(function, Options(), workers=Workers(is_local=True, is_stored=False))
+        workers = Workers(is_local=True, is_stored=False, replaces=ReplacedPool.STANDARD, keeps_changes=True)
+        work = UserFunction(function, Options(), workers=workers)
         call: bytes | None = None
         if not (any(map(is_shared, given)) or (any(map(is_shared_array, given)) and _forks(context))):
             with suppress(ArgumentError):

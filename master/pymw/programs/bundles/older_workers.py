@@ -16,7 +16,14 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from types import ModuleType
 
-from pymw_worker.task_process import call_checks, library_settings, program_state, unsent
+from pymw_worker.task_process import (
+    call_checks,
+    contents,
+    library_settings,
+    program_state,
+    task_changes,
+    unsent,
+)
 
 from pymw.programs.own_modules.module_origin import top_of
 
@@ -106,7 +113,7 @@ def with_source(function: bytes) -> bytes:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    return providing([call_checks, library_settings, program_state, unsent], function)
+    return providing([call_checks, contents, task_changes, library_settings, program_state, unsent], function)
 
 
 def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:

@@ -1,13 +1,13 @@
 """Numbers the states that the program has sent of each variable.
 
-    LOG = []                           # tasks append to their process's copy, which keeps what they add
-    master.submit(record)
-    LOG = ["start"]; master.submit(record)
-    LOG = []
-    master.submit(record)              # as at first, but it must not find the first task's entry
+    CACHE = {}                         # tasks fill their process's copy, which keeps what they add
+    master.submit(look_up)
+    CACHE = {"a": 1}; master.submit(look_up)
+    CACHE = {}
+    master.submit(look_up)             # as at first, but it must not find the first task's entry
 
-A worker keeps what tasks change in variables until the program sends another state. So a bundle has the
-versions of its variables, and differs from an earlier one even if their pickles are equal.
+A worker keeps the caches that tasks fill until the program sends another state. So a bundle has the versions
+of its variables, and differs from an earlier one even if their pickles are equal.
 """
 
 from __future__ import annotations

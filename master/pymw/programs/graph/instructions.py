@@ -15,7 +15,10 @@ from __future__ import annotations
 import dis
 import re
 from enum import Enum, auto
+from itertools import pairwise
 from types import CodeType
+
+from pymw_worker.task_process.contents import KEYS
 
 GLOBAL_READS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS", "DELETE_GLOBAL")
 ATTRIBUTE_OPERATIONS = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
@@ -54,6 +57,14 @@ _HARMLESS_USES = (
 _HARMLESS = re.compile("|".join(_HARMLESS_USES))
 _WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL\d* POP_TOP")  # a[0] = 1, a += 1, a.sort()
 
+# Code that asks whether a name has a value, or an entry, before it computes one.
+_TESTS_OF_VALUE = re.compile(
+    r"(\w+) (?:\S+ \[\] )?(?=LOAD_CONST IS_OP|TO_BOOL|UNARY_NOT|POP_JUMP|COPY (TO_BOOL|POP_JUMP)|JUMP_IF)"
+)
+_TESTS_OF_KEY = re.compile(r"(\w+) (?=CONTAINS_OP|get |setdefault )")
+_COMPARISONS = re.compile(r"(\w+) (?=(?:\S+ )?COMPARE_OP)")  # `best is None or x > best` is not a cache
+_TESTS_BY_STRING = re.compile(r"\b(hasattr|getattr|__dict__|vars)\b")
+
 
 def lookups_in(words: str) -> frozenset[Lookup]:
     """Return what code looks up by computed names, given the result of `as_words`."""
@@ -67,6 +78,47 @@ def may_write(words: str, code: CodeType) -> bool:
         return True
     # The keywords of a call are a constant tuple, as for numpy.add(a, b, out=c).
     return any(type(constant) is tuple and "out" in constant for constant in code.co_consts)
+
+
+def tested_names(words: str, code: CodeType) -> frozenset[str]:
+    """Return the names that code may use as caches.
+
+    These are "model" for `if self.model is None`, and "CACHE[]" for `if key not in CACHE`.
+    """
+    of_values = _with_locals([name for name, _ in _TESTS_OF_VALUE.findall(words)], code)
+    of_values -= set(_COMPARISONS.findall(words))
+    of_keys = _with_locals(_TESTS_OF_KEY.findall(words), code)
+    if _TESTS_BY_STRING.search(words):
+        of_values.update(constant for constant in code.co_consts if isinstance(constant, str))
+    if "AttributeError" in code.co_names:
+        of_values.update(code.co_names)
+    if "KeyError" in code.co_names:
+        of_keys.update(code.co_names, code.co_freevars)
+    return frozenset(of_values).union(name + KEYS for name in of_keys)
+
+
+def _with_locals(tested: list[str], code: CodeType) -> set[str]:
+    """Add the parameters and the closure's variables if one may be tested: words do not have their names."""
+    names = set(tested)
+    if any(name.startswith("LOAD_FAST") for name in names):
+        names.update(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])
+    if "LOAD_DEREF" in names:
+        names.update(code.co_freevars)
+    return names
+
+
+def assigned_first(steps: list[dis.Instruction]) -> frozenset[str]:
+    """Return the globals and their attributes that code always assigns, before it reads them."""
+    read, assigned = set(), set()
+    for previous, step in pairwise(steps):
+        if step.opcode in _JUMPS:
+            break
+        if previous.opname in GLOBAL_READS or previous.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            read.add(previous.argval)
+        is_of_global = step.opname == "STORE_ATTR" and previous.opname in GLOBAL_READS
+        if (is_of_global or step.opname == "STORE_GLOBAL") and step.argval not in read:
+            assigned.add(step.argval)
+    return frozenset(assigned)
 
 
 def loads_string(step: dis.Instruction) -> bool:

@@ -19,7 +19,7 @@ from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
 from pymw.programs.changes.versions import Versions
-from pymw.programs.graph import call_arguments, parts, secret_variables, task_checks
+from pymw.programs.graph import call_arguments, changed_by_tasks, parts, secret_variables, task_checks
 from pymw.programs.graph.definition_pickler import DefinitionPickler
 from pymw.programs.graph.definitions import has_identity
 from pymw.programs.graph.differences import Differences
@@ -162,6 +162,7 @@ class Program:
             settings,
             self._workers.folder(),
         )
+        state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers)
         data = pickler.dumps(self._task_checks.added_to(state))
         self._note_imports(pickler.references, are_certain=False)
         self.packages |= pickler.references.packages()

@@ -63,6 +63,7 @@ class Modules:
         imported: The program's other modules.
         libraries: All modules that do not belong to the program.
         submodules: Those that code uses without importing them, as xml.dom after `import xml`.
+        unloaded: Those that the task's code imports, and the program has not.
         importable_by_value: Those in `by_value` for which the task has an import statement.
         as_objects: Those that code has as objects, so that it can read their attributes.
         passed_on: Those that code passes to other code, which may read any attribute.
@@ -72,6 +73,7 @@ class Modules:
     imported: dict[str, None] = field(default_factory=dict)
     libraries: set[str] = field(default_factory=set)
     submodules: list[str] = field(default_factory=list)
+    unloaded: set[str] = field(default_factory=set)
     importable_by_value: set[str] = field(default_factory=set)
     as_objects: set[str] = field(default_factory=set)
     passed_on: set[str] = field(default_factory=set)

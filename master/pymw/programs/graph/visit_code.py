@@ -106,6 +106,8 @@ def _note_names(snapshot: Snapshot, function: FunctionCode, names: Names) -> Non
 def _visit_import_statements(search: Search, function: FunctionCode) -> None:
     package = vars(sys.modules[function.module]).get("__package__") or ""
     for statement in source_imports.of_code(function.code, package):
+        if search.is_readable and statement.module not in sys.modules:
+            search.snapshot.modules.unloaded.add(statement.module)
         visit_import(search, statement.module, binds_module=not statement.names)
         for submodule in statement.taken():
             visit_import(search, submodule, binds_module=True)

@@ -30,7 +30,7 @@ from pymw.programs.settings.program_text import SUBSCRIPT, Dotted
 
 # Their settings mean nothing on another computer, or are read in another way.
 _IGNORED_PACKAGES = {"os", "sys", "tempfile", "pymw_worker", "decimal", "copyreg"}
-_PACKAGES_IN_TABLE = {top_of(place.module) for place in table.PLACES}
+PACKAGES_IN_TABLE = {top_of(place.module) for place in table.PLACES}
 _CONTAINERS = (list, set, MutableMapping)
 CHANGING_METHODS = {
     *("add", "append", "clear", "discard", "extend", "insert", "pop", "remove", "setdefault", "update"),
@@ -76,7 +76,7 @@ def set_by_call(call: LibraryCall) -> Iterator[Place]:
     getter = getattr(owner, getter_for(name), None) if name.startswith("set") else None
     if isinstance(owner, _CONTAINERS) and name in CHANGING_METHODS:
         yield from _contents(owner_path)
-    elif top_of(owner_path[0]) in _PACKAGES_IN_TABLE or _RANDOM_WORDS.intersection(words):
+    elif top_of(owner_path[0]) in PACKAGES_IN_TABLE or _RANDOM_WORDS.intersection(words):
         return
     elif _can_call(getter):
         yield Place((*owner_path, name, "setter"))
@@ -84,8 +84,13 @@ def set_by_call(call: LibraryCall) -> Iterator[Place]:
         yield Place((*owner_path, name, call.key, "option"))
     elif call.key is not None and name == "update" and hasattr(owner, call.key):
         yield Place((*owner_path, name, call.key, "update"))
-    elif any(word.startswith(_SETTING_WORDS) for word in words):
+    elif names_setter(name):
         yield from _changed_by(getattr(owner, name, None))
+
+
+def names_setter(name: str) -> bool:
+    """Return whether a function's name suggests that it makes a setting."""
+    return any(word.startswith(_SETTING_WORDS) for word in notices.words(name))
 
 
 def _can_call(getter: Any, *arguments: str) -> bool:

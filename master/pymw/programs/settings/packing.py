@@ -10,6 +10,7 @@ Each setting that is left out gets a warning, because tasks may then differ from
 
 from __future__ import annotations
 
+import sys
 from typing import Any
 
 from pymw_worker.task_process.library_settings import table
@@ -17,13 +18,13 @@ from pymw_worker.task_process.library_settings.kinds import MISSING
 from pymw_worker.task_process.library_settings.place import Place
 
 from pymw.programs import notices
-from pymw.programs.graph import call_arguments
+from pymw.programs.graph import call_arguments, changed_by_tasks
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import pickling
-from pymw.programs.settings import statements, values
+from pymw.programs.settings import in_libraries, statements, values
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
@@ -51,20 +52,36 @@ class PackedSettings:
         if snapshot.code.names.isdisjoint(_READERS_OF_ARGV):
             self.settings = tuple((place, value) for place, value in settings if place != table.ARGV)
         self.imports: dict[str, list[Import]] = {}
+        self._libraries = _libraries_to_reset(snapshot, workers)
+        self._may_set = _may_make_settings(snapshot)
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:
         entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
-        for path, value in self.settings:
+        for path, value in (*self.settings, *self._defaults_of_unloaded()):
             place = Place(path)
             sent_value = self._permitted_part(place, value)
             if sent_value is not MISSING:
                 sent_value = self._checked(place, sent_value)
             if sent_value is not MISSING:
-                entry = tuple(path), sent_value, values.is_default(place, value)
+                entry = tuple(path), sent_value, self._is_left_alone(place, value)
                 entries_by_module.setdefault(place.module, []).append(entry)
         return [(module, self._dumps(module, entries)) for module, entries in entries_by_module.items()]
+
+    def _defaults_of_unloaded(self) -> Settings:
+        """Return the settings of the libraries that only the task imports. Files may set those of plots."""
+        libraries = self._libraries - {"matplotlib"}
+        return tuple(
+            (path, default)
+            for path, default in table.DEFAULTS
+            if path[0] not in sys.modules and top_of(path[0]) in libraries
+        )
+
+    def _is_left_alone(self, place: Place, value: Any) -> bool:
+        """Return whether a worker need not check a setting before each call, which takes microseconds."""
+        may_change = self._may_set and top_of(place.module) in self._libraries
+        return values.is_default(place, value) and not may_change
 
     def _permitted_part(self, place: Place, value: Any) -> Any:
         """Return the part of a setting that these workers get; MISSING for none."""
@@ -136,6 +153,36 @@ class PackedSettings:
         for statement in (*map(Import, references.modules), *references.imports()):
             imports.append(statement._replace(certain=False))
         return bytes(data)
+
+
+def _libraries_to_reset(snapshot: Snapshot, workers: Workers) -> set[str]:
+    """Return the task's libraries, whose defaults hold for each call.
+
+    None do if code may make settings only once in a process: an initializer, a cache's loader, or an import.
+    """
+    libraries = set(map(top_of, snapshot.modules.libraries)) & in_libraries.PACKAGES_IN_TABLE
+    harmless_imports = in_libraries.PACKAGES_IN_TABLE | sys.stdlib_module_names
+    if workers.keeps_changes or not harmless_imports.issuperset(map(top_of, snapshot.modules.unloaded)):
+        return set()
+    if libraries and changed_by_tasks.has_caches(snapshot):
+        return set()
+    return libraries - {"logging"}  # it is slow to read, and changes no value
+
+
+def _may_make_settings(snapshot: Snapshot) -> bool:
+    code = snapshot.code
+    return bool(code.assigned) or code.may_write or any(map(in_libraries.names_setter, code.names))
+
+
+def imports_for_filters(settings: Settings, snapshot: Snapshot) -> set[str]:
+    """Return the modules of the task's libraries whose warnings the program has made errors.
+
+    A worker imports these before it sets the filters: an import may put its own filter in front of them.
+    """
+    libraries = set(map(top_of, snapshot.modules.libraries))
+    filters = next((value for place, value in settings if place == table.WARNING_FILTERS), ())
+    modules = {module for action, _, module, *_ in filters if action == "error"}
+    return {module for module in modules if top_of(module) in libraries - sys.stdlib_module_names}
 
 
 def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:

@@ -7,6 +7,7 @@ import math
 import sys
 import threading
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from types import FrameType
 from typing import NamedTuple
@@ -40,12 +41,25 @@ def notebook_cells() -> list[str]:
     return cells
 
 
+def main_sources() -> Iterator[bytes]:
+    """Yield the source of the main program, without looking at its modules."""
+    yield from _sources_without_file()
+    if file := vars(sys.modules["__main__"]).get("__file__"):
+        with suppress(OSError):  # it is in an archive
+            yield imported.read(Path(file))
+
+
+def _sources_without_file() -> Iterator[bytes]:
+    for cell in notebook_cells():
+        yield str(cell).encode()
+    if sys.orig_argv[1:2] == ["-c"]:
+        yield sys.orig_argv[2].encode("utf-8", "surrogateescape")
+
+
 def texts() -> Iterator[Text]:
     """Yield all of the program's source that can be found."""
-    for cell in notebook_cells():
-        yield Text(str(cell).encode(), "", "__main__")
-    if sys.orig_argv[1:2] == ["-c"]:
-        yield Text(sys.orig_argv[2].encode("utf-8", "surrogateescape"), "", "__main__")
+    for source in _sources_without_file():
+        yield Text(source, "", "__main__")
     for name, module in imported.own_modules():
         try:
             source = imported.read(Path(vars(module)["__file__"]))

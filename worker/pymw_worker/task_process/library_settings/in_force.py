@@ -19,13 +19,13 @@ from pymw_worker.task_process.library_settings.watch import SettingWatch
 
 
 class _Setting(object):
-    """One of the program's settings: its place, its value, and whether that is the library's default."""
+    """One of the program's settings: its place, its value, and whether tasks are taken to leave it alone."""
 
-    def __init__(self, place, value, is_default):
+    def __init__(self, place, value, is_left_alone):
         self.place = Place(place)
         self.kind = table.KINDS[self.place.kind]
         self.value = self.kind.adapt(value)
-        self.is_default = is_default
+        self.is_left_alone = is_left_alone
 
 
 class Settings(object):
@@ -71,7 +71,7 @@ class _Process(object):
     def __init__(self):
         self.settings = None
         self.masters_here = []
-        self._watches = []  # pairs of a SettingWatch and a _Setting, for those that are not the default
+        self._watches = []  # pairs of a SettingWatch and a _Setting, for those that tasks may change
         self._replaced = {}  # by place: the value that the process had before
         self._kept = set()  # places where the process keeps the value that its initializer has set
         self._finder = _Finder(self)
@@ -99,7 +99,7 @@ class _Process(object):
             if setting.place in self._kept:
                 continue
             has_written = self._write(setting)
-            if has_written and setting.kind.is_watched and not setting.is_default:
+            if has_written and setting.kind.is_watched and not setting.is_left_alone:
                 self._watches.append((SettingWatch(setting.place), setting))
 
     def _undo_changes(self):

@@ -115,6 +115,14 @@ class MimeTypes(Options):
         return mimetypes._db and mimetypes._db.types_map
 
 
+class _AwaitedCategory(type):
+    """Stands in for a category of warnings whose module is not loaded yet: the task may still import it."""
+
+    def __subclasscheck__(cls, other):
+        category = find([cls.__module__] + cls.__qualname__.split("."))  # novm
+        return isinstance(category, type) and issubclass(other, category)
+
+
 class WarningFilters(Kind):
     """`warnings.simplefilter("error")`
 
@@ -134,8 +142,10 @@ class WarningFilters(Kind):
         filters = []
         for action, message, category_module, qualified_name, module, line in value:
             category = find([category_module] + qualified_name.split("."))
-            if category is not None:
-                filters.append((action, message, category, module, line))
+            if category is None:
+                names = {"__module__": category_module, "__qualname__": qualified_name}
+                category = _AwaitedCategory(qualified_name.split(".")[-1], (Warning,), names)
+            filters.append((action, message, category, module, line))
         warnings.filters[:] = filters
         # Entering this context is the public way to make the module forget what the old filters have decided.
         context = warnings.catch_warnings()  # novm

@@ -1,0 +1,144 @@
+"""Chooses the variables that a worker watches, so that one call's changes do not reach the next unnoticed.
+
+    SEEN, MODEL = [], None
+    def record(x):
+        SEEN.append(x)                             # the next call starts with an empty list again
+    def predict(x):
+        global MODEL
+        if MODEL is None: MODEL = load()           # a cache: it stays in its process
+
+A *cache* is a name that the task's code tests before it fills it, and that the main program never empties.
+pymw_worker/task_process/task_changes.py compares the variables after each call.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections import Counter
+from collections.abc import Iterator
+from functools import cached_property, lru_cache
+
+from pymw_worker.task_process import task_changes
+from pymw_worker.task_process.contents import KEYS
+
+from pymw.programs import syntax
+from pymw.programs.graph.groups import Group
+from pymw.programs.graph.names import names_of
+from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.variables import CALLED, Variable
+from pymw.programs.large_data.stored_data import Stored
+from pymw.programs.notices import ReplacedPool, Workers
+from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.pickles.pickled_call import PickledCall
+from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
+from pymw.programs.settings import program_text
+
+_MAX_RELOADED = 1 << 14  # bytes of a pickle that is loaded for each call, without its mapped arrays
+_MAPPED_WITHOUT_COPY = {"builtins", "numpy", "pandas", "pickle", "pymw", "types", "__main__"}
+
+
+def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, workers: Workers) -> PickledCall:
+    """Return a program_state.State that watches what its calls can change."""
+    restores = not workers.keeps_changes
+    assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
+    watched, reloaded, reported = [], [], []
+    for number, group in enumerate(groups):
+        variables = _variables_to_watch(group, snapshot)
+        is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
+        is_restored = restores and not is_imported
+        is_reported = _needs_warning(workers.replaces, is_imported)
+        if not variables or not (is_restored or is_reported):
+            continue
+        is_mapped = any(isinstance(data, Stored) for data in group.stored)
+        watched.append((number, tuple(map(tuple, variables)), is_mapped))
+        if is_restored and is_mapped and snapshot.code.may_write and _loads_quickly(group):
+            reloaded.append(number)
+        if is_reported:  # a task that sets a variable for itself does not read what another has left
+            reported += [tuple(variable) for variable in variables if variable.name not in assigned_first]
+    if not watched:
+        return state
+    caches = sorted(_names_of_caches(snapshot))
+    assigns = bool(snapshot.code.assigned)
+    plan = PickledCall(task_changes.Plan, watched, reloaded, caches, restores, reported, assigns)
+    return PickledCall(task_changes.with_plan, state, plan)
+
+
+def has_caches(snapshot: Snapshot) -> bool:
+    """Return whether a part of the task's code may run only in the first call of each process."""
+    if any(type(definition) is CACHED_FUNCTION for definition in snapshot.reached.definitions.values()):
+        return True
+    caches = _names_of_caches(snapshot)
+    if caches & snapshot.code.assigned:
+        return True
+    return any(variable.name + KEYS in caches for variable in snapshot.variables.readable)
+
+
+def _names_of_caches(snapshot: Snapshot) -> set[str]:
+    tested = {name for function in snapshot.reached.codes for name in names_of(function.code).tested}
+    tested.update(_cached_properties(snapshot))
+    emptied = _emptied_by_program() if tested else set()
+    return {name for name in tested if name.removesuffix(KEYS) not in emptied}
+
+
+def _variables_to_watch(group: Group, snapshot: Snapshot) -> list[Variable]:
+    if snapshot.variables.readable.isdisjoint(group.variables):
+        return []
+    if snapshot.function_has_state and CALLED in group.variables:  # it is loaded for each call anyway
+        return []
+    return [variable for variable in group.variables if variable != CALLED and "()" not in variable.name]
+
+
+def _needs_warning(replaced: ReplacedPool, is_imported: bool) -> bool:
+    return replaced is ReplacedPool.NONE or (replaced is ReplacedPool.LOKY and not is_imported)
+
+
+def _loads_quickly(group: Group) -> bool:
+    """Return whether loading a group only maps its large arrays. A fitted model, for one, copies them."""
+    packages = {top_of(str(type(obj).__module__)) for obj in group.objects.values()}
+    return len(group.data) <= _MAX_RELOADED and packages <= _MAPPED_WITHOUT_COPY
+
+
+def _cached_properties(snapshot: Snapshot) -> Iterator[str]:
+    for definition in snapshot.reached.definitions.values():
+        if type(definition) is cached_property:
+            yield str(definition.attrname)
+
+
+def _emptied_by_program() -> set[str]:
+    """Return the names that the main program empties again. Its own value is empty, so nothing else tells."""
+    counts: Counter[str] = Counter()
+    for source in program_text.main_sources():
+        counts += _times_emptied(source)
+    return {name for name, count in counts.items() if count > 1}
+
+
+@lru_cache(maxsize=1024)
+def _times_emptied(source: bytes) -> Counter[str]:
+    """Count the statements that leave a name empty. One that may be its definition counts once."""
+    counts: Counter[str] = Counter()
+    for node in ast.walk(syntax.parse_or_empty(source)):
+        if isinstance(node, ast.Attribute) and node.attr == "clear":
+            counts[syntax.last_name(node.value)] += 2
+        elif isinstance(node, ast.For | ast.While):  # its assignments count once more
+            counts.update(name for inner in ast.walk(node) for name in _emptied_by(inner))
+        counts.update(_emptied_by(node))
+    return counts
+
+
+def _emptied_by(node: ast.AST) -> Iterator[str]:
+    """Yield the names to which a statement assigns an empty value; twice those that it cannot define."""
+    if not isinstance(node, ast.Assign | ast.AnnAssign) or not _is_empty(node.value):
+        return
+    for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+        yield syntax.last_name(target)
+        if isinstance(target, ast.Attribute) and syntax.last_name(target.value) != "self":
+            yield target.attr
+
+
+def _is_empty(value: ast.expr | None) -> bool:
+    match value:
+        case ast.Constant(value=None | False) | ast.Dict(keys=[]) | ast.List(elts=[]):
+            return True
+        case ast.Call(func=ast.Name(id="dict" | "list"), args=[], keywords=[]):
+            return True
+    return False

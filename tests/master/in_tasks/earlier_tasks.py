@@ -1,0 +1,159 @@
+"""A program whose tasks change variables and settings. Each case is called several times in one process."""
+
+import importlib
+import sys
+import types
+import warnings
+from pathlib import Path
+
+import pymw
+
+HEADER = (
+    "import collections, dataclasses, decimal, functools, itertools, os, threading, types\nimport numpy\n"
+)
+# Definitions, and the body of a function whose calls must all return what the first one does.
+UNDONE = [
+    ("total = 0", "global total; total += 5; return total"),
+    ("SEEN = []", "SEEN.append(1); return len(SEEN)"),
+    ("SEEN = set()", "old = 1 in SEEN; SEEN.add(1); return old"),
+    ("SEEN = []", "old = 1 in SEEN; SEEN.append(1); return old"),
+    ("SEEN = {}", "SEEN[len(SEEN)] = 1; return len(SEEN)"),
+    ("COUNTS = collections.Counter()", "COUNTS['a'] += 1; return COUNTS['a']"),
+    ("GROUPS = collections.defaultdict(list)", "GROUPS['a'].append(1); return len(GROUPS['a'])"),
+    ("STACK = [1, 2, 3, 4]", "return STACK.pop()"),
+    ("QUEUE = collections.deque([1, 2, 3, 4])", "return QUEUE.popleft()"),
+    ("NUMBERS = iter(range(9))", "return next(NUMBERS)"),
+    ("GRID = numpy.zeros(3)", "GRID[0] += 1; return float(GRID[0])"),
+    ("GRID = numpy.zeros(300_000)", "GRID[-1] += 1; return float(GRID[-1])"),
+    ("ROWS = [[n] for n in range(2000)]", "ROWS[-1][0] += 1; return ROWS[-1][0]"),
+    ("CONFIG = {'a': ({'b': 1},)}", "CONFIG['a'][0]['b'] += 1; return CONFIG['a'][0]['b']"),
+    ("BOX = types.SimpleNamespace(n=1)", "BOX.n += 1; return BOX.n"),
+    ("class K:\n __slots__ = ('n',)\nBOX = K(); BOX.n = 1", "BOX.n += 1; return BOX.n"),
+    ("class K: made = 0", "K.made += 1; return K.made"),
+    ("def f(seen=[]): seen.append(1); return len(seen)", "return f()"),
+    ("def f(): pass\nf.calls = 0", "f.calls += 1; return f.calls"),
+    ("def make(n):\n def f():\n  nonlocal n; n += 1; return n\n return f\nf = make(0)", "return f()"),
+    ("A = [0]; B = {'a': A}", "A[0] += 1; return B['a'][0]"),
+    ("last = None", "global last; old, last = last, 1; return old"),
+    ("best = None", "global best\n if best is None or best < 1: best = 1; return 'new'\n return 'old'"),
+    ("LOCK = threading.Lock(); n = 0", "global n\n with LOCK: n += 1\n return n"),
+    ("", "decimal.getcontext().prec -= 1; return decimal.getcontext().prec"),
+    ("", "numpy.set_printoptions(precision=(n := numpy.get_printoptions()['precision'] - 1)); return n"),
+    ("", "old = numpy.seterr(divide='raise'); return old['divide']"),
+]
+# Caches: `os.urandom` must be called only once in a process, without a warning.
+KEPT = [
+    ("MODEL = None", "global MODEL\n if MODEL is None: MODEL = os.urandom(8)\n return MODEL"),
+    ("A = B = None", "global A, B\n if not A: A, B = os.urandom(8), os.urandom(8)\n return A, B"),
+    ("A = None; ready = False", "global A, ready\n if not ready: A = os.urandom(8); ready = True\n return A"),
+    ("CACHE = {}", "if 1 not in CACHE: CACHE[1] = os.urandom(8)\n return CACHE[1]"),
+    ("CACHE = {}", "return CACHE.setdefault(1, os.urandom(8))"),
+    ("C = {}", "try: return C[1]\n except KeyError: C[1] = os.urandom(8)\n return C[1]"),
+    ("S = {'model': None}", "if S['model'] is None: S['model'] = os.urandom(8)\n return S['model']"),
+    ("HOLDER = []", "if not HOLDER: HOLDER.append(os.urandom(8))\n return HOLDER[0]"),
+    ("class K: one = None", "if K.one is None: K.one = os.urandom(8)\n return K.one"),
+    ("def f(): pass", "if not hasattr(f, 'model'): f.model = os.urandom(8)\n return f.model"),
+    ("def f(memo={}): return memo.setdefault(1, os.urandom(8))", "return f()"),
+    ("class K:\n @functools.cached_property\n def p(self): return os.urandom(8)\nX = K()", "return X.p"),
+    ("@functools.cache\ndef load(): return os.urandom(8)", "return load()"),
+]
+# What stays beside a cache, and the variable that the warning names.
+LOUD = [
+    ("M = None; n = 0", "global M, n\n if M is None: M = 1\n n += 1; return n", "n"),
+    ("COUNTS = {}", "COUNTS[1] = COUNTS.get(1, 0) + 1; return COUNTS[1]", "COUNTS"),
+]
+SEEN = {}
+total = 0
+
+
+def add():
+    global total  # noqa: PLW0603
+    total += 5
+    return total
+
+
+def is_new(word):
+    if word in SEEN:
+        return False
+    SEEN[word] = True
+    return True
+
+
+def function_for(definitions, body, is_imported):
+    name = f"case{len(sys.modules)}"
+    source = f"{HEADER}{definitions}\ndef task(_):\n {body}\n"
+    if is_imported:
+        Path(__file__).with_name(f"{name}.py").write_text(source)
+        importlib.invalidate_caches()
+        return importlib.import_module(name).task
+    module = sys.modules[name] = types.ModuleType(name)
+    exec(source, vars(module))
+    return module.task
+
+
+def calls_of(function, items):
+    """Return the values of calls that share a task, and the warnings."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        if pool == "joblib":
+            parallel = joblib.Parallel(2, "pymw", batch_size=1)
+            values = parallel(map(joblib.delayed(function), items))
+        else:
+            values = list(master.map(function, items, chunksize=len(items)))
+    return values, [str(warning.message) for warning in caught]
+
+
+def check_undone(cases):
+    for definitions, body in cases:
+        values, messages = calls_of(function_for(definitions, body, is_imported=False), range(3))
+        assert values == values[:1] * 3 and not messages, (body, values, messages)
+
+
+def check_kept(cases, is_imported):
+    for definitions, body in cases:
+        values, messages = calls_of(function_for(definitions, body, is_imported), range(4))
+        assert len(set(values)) <= (2 if pool == "joblib" else 1) and not messages, (body, values, messages)
+
+
+def check_loud(cases, is_imported, is_warned):
+    for definitions, body, name in cases:
+        values, messages = calls_of(function_for(definitions, body, is_imported), range(3))
+        assert len(set(values)) > 1, (body, values)
+        assert [f".{name}, which an earlier task" in text for text in messages] == [True] * is_warned, (
+            messages
+        )
+
+
+pool = sys.argv[1]
+if pool == "joblib":
+    import joblib
+else:
+    master = pymw.Executor(2) if pool == "Executor" else pymw.Master(pool, max_workers=1)
+step = 1 if pool == "multicore" else 8
+check_undone(UNDONE[::step] + UNDONE[10:12] + UNDONE[-3:-2])
+check_kept(KEPT[::step], is_imported=False)
+check_kept(KEPT[::step], is_imported=True)
+check_loud(LOUD[::step], is_imported=False, is_warned=pool != "Executor")
+in_modules = [(*UNDONE[0], "total"), (*UNDONE[1], "SEEN"), (*UNDONE[10], "GRID"), *LOUD]
+check_loud(in_modules[::step], is_imported=True, is_warned=pool in ("multicore", "generic"))
+setting_its_own = function_for("X = 0", "global X; X = _; return X", is_imported=True)
+assert calls_of(setting_its_own, range(3)) == ([0, 1, 2], [])
+
+
+def raise_on_singularity(_):
+    import scipy.special  # the program has not imported it
+
+    return scipy.special.seterr(singular="raise")["singular"]
+
+
+if pool == "multicore":
+    assert calls_of(raise_on_singularity, range(3)) == (["ignore"] * 3, [])
+lazy = "global M\n if M is None: M = 1; decimal.getcontext().prec = 5\n return decimal.getcontext().prec"
+assert pool == "joblib" or calls_of(function_for("M = None", lazy, False), range(3)) == ([5] * 3, [])
+
+for _ in range(3):
+    total = 0
+    SEEN.clear()
+    assert calls_of(lambda _: add(), [0]) == ([5], [])
+    assert calls_of(is_new, ["a"]) == ([True], [])
+print("right")

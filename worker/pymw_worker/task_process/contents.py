@@ -1,0 +1,260 @@
+"""Notes what some values contain, and later tells how a task has changed them.
+
+    STATE = {"model": None, "calls": 0}
+    def predict(x):
+        if STATE["model"] is None: STATE["model"] = load()    # fills a cache
+        STATE["calls"] += 1                                   # overwrites a value
+
+Containers and the attributes of the program's objects are compared by identity. The objects of libraries,
+such as arrays, are compared by a checksum of their pickle.
+
+The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
+workers have.
+"""
+
+import binascii
+import collections
+import gc
+import itertools
+import operator
+import pickle
+import sys
+import types
+
+VERSION = 1
+
+# The kinds of change:
+FILLED = "filled"  # a cache has got a value
+ADDED = "added"  # another place that was empty has got a value
+OVERWRITTEN = "overwritten"
+
+KEYS = "[]"  # follows the name of a cache in which the task looks up keys
+ABSENT = object()  # the value of a name or key that is not there
+
+_ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("ascii"))])
+_SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
+_SEQUENCES = (list, set, collections.deque)
+_LARGE_ARRAY = 1 << 20  # bytes
+
+
+def kind_of_assignment(name, old_value, caches):
+    """Return the kind of change that an assignment to a name or key is."""
+    is_empty_container = type(old_value) in (dict, list, tuple) and not old_value
+    if not (old_value is ABSENT or old_value is None or old_value is False or is_empty_container):
+        return OVERWRITTEN
+    return FILLED if name in caches else ADDED
+
+
+class Contents(object):
+    """The contents of some values at one moment.
+
+    Args:
+        named_values: Pairs of a name and a value.
+        own_modules: The names of the program's modules.
+        reads_large_arrays: Whether large arrays are compared, too.
+
+    Attributes:
+        size: A measure of the time that a comparison takes, in elements; 0 if nothing can change.
+    """
+
+    def __init__(self, named_values, own_modules, reads_large_arrays):
+        self._own_modules = own_modules
+        self._reads_large_arrays = reads_large_arrays
+        self._containers = []  # (name, container, its copy)
+        self._views = []  # what iterates over the containers as they are now
+        self._copies = []  # the same for their copies
+        self._library_objects = []
+        self._walk(list(named_values))
+        self._lengths = list(map(len, self._copies))
+        checksum = _Checksum(reads_large_arrays)
+        self._checksum = checksum.of(self._library_objects)
+        self.size = len(self._views) + sum(self._lengths) + checksum.size
+
+    def changes(self, caches):
+        """Return the kinds of the changes since, given the names of the task's caches."""
+        kinds = set()
+        if not self._has_same_elements():
+            for name, container, copy in self._containers:
+                kinds.update(_changes_of(name, container, copy, caches))
+        if self._library_objects:
+            checksum = _Checksum(self._reads_large_arrays).of(self._library_objects)
+            if checksum != self._checksum:
+                kinds.add(OVERWRITTEN)
+        return kinds
+
+    def _has_same_elements(self):
+        if list(map(len, self._views)) != self._lengths:
+            return False
+        flatten = itertools.chain.from_iterable  # novm
+        return all(map(operator.is_, flatten(self._views), flatten(self._copies)))
+
+    def _walk(self, waiting):
+        seen = set()
+        while waiting:
+            name, obj = waiting.pop()
+            if id(obj) not in seen:
+                seen.add(id(obj))
+                waiting.extend([part for part in self._note(name, obj) if type(part[1]) not in _ATOMS])
+
+    def _note(self, name, obj):
+        """Note one object, and return its parts with their names."""
+        kind = type(obj)
+        if kind in _ATOMS or issubclass(kind, _SENT_BY_NAME):
+            return []
+        if kind is types.FunctionType:
+            return self._parts_of_function(obj)
+        if kind is types.MethodType:
+            return [(name, obj.__self__)]
+        is_own = kind.__module__ in self._own_modules or kind is types.SimpleNamespace  # novm
+        parts = []
+        if is_own and hasattr(obj, "__dict__"):
+            parts.append((None, vars(obj)))
+        if issubclass(kind, dict):
+            parts.extend(self._note_dictionary(name, obj))
+        elif issubclass(kind, _SEQUENCES):
+            parts.extend(self._note_sequence(name, obj))
+        elif issubclass(kind, (tuple, frozenset)):
+            parts.extend([(name, element) for element in obj])
+        elif kind.__name__ == "cell" or (is_own and hasattr(kind, "__slots__")):
+            parts.extend(self._note_sequence(name, _Slots(obj)))
+        elif not (is_own and self._has_only_own_bases(kind)):
+            self._library_objects.append(obj)
+        return parts
+
+    def _has_only_own_bases(self, cls):
+        """Return whether the attributes of an instance are all that it has, unlike those of an array."""
+        plain_modules = ("abc", "types", "typing")
+        others = [base for base in cls.__mro__[:-1] if base.__module__ not in self._own_modules]
+        return all([base.__module__ in plain_modules for base in others])
+
+    def _parts_of_function(self, function):
+        if "<" not in function.__qualname__ or function.__module__ not in self._own_modules:  # novm
+            return []  # the state of a function with a name is in variables of its own
+        parts = list(zip(function.__code__.co_freevars, function.__closure__ or ()))
+        for part in (function.__defaults__, function.__kwdefaults__, vars(function)):  # novm
+            parts.append((None, part))
+        return parts
+
+    def _note_dictionary(self, name, dictionary):
+        copy = dict(dict.items(dictionary))  # the methods of a subclass may have effects
+        self._containers.append((name, dictionary, copy))
+        self._views += [dict.keys(dictionary), dict.values(dictionary)]
+        self._copies += [copy.keys(), copy.values()]
+        return copy.items()
+
+    def _note_sequence(self, name, sequence):
+        copy = list(sequence)
+        self._containers.append((name, sequence, copy))
+        self._views.append(sequence)
+        self._copies.append(copy)
+        if _ATOMS.issuperset(map(type, copy)):  # quick for a million numbers
+            return []
+        return [(None, element) for element in copy]
+
+
+class _Slots(object):
+    """The values in an object's slots, or in a cell, as a sequence."""
+
+    def __init__(self, obj):
+        self._obj = obj
+
+    def __iter__(self):
+        return iter(gc.get_referents(self._obj))
+
+    def __len__(self):
+        return len(gc.get_referents(self._obj))
+
+
+def _changes_of(name, container, copy, caches):
+    """Return the kinds of the changes in one container."""
+    if type(copy) is dict:
+        return _changes_of_dictionary(name, dict(dict.items(container)), copy, caches)
+    if len(container) == len(copy) and all(map(operator.is_, container, copy)):
+        return []
+    was_empty = all([element is None for element in copy])
+    # A set has no values to cache: it only tells what earlier tasks have seen.
+    if was_empty and name in caches and not isinstance(container, set):
+        return [FILLED]
+    return [OVERWRITTEN]
+
+
+def _changes_of_dictionary(name, now, before, caches):
+    is_cache = type(name) is str and (name in caches or name + KEYS in caches)
+    kinds = [OVERWRITTEN for key in before if key not in now]
+    for key, value in now.items():
+        old_value = before.get(key, ABSENT)
+        if value is not old_value:
+            kind = kind_of_assignment(key, old_value, caches)
+            kinds.append(FILLED if kind == ADDED and is_cache else kind)
+    return kinds
+
+
+class _Checksum(object):
+    """Computes the checksum of a pickle that only this process can compare, but that any object has.
+
+    Attributes:
+        size: See Contents.
+    """
+
+    def __init__(self, reads_large_arrays):
+        self._reads_large_arrays = reads_large_arrays
+        self._checksum = 0
+        self.size = 0
+        self._array_type = getattr(sys.modules.get("numpy"), "ndarray", ())
+
+    def of(self, objects):
+        """Return the checksum of a list; None if it has none, as one that is nested too deeply."""
+        if not objects:
+            return None
+        try:
+            _Pickler(self).dump(objects)
+        except Exception:
+            return None
+        return self._checksum
+
+    def write(self, data):
+        """Take a part of the pickle."""
+        self._checksum = binascii.crc32(data, self._checksum)
+        self.size += len(data)
+
+    def reduce(self, obj):
+        """Return how to pickle an object that is not of a built-in type."""
+        kind = type(obj)
+        if obj is id:
+            return NotImplemented
+        by_identity = id, (id(obj),)
+        # A task that draws from a random generator gets another warning. It must not begin anew in each call.
+        is_generator = str(kind.__module__).startswith(("random", "numpy.random"))
+        if is_generator or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
+            return by_identity
+        if issubclass(kind, self._array_type) and not obj.dtype.hasobject:
+            return id, (obj.shape, self._of_array(obj))
+        try:
+            reducer = pickle.dispatch_table.get(kind)
+            reduction = reducer(obj) if reducer else obj.__reduce_ex__(4)
+        except Exception:  # a lock or a connection
+            return by_identity
+        if type(reduction) is not tuple:
+            return by_identity
+        # The callable and a setter of the state say nothing of the contents, and may be new objects.
+        return (id,) + reduction[1:5]
+
+    def _of_array(self, array):
+        is_in_file = getattr(array, "filename", None) is not None  # writing to it is meant to last
+        is_too_large = array.nbytes >= _LARGE_ARRAY and not self._reads_large_arrays
+        if is_in_file or is_too_large or not array.flags.writeable:
+            return None
+        elements = sys.modules["numpy"].asarray(array).ravel("K")
+        self.size += elements.nbytes // 64
+        return binascii.crc32(elements.view("u1")), getattr(array, "_mask", None)
+
+
+class _Pickler(pickle.Pickler):
+    """Writes into a _Checksum."""
+
+    def __init__(self, checksum):
+        pickle.Pickler.__init__(self, checksum, 4)
+        self._reduce = checksum.reduce
+
+    def reducer_override(self, obj):
+        return self._reduce(obj)

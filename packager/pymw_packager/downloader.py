@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import httpx
 
-from pymw_packager import downloads, hashing
+from pymw_packager import downloads, hashing, quiet_http
 from pymw_packager.errors import FetchError
 
 SILENCE = 20.0  # seconds without a byte after which a download fails
@@ -58,6 +58,7 @@ class Downloader:
         silence = SILENCE
         with suppress(ValueError):
             silence = max(silence, float(str(timeout)))
+        quiet_http.hide_own_requests()
         try:
             self._http = httpx.Client(verify=verify, follow_redirects=True, timeout=silence, proxy=proxy)
         except (ImportError, ValueError, httpx.InvalidURL) as error:  # a proxy that httpx cannot use

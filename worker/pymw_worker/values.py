@@ -266,6 +266,11 @@ def _define_by_name(obj):
     if not obj.__module__:
         return
     module = sys.modules.get(obj.__module__)
+    if module is not None and _is_nameless_tuple(obj, module):
+        # The program makes a class with these fields. Each call of the task may have made another one.
+        obj.__qualname__ = name_with_fields(obj.__name__, vars(obj))
+        setattr(module, obj.__qualname__, obj)
+        return
     if module is None:
         module = _create_module(obj.__module__)
     elif module is not sys.modules["__main__"] and not hasattr(module, _CREATED):
@@ -278,6 +283,20 @@ def _define_by_name(obj):
         if hasattr(module, "_pymw_path") and hasattr(obj, "__qualname__"):
             name = obj.__qualname__ = name_with_fields(name, vars(obj))
         setattr(module, name, obj)
+
+
+def _is_nameless_tuple(obj, module):
+    """Return whether it is a class of named tuples that no global has, as those of DataFrame.itertuples."""
+    if not (text.PYTHON_3 and isinstance(obj, type) and type(vars(obj).get("_fields")) is tuple):
+        return False
+    name = obj.__qualname__  # novm
+    if name.endswith(")"):  # it has got such a name before
+        return True
+    if "<locals>" in name:  # the program's class would lack its methods
+        methods = [value for value in vars(obj).values() if type(value) in (types.FunctionType, property)]
+        return not [method for method in methods if getattr(method, "__module__", "") != "collections"]
+    is_of_program = hasattr(module, "_pymw_path") or hasattr(module, _CREATED)
+    return "." not in name and not is_of_program and id(obj) not in map(id, list(vars(module).values()))
 
 
 def name_with_fields(name, attributes):

@@ -15,6 +15,7 @@ from pymw.tasks.ending import Ending
 
 log = logging.getLogger("pymw")
 
+LOADED_MODULES = "modules"  # the fact with the modules that a task of a run may have imported by name
 _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
 # The name comes from a volunteer, too. It can only be a variable's name, or a few words.
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
@@ -54,7 +55,13 @@ class TaskFindings:
         """Remove the reports from the stderr of a task that has ended, and warn of them."""
         if call_checks.REPORT not in end.stderr:
             return
-        for report in _REPORT.finditer(end.stderr):
+        reports = list(_REPORT.finditer(end.stderr))
+        loaded = {
+            each["name"].rstrip("\r") for each in reports if each["finding"] == call_checks.LOADED_MODULE
+        }
+        if loaded:
+            end.facts = {**end.facts, LOADED_MODULES: " ".join(sorted(loaded))}
+        for report in reports:
             template = _MESSAGES.get(report["finding"])
             if template is None or self._count >= _MAX_WARNINGS:
                 continue

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future as AnyFuture
 from contextlib import suppress
+from functools import partial
 from typing import Any
 from weakref import WeakSet
 
@@ -24,6 +25,7 @@ from pymw.interfaces import registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import ReplacedPool
+from pymw.programs.user_function import UserFunction, shown_name
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 
@@ -42,6 +44,7 @@ class _Pool(Executor):
 
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)
+        self._callers: dict[str, UserFunction] = {}  # by name; each is bundled once for all its batches
         self._made_with = workers, variables, options
         self._initializer_watch = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
@@ -49,7 +52,7 @@ class _Pool(Executor):
 
     def submit_batch(self, batch: Any) -> list[Future[Any]]:
         """Return a task for a batch; one for each call if they have large arrays, which each may change."""
-        call = type(batch).__call__  # the same for all batches, and so it is bundled once
+        call = self._caller_of(batch)
         if len(batch) > 1 and isinstance(self._interface, MulticoreInterface):
             with suppress(FunctionError):  # `submit` reports it
                 task = self._create(call, (batch,), {}, self._options)
@@ -62,6 +65,19 @@ class _Pool(Executor):
                 single.items = [item]
             return [self.submit(call, single) for single in singles]
         return [self.submit(call, batch)]
+
+    def _caller_of(self, batch: Any) -> Callable[..., Any]:
+        """Return what calls a batch, under the name of its first function, by which messages know it."""
+        call: Callable[..., Any] = type(batch).__call__
+        if self._run is not None:  # the keys of stored tasks have this function and its name
+            return call
+        function, *_ = batch.items[0]
+        name = shown_name(getattr(function, "function", function))  # scikit-learn wraps its functions
+        if name not in self._callers:
+            named = partial(call)
+            vars(named)["__name__"] = name
+            self._callers[name] = self._functions.get(named, self._options)
+        return self._callers[name].function
 
     def serves(self, *wanted: Any) -> bool:
         """Return whether a new one with these arguments would be the same."""
@@ -140,7 +156,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         """Return the values of a batch, or raise what it has raised."""
         error = out.exception()
         if type(error) is broken_pool.WorkerDied:
-            raise WorkerDied(str(error).replace("the task __call__", "a call of joblib's"))
+            raise WorkerDied(str(error))
         return out.result()
 
     def terminate(self) -> None:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import ProcessPoolExecutor
+from contextvars import ContextVar
 from functools import partial
-from types import TracebackType
+from types import CodeType, TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from pymw import terminal
@@ -39,6 +40,8 @@ T = TypeVar("T")
 
 _START_TIMEOUT = 5.0  # seconds
 _NOTHING: Any = None  # the work of a task that has ended is not used any more
+# While replace_pools creates a pool: the code that has asked for it, with the names of its modules.
+replaced_for: ContextVar[Mapping[CodeType, str] | None] = ContextVar("pymw.replaced_for", default=None)
 
 
 class ExecutorFuture(Future[T]):
@@ -122,15 +125,18 @@ class Executor(Master, ProcessPoolExecutor):
         if self._task_class is Future:
             self._task_class = ExecutorFuture
         width = self._interface.width or self._interface.chunk_width
-        self._max_workers = width or max_workers or cores.usable()
+        self._max_workers = int(width or max_workers or cores.usable())
         self._replaces_processes = max_tasks_per_child is not None
         self._job_initializer: JobInitializer | None = None
         if isinstance(self._interface, MulticoreInterface):
-            self._interface.be_process_pool(mp_context, initializer, initargs, max_tasks_per_child)
+            workers = self._functions.workers
+            self._interface.be_process_pool(mp_context, initializer, initargs, max_tasks_per_child, workers)
         else:
             self._dispatcher.shows_output = not self._interface.in_process
             self._prepare_jobs(initializer, initargs, max_tasks_per_child)
         self._describe_pool(has_initializer=initializer is not None)
+        if callers := replaced_for.get():
+            self._stand_for_pool_of(callers, mp_context)
         self._dispatcher.keeps_running = bool(self._interface.chunk_width)
         if not self._dispatcher.can_detach:
             program_end.wait_for(self._dispatcher, partial(_finish, self._maps, self._dispatcher))
@@ -141,6 +147,18 @@ class Executor(Master, ProcessPoolExecutor):
         workers.replaces = self._replaced_pool
         is_single = isinstance(self._interface, MulticoreInterface) and self._interface.num_workers == 1
         workers.keeps_changes = has_initializer or (is_single and workers.replaces is ReplacedPool.STANDARD)
+
+    def _stand_for_pool_of(self, callers: Mapping[CodeType, str], context: BaseContext | None) -> None:
+        """Give tasks the variables of libraries, if the pool that some code wanted would have forked."""
+        from pymw.interfaces.multicore.initializer import forks  # noqa: PLC0415  it is slow to import
+
+        if not forks(context):
+            return
+        # A run must know the values for its keys.
+        if isinstance(self._interface, MulticoreInterface) and self._run is None:
+            self._interface.start_as_forks()
+        else:
+            self._functions.workers.forked_by = callers
 
     def _check_arguments(
         self, max_workers: int | None, context: BaseContext | None, initializer: object, max_tasks: int | None
@@ -261,7 +279,8 @@ class Executor(Master, ProcessPoolExecutor):
             self._job_initializer.close()
 
     def _sees_each_call(self) -> bool:
-        return type(self).submit is not Executor.submit  # a subclass may count or limit them
+        # A subclass may count or limit them. tqdm assigns its own function to the instance.
+        return type(self).submit is not Executor.submit or "submit" in vars(self)
 
     def _needs_task_for_each_call(self, fn: Callable[..., Any]) -> bool:
         # Workers set the variables that they keep before each task.

@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import multiprocessing.pool
 import os
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import partialmethod
+from traceback import walk_stack
 from typing import Any
 
 from pymw.executor.pool import Pool
-from pymw.executor.process_pool import Executor
+from pymw.executor.process_pool import Executor, replaced_for
 from pymw.programs.own_modules import import_hook
 
 # The arguments of the innermost block of this thread; None outside of all.
@@ -58,7 +59,17 @@ def _redirect(theirs: Any, ours: Any) -> None:
         options = _options.get()
         if options is None or cls is not theirs:
             return object.__new__(cls)
-        with_options = {"__init__": partialmethod(ours.__init__, **options), "__module__": ours.__module__}
+        frames = (frame for frame, _ in walk_stack(sys._getframe()))
+        callers = {frame.f_code: str(frame.f_globals.get("__name__")) for frame in frames}
+
+        def initialize(pool: Any, /, *args: Any, **kwargs: Any) -> None:
+            token = replaced_for.set(callers)
+            try:
+                ours.__init__(pool, *args, **{**options, **kwargs})
+            finally:
+                replaced_for.reset(token)
+
+        with_options = {"__init__": initialize, "__module__": ours.__module__}
         pool: Any = object.__new__(type(ours.__name__, (ours,), with_options))
         if not isinstance(pool, theirs):  # otherwise Python calls it
             pool.__init__(*args, **kwargs)

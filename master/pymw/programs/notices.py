@@ -16,6 +16,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from types import CodeType
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
@@ -65,6 +66,8 @@ class Workers:
         gets_environment: Whether they follow the program's changes of environment variables.
         replaces: The pool that the program was written for.
         keeps_changes: Whether a process keeps all that tasks change, as after an initializer.
+        inherited: The objects that they share with the program as its forks, by id.
+        forked_by: The code that has asked for a pool of forks, which they are not; see settings/forked.py.
         sent_generators: The random generators that were arguments of their tasks, by id and state.
     """
 
@@ -74,6 +77,8 @@ class Workers:
     gets_environment: bool = False
     replaces: ReplacedPool = ReplacedPool.NONE
     keeps_changes: bool = False
+    inherited: Mapping[int, Any] = field(default_factory=dict)
+    forked_by: Mapping[CodeType, str] = field(default_factory=dict)
     sent_generators: dict[tuple[int, int], Any] = field(default_factory=dict)
     _environment: _Environment = field(default_factory=_Environment)
     _warnings: WarnOnce = field(default_factory=WarnOnce)

@@ -72,7 +72,7 @@ class UserFunction:
     ) -> None:
         """Without `bundles`, it has a new cache for these `workers`."""
         self.function = function
-        self.name = _shown_name(function)
+        self.name = shown_name(function)
         self.shares_jobs = shares_jobs
         self._bundles = bundles or BundleCache(function, options, workers or Workers())
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
@@ -197,7 +197,7 @@ class UserFunctions:
         return _FunctionsOfMap(self.workers, self._recent_maps, shares_jobs)
 
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
-        add_cost = partial(self._check_cost.add, _shown_name(function))
+        add_cost = partial(self._check_cost.add, shown_name(function))
         bundles = BundleCache(function, options, self.workers, add_cost)
         return UserFunction(function, options, bundles=bundles)
 
@@ -218,12 +218,12 @@ class UserFunctions:
             size -= dropped.size
 
 
-def _shown_name(function: Callable[..., Any]) -> str:
+def shown_name(function: Callable[..., Any]) -> str:
     """Return the name by which people know a task: `fit` for partial(fit, n=3), also in a map."""
     if isinstance(function, SeveralCalls):
-        return _shown_name(function.function)
+        return shown_name(function.function)
     if isinstance(function, partial) and not hasattr(function, "__name__"):
-        return _shown_name(function.func)
+        return shown_name(function.func)
     return name_of(function)
 
 

@@ -57,9 +57,12 @@ class _Unpickler(pickle.Unpickler):
         try:
             return super().find_class(module, name)
         except AttributeError:
-            if (module, name) not in self._classes:
+            from pymw.results.untrusted import program_classes  # noqa: PLC0415  # it imports numpy
+
+            cls = self._classes.get((module, name)) or program_classes.new_named_tuple((module, name))
+            if cls is None:
                 raise
-            return self._classes[module, name]
+            return cls
 
     @cached_property
     def _classes(self) -> dict[tuple[str, str], type]:

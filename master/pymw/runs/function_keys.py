@@ -43,15 +43,39 @@ class FunctionKeys:
         if bundle.program is not None and bundle.entry not in self._compared:
             self._compared.add(bundle.entry)
             self._compare(bundle, key not in self._store.functions)
+        if stated := self._other_packages(key, bundle.entry, options):
+            key, source = (
+                fingerprint.of_parts([key, stated]),
+                source and fingerprint.of_parts([source, stated]),
+            )
         self.compare_packages(key, bundle, options)
         return key, source
+
+    def _other_packages(self, key: bytes, entry: str, options: Options) -> str:
+        """Return the option `packages` as text, if the function's first tasks had another; otherwise "".
+
+        The first one is not part of the key, because the keys of earlier releases lack it.
+        """
+        name, stated = f"stated packages of {key.hex()}", json.dumps(sorted(options.packages))
+        first = self._store.setting(name)
+        if not first:
+            self._store.set(name, stated)
+        if first in ("", stated):
+            return ""
+        if not options.packages:  # as on this computer's cores, which need none
+            self._warnings.warn(f"using results of {entry} with packages={first}: start a new run for others")
+            return ""
+        return stated
 
     def compare_packages(self, key: bytes, bundle: CodeBundle, options: Options) -> None:
         """Warn if a function's stored results are from other packages than this program has."""
         now = task_imports.identities(bundle, options)
         name = f"packages of {key.hex()}"
-        before = json.loads(self._store.setting(name) or "{}")
+        stored = self._store.setting(name)
+        before = json.loads(stored or "{}")
         changes = []
+        if stored and bundle.identity:  # `pymw retry` has only bytes, and guesses more
+            changes += [f"before {package} was added" for package in sorted(now.keys() - before.keys())]
         for package in sorted(before.keys() & now.keys()):
             (old_version, old_digest), (version, digest) = before[package], now[package]
             if version != old_version:
@@ -62,10 +86,10 @@ class FunctionKeys:
             self._warnings.warn(
                 f"using results from {'; '.join(changes)}: start a new run to compute them again"
             )
-            kept = now | before
+            kept = before
         else:  # perhaps all tasks have failed, and the user has corrected the package
             kept = before | now
-        if kept != before:
+        if kept != before or not stored:
             self._store.set(name, json.dumps(kept, separators=(",", ":")))
 
     def _of_other_python(self, source: bytes | None, bundle: CodeBundle) -> bytes | None:

@@ -16,6 +16,8 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
+from pymw_packager.warn_once import WarnOnce
+
 from pymw import results
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.dispatching.output_files import OutputFiles
@@ -27,7 +29,7 @@ from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.named_files import parcels
-from pymw.runs import live_account, record, run_folder, store
+from pymw.runs import live_account, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
@@ -68,6 +70,7 @@ class RunDispatcher(Dispatcher):
         self._adopts = type(interface).adopt is not Interface.adopt
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
         self._is_leaving = False
+        self._warnings = WarnOnce()
         self._naming = threading.Lock()
         self._equal: dict[bytes, int] = {}  # how often each call was submitted
         self._keys: FunctionKeys | None = None
@@ -121,7 +124,8 @@ class RunDispatcher(Dispatcher):
             )
         with self._naming:
             key, function = self._function(bundle, task.options)
-        call_key = hashlib.sha256(key + fingerprint.of_call(args, kwargs) + files).digest()[:_SIZE]
+        arguments = fingerprint.of_call(args, kwargs) + unkeyed.names_of_markers(bundle, args, kwargs)
+        call_key = hashlib.sha256(key + arguments + files).digest()[:_SIZE]
         with self._naming:
             if (task.options.outputs or unasked_of(task)) and not self._has_files:
                 self._prepare_files()
@@ -146,7 +150,8 @@ class RunDispatcher(Dispatcher):
         """Return the function's key and number in the run."""
         started_with = getattr(self._interface, "initializer_key", b"")
         context = b"\0".join([started_with, *options.value_key])
-        if (known := self._known.get(bundle.key + context)) is not None:
+        known_as = bundle.key + context + repr(options.packages).encode()
+        if (known := self._known.get(known_as)) is not None:
             return known
         if self._closing:  # `add` refuses the task
             return bundle.key, 0
@@ -162,7 +167,7 @@ class RunDispatcher(Dispatcher):
         if source is not None:
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
         self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))
-        return self._known.setdefault(bundle.key + context, (key, numbers[key]))
+        return self._known.setdefault(known_as, (key, numbers[key]))
 
     def add(self, task: Task) -> None:
         """Queue a task, unless its value is saved already. Raises RuntimeError if closed; RunError."""
@@ -210,6 +215,9 @@ class RunDispatcher(Dispatcher):
             return False
         if not record.find_files(end, self._store.folder, task.options):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
+            return False
+        if edited := unkeyed.edited_module(end, task.bundle):
+            self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
             return False
         if task.options.in_place:
             self._files.in_place.remember(task, end)

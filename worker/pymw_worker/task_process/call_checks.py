@@ -15,6 +15,7 @@ workers have.
 
 import binascii
 import gc
+import os
 import pickle
 import sys
 import time
@@ -30,6 +31,7 @@ SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
 OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
+LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
 
@@ -197,13 +199,15 @@ class FunctionChecks(object):
         seeded: The names of the modules whose generator the program has seeded, such as "numpy.random".
         packages: The packages that the function imports.
         seeds_itself: Whether the function seeds generators, so that their new state is no evidence.
+        folders: The folders whose modules are reported after each call, as it may import them by name.
     """
 
-    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False):
+    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False, folders=()):
         self.caches = list(caches)
         self.seeded = list(seeded)
         self.packages = packages
         self.seeds_itself = seeds_itself
+        self.folders = folders
 
     def before_call(self):
         """Return the checks that begin anew with each call, for `after_call`."""
@@ -219,6 +223,8 @@ class FunctionChecks(object):
 
     def after_call(self, checks_of_call):
         """Report what the call has done."""
+        if self.folders:
+            _report_modules(self.folders)
         if not (checks_of_call or self.caches or _process.checks):
             return
         of_arguments = _process.checks.pop(ARGUMENT, [])
@@ -238,6 +244,35 @@ def with_checks(state, checks):
     """Give a program_state.State its FunctionChecks, and return it. The function's pickle calls this."""
     state.checks = checks
     return state
+
+
+_module_checksums = weakref.WeakKeyDictionary()  # of each module's file, when it was first seen loaded
+
+
+def _report_modules(folders):
+    """Report all modules from these folders: a call does not import again what an earlier one has."""
+    for name, module in list(sys.modules.items()):
+        path = type(module) is types.ModuleType and vars(module).get("__file__")
+        if not isinstance(path, str) or not path.startswith(folders):
+            continue
+        if path.startswith(tuple([os.path.join(folder, name.split(".")[0]) for folder in folders])):
+            if module not in _module_checksums:
+                _module_checksums[module] = checksum_of_file(path)
+            report(LOADED_MODULE, "%s:%s" % (name, _module_checksums[module]))
+
+
+def checksum_of_file(path):
+    """Return what changes with a file's contents; "" if it cannot be read."""
+    import hashlib
+
+    try:
+        stream = open(path, "rb")
+        try:
+            return hashlib.sha256(stream.read()).hexdigest()[:16]
+        finally:
+            stream.close()
+    except EnvironmentError:
+        return ""
 
 
 def _has_evidence(check):

@@ -225,7 +225,8 @@ class _Checksum(object):
         by_identity = id, (id(obj),)
         # A task that draws from a random generator gets another warning. It must not begin anew in each call.
         is_generator = str(kind.__module__).startswith(("random", "numpy.random"))
-        if is_generator or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
+        is_shared = str(kind.__module__).startswith("multiprocessing")  # writing to it is meant to last
+        if is_generator or is_shared or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
             return by_identity
         if issubclass(kind, self._array_type) and not obj.dtype.hasobject:
             return id, (obj.shape, self._of_array(obj))

@@ -14,6 +14,7 @@ from typing import IO, Any
 from urllib.parse import SplitResult, urlsplit
 
 import httpx
+from pymw_packager import quiet_http
 
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.remote import contents
@@ -85,6 +86,7 @@ class HttpClient:
         """
         self.url = url.rstrip("/") + "/"
         host = _check_url(self.url).hostname or ""
+        quiet_http.hide_own_requests()
         try:
             self._client = httpx.Client(
                 verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE

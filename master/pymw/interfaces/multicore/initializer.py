@@ -12,9 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from pymw.errors import ArgumentError
 from pymw.interfaces.multicore import shared_objects
+from pymw.interfaces.multicore.shared_objects import SharingVariable
 from pymw.programs import code_bundle
 from pymw.programs.changes import fingerprint
+from pymw.programs.changes.digests import Hash
 from pymw.programs.graph import parts
+from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data.shared_memory import is_shared, is_shared_array
 from pymw.programs.notices import ReplacedPool, Workers
@@ -32,6 +35,7 @@ class Initializer:
     Attributes:
         setup: Entries for pool.process.main.
         inherited: The arguments, if they cannot be sent.
+        shared: The objects in variables that the processes inherit, by id.
         context: Starts the processes; None if they inherit nothing.
     """
 
@@ -41,20 +45,36 @@ class Initializer:
         args: tuple[Any, ...],
         context: BaseContext | None,
         may_fork: bool,
+        must_fork: bool = False,
     ) -> None:
-        """Pack the function, and with `may_fork` find shared objects in variables. Raises FunctionError."""
+        """Pack the function. Raises FunctionError.
+
+        Args:
+            function, args, context: As the Executor has got them.
+            may_fork: Whether to find the shared objects in variables, which only forks can have.
+            must_fork: Whether the processes are forks even without these.
+        """
         self.setup: dict[str, Any] = {}
         self._called = function, args
         self.inherited: tuple[Any, ...] = ()
+        self.shared: dict[int, Any] = {}
         self._left_out: list[_LeftOut] = []
-        variables = shared_objects.variables() if may_fork else {}
-        if variables and _forks(context):
-            self.setup["variables"] = variables
-            for value in (value for values in variables.values() for value in values.values()):
-                self._leave_out([*filter(is_shared, parts.of(value))])
+        variables = list(shared_objects.variables()) if may_fork else []
+        if variables and forks(context):
+            self._share(variables)
         if function is not None:
             self._pack(function, args, context)
-        self.context = _or_default(context) if self.inherited or "variables" in self.setup else None
+        self.context = _or_default(context) if self.inherited or self.shared or must_fork else None
+
+    def _share(self, variables: list[SharingVariable]) -> None:
+        """Let the processes inherit shared objects. The rest of each variable is sent, if it can be."""
+        self.shared = {id(part): part for variable in variables for part in variable.shared}
+        self.setup["shared objects"] = self.shared
+        self._leave_out([*filter(is_shared, self.shared.values())])
+        for variable in variables:
+            if _has_unsendable_rest(variable):
+                kept = self.setup.setdefault("variables", {})
+                kept.setdefault(variable.owner, {})[variable.name] = variable.value
 
     def _pack(
         self, function: Callable[..., object], args: tuple[Any, ...], context: BaseContext | None
@@ -64,9 +84,10 @@ class Initializer:
             [*filter(is_shared, given), *filter(_is_unsendable, take_snapshot(function).overwritten_values())]
         )
         workers = Workers(is_local=True, is_stored=False, replaces=ReplacedPool.STANDARD, keeps_changes=True)
+        workers.inherited = self.shared
         work = UserFunction(function, Options(), workers=workers)
         call: bytes | None = None
-        if not (any(map(is_shared, given)) or (any(map(is_shared_array, given)) and _forks(context))):
+        if not (any(map(is_shared, given)) or (any(map(is_shared_array, given)) and forks(context))):
             with suppress(ArgumentError):
                 bundle, call = work.pack(args, {})
         if call is None:
@@ -104,8 +125,19 @@ def _or_default(context: BaseContext | None) -> BaseContext:
     return context or multiprocessing.get_context()
 
 
-def _forks(context: BaseContext | None) -> bool:
+def forks(context: BaseContext | None) -> bool:
+    """Return whether multiprocessing starts processes as forks, in this context or by default."""
     return _or_default(context).get_start_method() == "fork"
+
+
+def _has_unsendable_rest(variable: SharingVariable) -> bool:
+    pickler = GraphPickler(Hash())
+    pickler.skip({id(part): Replacement(part, None) for part in variable.shared})  # a memmap may be huge
+    try:
+        pickler.dump(variable.value)
+    except Exception:
+        return True
+    return False
 
 
 def _is_unsendable(value: Any) -> bool:

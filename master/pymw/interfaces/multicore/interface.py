@@ -28,6 +28,7 @@ from pymw.programs.changes import hash_seed
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Store
+from pymw.programs.notices import Workers
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
@@ -64,7 +65,7 @@ class MulticoreInterface(Interface):
                 f"the multicore interface runs tasks by this Python, {sys.executable}, not by {python_loc}: "
                 "the generic interface takes another one"
             )
-        self.num_workers = num_workers or cores.usable()
+        self.num_workers = int(num_workers or cores.usable())  # it may be numpy's, which no worker can load
         self.chunk_width = self.num_workers
         # Processors for each task; a single worker has them all.
         self._cores = cores.usable() // self.num_workers if self.num_workers > 1 else math.inf
@@ -77,6 +78,8 @@ class MulticoreInterface(Interface):
         self._variables: dict[str, str] = {}
         self._first: tuple[Callable[..., object] | None, tuple[Any, ...], BaseContext | None] | None = None
         self._may_fork = True
+        self._must_fork = False
+        self._workers = Workers()
         self._beginning = threading.Lock()
 
     def be_process_pool(
@@ -85,8 +88,13 @@ class MulticoreInterface(Interface):
         initializer: Callable[..., object] | None,
         initargs: tuple[Any, ...],
         max_tasks: int | None,
+        workers: Workers,
     ) -> None:
-        """Behave like a ProcessPoolExecutor with these arguments, before the first task."""
+        """Behave like a ProcessPoolExecutor with these arguments, before the first task.
+
+        `workers` then learn which objects the processes inherit.
+        """
+        self._workers = workers
         self._pool.settings = Settings(True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1)
         self._first = initializer, tuple(initargs), context
 
@@ -95,6 +103,10 @@ class MulticoreInterface(Interface):
         self._variables = variables
         self._data.shares_files = True
         self._pool.settings.is_single = self._may_fork = False
+
+    def start_as_forks(self) -> None:
+        """Let the processes be forks of the program, with all that it has. Call it before the first task."""
+        self._must_fork = True
 
     def _begin(self) -> None:
         """Look at the program when its first task comes, as a ProcessPoolExecutor's processes start then.
@@ -109,14 +121,16 @@ class MulticoreInterface(Interface):
             if (first := self._first) is not None:  # another thread may close this meanwhile
                 self._environment.clear()
                 self._environment.update(_environment(self.num_workers, self.hash_seed), **self._variables)
-                self._pool.settings.initializer = Initializer(*first, self._may_fork)
+                initializer = Initializer(*first, self._may_fork, self._must_fork)
+                self._pool.settings.initializer = initializer
+                self._workers.inherited = initializer.shared
                 self._first = None
 
     def keeps_variables(self) -> bool:
         """Return whether processes have their own values of the program's variables. Raises FunctionError."""
         self._begin()
         initializer = self._pool.settings.initializer
-        return initializer is not None and bool(initializer.setup)
+        return initializer is not None and not {"initializer", "variables"}.isdisjoint(initializer.setup)
 
     @cached_property
     def initializer_key(self) -> bytes:
@@ -185,6 +199,7 @@ class MulticoreInterface(Interface):
 
     def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
         """Return the arguments of one of several calls, whose large data all workers share."""
+        self._begin()
         with self._storing():
             return super().pack_one(work, args)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw.programs.graph import parts
 from pymw.programs.large_data.shared_memory import is_shared, is_shared_array
@@ -14,15 +14,27 @@ from pymw.programs.own_modules import imported
 _PLAIN = {list, tuple, dict}  # a program may have millions
 
 
-def variables() -> dict[tuple[str, str], dict[str, Any]]:
-    """Return the program's variables that forks of it share with it, as in pool.variables."""
-    shared: dict[tuple[str, str], dict[str, Any]] = {}
+class SharingVariable(NamedTuple):
+    """A variable of the program, and the shared objects in its value.
+
+    Attributes:
+        owner: Its module, and its class or "".
+    """
+
+    owner: tuple[str, str]
+    name: str
+    value: Any
+    shared: list[Any]
+
+
+def variables() -> Iterator[SharingVariable]:
+    """Yield the program's variables with objects that its forks share with it."""
     for owner, names in _own_variables():
         for name, value in names.items():
             inside = [] if name.endswith("__") else parts.of(value)  # __builtins__ has all of Python
-            if any(is_shared(part) or is_shared_array(part) for part in inside if type(part) not in _PLAIN):
-                shared.setdefault(owner, {})[name] = value
-    return shared
+            candidates = (part for part in inside if type(part) not in _PLAIN)
+            if shared := [part for part in candidates if is_shared(part) or is_shared_array(part)]:
+                yield SharingVariable(owner, name, value, shared)
 
 
 def _own_variables() -> Iterator[tuple[tuple[str, str], dict[str, Any]]]:

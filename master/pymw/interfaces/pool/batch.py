@@ -54,7 +54,7 @@ class Runner:
         self._scratch: str | None = None  # a folder for files that functions bring with them
         self._is_copy = False
         self._is_known = False
-        code.follows_folder[:] = [True]
+        variables.process.follows_folder = True
 
     def initialize(
         self,
@@ -76,7 +76,7 @@ class Runner:
                 with variables.preparing(first.owners):
                     library_settings.keep_changes(partial(first.function, *args, **kwargs))
                 if current_folder.read() != folder:
-                    code.follows_folder.clear()
+                    variables.process.follows_folder = False
         except BaseException as error:
             # Like the standard library's executors.
             logging.getLogger("concurrent.futures").critical("Exception in initializer:", exc_info=True)

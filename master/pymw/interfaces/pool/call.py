@@ -123,7 +123,7 @@ def _outcome(code: Code, call: bytes) -> Report:
     """Return the first fields of a report."""
     args, kwargs = code.arguments(call)
     try:
-        if variables.kept or variables.is_single:
+        if variables.kept or variables.process.is_single:
             with code.handed_on, variables.in_place(code.owners):
                 value = _called(code.call, (args, kwargs), {})
         else:  # faster

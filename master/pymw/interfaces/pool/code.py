@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import io
 import multiprocessing
 import os
 import pickle
@@ -13,10 +14,10 @@ import tempfile
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
-from types import FunctionType
-from typing import TYPE_CHECKING, Any
+from types import FunctionType, ModuleType
+from typing import Any, NoReturn
 
 from pymw_worker import bundle, container, names, text
 from pymw_worker.errors import FormatError, Unloadable
@@ -28,21 +29,11 @@ from pymw.interfaces.pool import user_modules, variables
 from pymw.interfaces.pool.variables import Owner
 from pymw.programs.bundles.data_files import PATHS
 
-if TYPE_CHECKING:
-    from pymw_packager.temporary_folder import TemporaryFolder
-
 _KEPT = 200  # loaded functions that a process keeps
 _KEPT_BYTES = 1 << 25  # of their bundles; the loaded objects take about the same again
 _ALWAYS_KEPT = 2  # regardless of their size: a program may call two functions in turn
-_SMALL = 1 << 16  # bytes of arguments that can be searched in negligible time
 _MAIN = ("__main__", "__mp_main__")  # multiprocessing has both for the same module
-_changing = threading.RLock()
 _moving = threading.RLock()  # held by the task that has changed the current folder
-_entered: list[Loader] = []  # the loader of the function whose program is in place
-_replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
-_scratch: list[TemporaryFolder] = []
-# Has an entry if tasks get the program's current folder: no other library or initializer has chosen one.
-follows_folder: list[bool] = []
 
 __all__ = ["Code", "Missing", "Unloadable", "leave", "load", "load_names"]
 
@@ -75,7 +66,7 @@ class Code:
         with self.place():
             self.function = function.load_function(self._bundle, self._loader, self._main.__dict__)
         self._permanent = len(self.owners)
-        self.handed_on = variables.HandedOn(self.owners if variables.is_single else [])
+        self.handed_on = variables.HandedOn(self.owners if variables.process.is_single else [])
         # Called with args and kwargs, it returns only here, not in processes that the function forks.
         self.call: Callable[..., Any] = partial(function.call, self.function)
 
@@ -99,8 +90,8 @@ class Code:
 
     def __enter__(self) -> None:
         if sys.modules["__main__"] is not self._main:
-            self._enter()
-        folder = follows_folder and getattr(self._loader.state, "folder", None)
+            _in_place.enter(self._modules, self._main, self._loader)
+        folder = variables.process.follows_folder and getattr(self._loader.state, "folder", None)
         if folder:  # Surroundings changes it back after the task
             with suppress(OSError):  # it was removed
                 os.chdir(folder)
@@ -133,12 +124,11 @@ class Code:
         del self.owners[self._permanent :]  # those of the last call's arguments
         self._is_written = False
         program_state.use(self._loader.state)
-        if len(call) < _SMALL and b"cloudpickle" not in call and b"__main__" not in call:
-            try:
-                args, kwargs = pickle.loads(call)
-                return args, kwargs
-            except Exception:
-                pass  # the loader replaces modules that are missing here, and explains other errors
+        try:
+            args, kwargs = _PlainUnpickler(io.BytesIO(call)).load()
+            return args, kwargs
+        except Exception:
+            pass  # the loader finds the program's names, replaces missing modules, and explains other errors
         args, kwargs = function.guarded("the arguments", self._loader.load_arguments, call)
         return args, kwargs
 
@@ -153,19 +143,6 @@ class Code:
             if folder is not None:
                 shutil.rmtree(folder, ignore_errors=True)
         self._folder = self._main_folder = None
-
-    def _enter(self) -> None:
-        with _changing:
-            if not _replaced:
-                _allow_multiprocessing()
-            _leave_last()
-            user_modules.enter(self._modules)
-            for name in _MAIN:
-                if name in sys.modules:
-                    _replaced.setdefault(name, sys.modules[name])
-                    sys.modules[name] = self._main
-            self._loader.enter()  # type: ignore[no-untyped-call]
-            _entered.append(self._loader)
 
     def _fresh_folder(self) -> Path:
         """Return the folder, unpacked again if the last task changed anything in it."""
@@ -201,6 +178,13 @@ class Code:
         return str(self._main_folder / names.MAIN)
 
 
+class _PlainUnpickler(pickle.Unpickler):
+    """Loads arguments of built-in types, which is much quicker than with a Loader. It runs no other code."""
+
+    def find_class(self, module: str, name: str) -> NoReturn:
+        raise pickle.UnpicklingError(f"the pickle names {module}.{name}")
+
+
 class _Loader(Loader):
     """Knows what has variables, for those that belong to the process."""
 
@@ -225,6 +209,43 @@ def _paths_of_large(data: bytes) -> list[str]:
     """Return the paths of the data files beside a bundle (CodeBundle.local)."""
     paths = container.read(data, bundle.KIND).facts.get(PATHS, "")
     return paths.split("\n") if paths else []
+
+
+class _ProgramInPlace:
+    """Puts the modules of one function at a time into sys.modules."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._loader: Loader | None = None
+        self._replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
+
+    def enter(self, modules: user_modules.UserModules | None, main: ModuleType, loader: Loader) -> None:
+        with self._lock:
+            if not self._replaced:
+                _allow_multiprocessing()
+            self._leave_loader()
+            user_modules.enter(modules)
+            for name in _MAIN:
+                if name in sys.modules:
+                    self._replaced.setdefault(name, sys.modules[name])
+                    sys.modules[name] = main
+            loader.enter()  # type: ignore[no-untyped-call]
+            self._loader = loader
+
+    def leave(self) -> None:
+        with self._lock:
+            self._leave_loader()
+            library_settings.leave()
+            user_modules.enter(None)
+            sys.modules.update(self._replaced)
+
+    def _leave_loader(self) -> None:
+        loader, self._loader = self._loader, None
+        if loader is not None:
+            loader.leave()  # type: ignore[no-untyped-call]
+
+
+_in_place = _ProgramInPlace()
 
 
 class _LoadedFunctions:
@@ -288,11 +309,7 @@ def load(digest: str, data: bytes | None, scratch: str | None = None) -> Code:
 
 def leave() -> None:
     """Restore sys.modules from before the first function: the process belongs to another library."""
-    with _changing:
-        _leave_last()
-        library_settings.leave()
-        user_modules.enter(None)
-        sys.modules.update(_replaced)
+    _in_place.leave()
 
 
 def load_names(folder: str, namespace: dict[str, Any]) -> None:
@@ -300,11 +317,6 @@ def load_names(folder: str, namespace: dict[str, Any]) -> None:
     code = bundle.read((Path(folder) / "bundle").read_bytes())
     user_modules.enter(_modules(code, folder))
     function.load_names_of(code, (Path(folder) / "arguments").read_bytes(), namespace)
-
-
-def _leave_last() -> None:
-    if _entered:
-        _entered.pop().leave()
 
 
 def _allow_multiprocessing() -> None:
@@ -319,14 +331,16 @@ def _modules(code: bundle.Bundle, scratch: str | None) -> user_modules.UserModul
 
 def _place(scratch: str | None) -> str:
     """Return a folder for unpacking; our own one is removed at the end of the process."""
-    if scratch is not None:
-        return scratch
-    if not _scratch:
-        from pymw_packager.temporary_folder import TemporaryFolder  # noqa: PLC0415  few processes need one
+    return _own_scratch() if scratch is None else scratch
 
-        _scratch.append(TemporaryFolder())
-        atexit.register(_scratch[0].remove)
-    return str(_scratch[0].path)
+
+@cache
+def _own_scratch() -> str:
+    from pymw_packager.temporary_folder import TemporaryFolder  # noqa: PLC0415  few processes need one
+
+    folder = TemporaryFolder()
+    atexit.register(folder.remove)
+    return str(folder.path)
 
 
 def _snapshot(folder: Path) -> set[tuple[str, int, int]]:

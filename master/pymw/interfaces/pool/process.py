@@ -21,6 +21,7 @@ from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.shared import SharedState
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
+from pymw.programs.large_data import shared_memory
 from pymw.programs.own_modules import import_hook
 
 # Import only built-in modules before sys.path is the program's own: the current folder may contain an
@@ -55,7 +56,8 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
             tracker: The pipe to the master's resource tracker, if it uses shared memory.
             shown: The levels of the master's loggers; None if it does not show tasks' output and logs.
             initializer: The arguments of `Runner.initialize`.
-            variables: The program's variables that a fork shares with it.
+            shared objects: The objects that a fork shares with the program, by id.
+            variables: The variables with such objects that cannot be sent, which a fork keeps whole.
             is_single: Whether it is the only worker of an Executor.
         initargs: The initializer's arguments, if they are inherited.
     """
@@ -92,7 +94,8 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
     variables.kept.update(setup.get("variables", {}))
-    variables.is_single.extend([True] * setup["is_single"])
+    shared_memory.inherited.update(setup.get("shared objects", {}))
+    variables.process.is_single = setup["is_single"]
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
         connection.close()  # the master then waits only a moment for threads of the initializer
         return

@@ -36,7 +36,12 @@ class UserModules:
         self._tops: set[str] = set()
 
     def takes(self, members: Mapping[str, Any]) -> bool:
-        """Return whether it has no other version of any of these files."""
+        """Return whether it has no other version of any of these files, nor of their packages."""
+        for path in members:
+            package, _, name = path.rpartition("/")
+            was_namespace = package.replace("/", ".") in self._folders and path not in self._digests
+            if name == "__init__.py" and was_namespace:
+                return False
         return all(
             self._digests.get(path, member.digest) == member.digest for path, member in members.items()
         )

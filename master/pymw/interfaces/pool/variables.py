@@ -16,6 +16,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from enum import EnumMeta
 from types import FunctionType, ModuleType
 from typing import Any
@@ -26,9 +27,23 @@ from pymw.programs.own_modules import imported
 Name = tuple[str, str]  # a module, and one of its classes or functions; "" for the module itself
 Owner = tuple[Name, Any]  # what has variables: a dictionary of globals, a class or a function
 
+
+@dataclass
+class _Process:
+    """What kind of process this is.
+
+    Attributes:
+        is_single: Whether it is the only worker of an Executor.
+        follows_folder: Whether tasks get the program's current folder, unless an initializer chose one.
+    """
+
+    is_single: bool = False
+    follows_folder: bool = False
+
+
+process = _Process()
 _MISSING = object()
 kept: dict[Name, dict[str, Any]] = {}
-is_single: list[bool] = []  # has an entry in the only worker of an Executor
 _left: dict[tuple[str, str, Any], Any] = {}  # by module, variable, and the program's value
 _of_initializer: list[Owner] = []  # objects that it has made still use these
 

@@ -50,7 +50,8 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
         if not variables or not (is_restored or is_reported):
             continue
         is_mapped = any(isinstance(data, Stored) for data in group.stored)
-        watched.append((number, tuple(map(tuple, variables)), is_mapped))
+        has_shared_part = any(key in group.objects for key in workers.inherited)
+        watched.append((number, tuple(map(tuple, variables)), is_mapped or has_shared_part))
         if is_restored and is_mapped and snapshot.code.may_write and _loads_quickly(group):
             reloaded.append(number)
         if is_reported:  # a task that sets a variable for itself does not read what another has left

@@ -26,6 +26,8 @@ from pymw.programs.graph.definitions import has_identity
 from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import PickledValue, Variable
+from pymw.programs.large_data import shared_memory
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -39,7 +41,7 @@ class Group(NamedTuple):
         values: Their values in the program, in the same order.
         data: The pickle of that list.
         objects: The objects in it that have an identity, by id.
-        replacements: What the pickle has instead of unpicklable parts and of paths into a module's folder.
+        replacements: What the pickle has instead of unpicklable and shared parts, and of paths that move.
         stored: The large data that the pickle refers to.
         checks: What tasks check of its objects; see task_checks.py.
     """
@@ -63,7 +65,7 @@ class _Component(NamedTuple):
 def make_groups(
     values: dict[Variable, PickledValue],
     snapshot: Snapshot,
-    is_local: bool,
+    workers: Workers,
     cache: dict[tuple[Variable, ...], Group],
 ) -> list[Group]:
     """Return variables in groups that share no object, in the order in which a worker loads them.
@@ -71,14 +73,14 @@ def make_groups(
     Args:
         values: The variables to send.
         snapshot: The snapshot that has them.
-        is_local: Whether the workers run on this computer.
+        workers: The workers.
         cache: Groups to use instead of pickling their variables again. New ones are added to it.
     """
     groups = []
     for component in _connected_components(values):
         variables = tuple(component.values)
         if variables not in cache:
-            cache[variables] = _pickle_group(component, snapshot, is_local)
+            cache[variables] = _pickle_group(component, snapshot, workers)
         groups.append(cache[variables])
     # Loading an object may run its __setstate__ or __hash__, which may need plain values and functions.
     groups.sort(key=lambda group: (bool(group.objects), not _has_only_functions(group)))
@@ -107,18 +109,25 @@ def _objects_with_identity(pickled: PickledValue) -> dict[int, Any]:
     }
 
 
-def _pickle_group(component: _Component, snapshot: Snapshot, is_local: bool) -> Group:
-    replacements: dict[int, Replacement] = {}
+def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -> Group:
+    replacements = {
+        key: Replacement(component.objects[key], PickledCall(shared_memory.inherited_object, key))
+        for key in workers.inherited
+        if key in component.objects
+    }
     checks: list[PickledCall] = []
     for variable, pickled in component.values.items():
-        checks += task_checks.of_variable(variable.display_name(), pickled.objects, pickled.references)
+        copied = pickled.objects
+        if workers.inherited:
+            copied = {key: obj for key, obj in copied.items() if key not in workers.inherited}
+        checks += task_checks.of_variable(variable.display_name(), copied, pickled.references)
         if variable.module in snapshot.modules.imported:
-            replacements |= _moving_paths(pickled.objects.values(), variable.module, is_local)
-    has_moving_paths = bool(replacements)
+            replacements |= _moving_paths(pickled.objects.values(), variable.module, workers.is_local)
+    has_other_pickle = bool(replacements)
     for pickled in component.values.values():
         replacements |= pickled.stand_ins
     values = [pickled.value for pickled in component.values.values()]
-    if len(values) == 1 and not has_moving_paths and not checks:  # the variable's own pickle will do
+    if len(values) == 1 and not has_other_pickle and not checks:  # the variable's own pickle will do
         (pickled,) = component.values.values()
         data, references = pickled.data, pickled.references
     else:

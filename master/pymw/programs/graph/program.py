@@ -69,7 +69,7 @@ class Program:
         self._task_checks = TaskChecks(snapshot, workers)
         sendable = self._sendable_variables()
         self.sent = {variable: pickled.value for variable, pickled in sendable.items()}
-        self._groups = make_groups(sendable, snapshot, workers.is_local, cache.groups)
+        self._groups = make_groups(sendable, snapshot, workers, cache.groups)
         self._group_with = {object_id: group for group in self._groups for object_id in group.objects}
         self.imports: list[Import] = []
         self.packages: set[str] = set()

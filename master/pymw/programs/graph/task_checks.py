@@ -18,9 +18,11 @@ from pymw_worker.task_process import call_checks
 
 from pymw.programs import notices
 from pymw.programs.graph.definitions import is_definition
+from pymw.programs.graph.instructions import Lookup
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.large_data.shared_memory import is_array_type, is_shared_array
 from pymw.programs.notices import Workers
+from pymw.programs.own_modules import module_origin, named_modules
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.pickles import library_objects
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -68,12 +70,24 @@ class TaskChecks:
     def added_to(self, state: PickledCall) -> PickledCall:
         """Return a program_state.State with the checks that concern its function."""
         seeded = [] if self._seeds_itself else _seeded_modules()
-        if not (self._caches or seeded or self._seeds_itself):
+        folders = self._folders_of_unknown_modules()
+        if not (self._caches or seeded or self._seeds_itself or folders):
             return state
         libraries = set(map(top_of, self._snapshot.modules.libraries))
         packages = sorted(libraries.intersection(map(top_of, seeded)))
-        checks = PickledCall(call_checks.FunctionChecks, self._caches, seeded, packages, self._seeds_itself)
-        return PickledCall(call_checks.with_checks, state, checks)
+        arguments = self._caches, seeded, packages, self._seeds_itself, folders
+        return PickledCall(
+            call_checks.with_checks, state, PickledCall(call_checks.FunctionChecks, *arguments)
+        )
+
+    def _folders_of_unknown_modules(self) -> tuple[str, ...]:
+        """Return where a task of a run may find modules by a computed name, which its key does not cover."""
+        if not (self._workers.is_local and self._workers.is_stored):
+            return ()
+        code = self._snapshot.code
+        if Lookup.MODULE not in code.lookups and code.names.isdisjoint(named_modules.IMPORTERS):
+            return ()
+        return tuple(module_origin.own_folders())
 
     def of_arguments(self, objects: dict[int, Any], references: References) -> list[PickledCall]:
         """Return the checks of a call's arguments, given the objects in their pickle."""

@@ -6,7 +6,19 @@ import mmap
 import sys
 from typing import Any
 
+from pymw_worker.task_process import absent
+
 _SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
+
+# In a fork of the program: the objects that it shares with the program, by their ids there.
+inherited: dict[int, Any] = {}
+
+
+def inherited_object(object_id: int) -> Any:
+    """Return an object that this process shares with the program. Pickles of variables call this."""
+    if object_id not in inherited:  # `pymw retry` has a bundle of another program
+        return absent.stand_in("a shared object", RuntimeError("only the program's own processes have it"))
+    return inherited[object_id]
 
 
 def is_shared(value: Any) -> bool:

@@ -124,6 +124,13 @@ def added_package_folders(with_compiled: bool) -> list[str]:
     return folders
 
 
+def own_folders() -> list[str]:
+    """Return the folders of sys.path in which the user's modules may be."""
+    folders = [str(Path(entry).absolute()) for entry in sys.path if isinstance(entry, str)]
+    others = (folder for folder in folders if not _is_site_folder(folder))
+    return [folder for folder in others if not (folder + os.sep).startswith(_STANDARD_LIBRARY)]
+
+
 class Owner(Enum):
     """The owner of a module, which decides whether it is sent."""
 

@@ -20,7 +20,7 @@ from pymw.programs.own_modules.module_origin import Owner
 
 _MAX_FILE = 1 << 20  # bytes; a larger file holds data
 _LONGEST = 200  # characters of a name
-_IMPORTERS = ("import_module", "__import__", "run_module", "resolve_name", "locate")
+IMPORTERS = ("import_module", "__import__", "run_module", "resolve_name", "locate")
 # "models", "models.Ricker", "models:Ricker", and the "models." of f"models.{name}"
 _ANY_NAME = re.compile(r"[A-Za-z_]\w*(?:[.:][A-Za-z_]\w*)*\.?", re.ASCII)
 # A single word is no evidence by itself: "secrets" must not send secrets.py.
@@ -37,7 +37,7 @@ def find(
         files: The files that it gets.
         mentions: The names in its code. A single word, such as "plot", counts only if it imports by name.
     """
-    pattern = _DOTTED_NAME if mentions.isdisjoint(_IMPORTERS) else _ANY_NAME
+    pattern = _DOTTED_NAME if mentions.isdisjoint(IMPORTERS) else _ANY_NAME
     names = dict.fromkeys(text for text in strings if len(text) <= _LONGEST and pattern.fullmatch(text))
     for file in files:
         text = config_files.text_of(file, _MAX_FILE)

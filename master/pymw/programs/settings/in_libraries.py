@@ -40,6 +40,7 @@ CHANGING_METHODS = {
 _SETTING_WORDS = (
     *("conf", "default", "disable", "enable", "option", "rc", "register", "set", "style", "theme", "use"),
 )
+_MAX_FUNCTIONS = 20  # that are read to judge one getter
 _RANDOM_WORDS = {"seed", "state", "rng"}  # with these settings all tasks would draw equal numbers
 
 
@@ -57,7 +58,7 @@ def _is_installed(module: str) -> bool:
 def set_by_assignment(target: Dotted) -> Iterator[Place]:
     """Yield the setting that an assignment makes, if its target is in a library."""
     module, *steps = _from_innermost_module(target)
-    if not steps:
+    if not steps or not _is_safe_to_follow(target):
         return
     if steps[-1] == SUBSCRIPT:
         yield from _contents((module, *steps[:-1]))
@@ -68,6 +69,8 @@ def set_by_assignment(target: Dotted) -> Iterator[Place]:
 def set_by_call(call: LibraryCall) -> Iterator[Place]:
     """Yield the settings that a call makes, if its function is in an installed package."""
     if len(call.function) < 2 or not _is_installed(call.function[0]):  # `tqdm = tqdm.tqdm` has no attribute
+        return
+    if not _is_safe_to_follow(call.function):
         return
     # The last step is no module here, although dask.delayed is both a function and a module.
     owner_path, name = _from_innermost_module(call.function[:-1]), call.function[-1]
@@ -86,6 +89,35 @@ def set_by_call(call: LibraryCall) -> Iterator[Place]:
         yield Place((*owner_path, name, call.key, "update"))
     elif names_setter(name):
         yield from _changed_by(getattr(owner, name, None))
+
+
+def _is_safe_to_follow(path: Dotted) -> bool:
+    """Return whether the calls in a path have no effect: `get_current_fig_manager()` opens a figure."""
+    for position, step in enumerate(path):
+        name = step.removesuffix("()")
+        # A library may create the object with its settings when it is first asked for it.
+        if name == step or names_setter(name) or "context" in name.lower():
+            continue
+        if not _only_reads(find((*path[:position], name))):
+            return False
+    return True
+
+
+def _only_reads(getter: Any) -> bool:
+    """Return whether the code of a function, and of those that it names, changes nothing."""
+    functions = _functions_of(getter)
+    for function in functions:  # the list grows meanwhile
+        names = names_of(function.__code__)
+        if names.may_write or names.assigned_attributes or len(functions) > _MAX_FUNCTIONS:
+            return False
+        named = [function.__globals__.get(name) for name in names.read]
+        for module in [value for value in named if isinstance(value, ModuleType)]:
+            named += [vars(module).get(name) for name in names.all]
+        callees = [
+            callee for value in named if type(value) is FunctionType for callee in _functions_of(value)
+        ]
+        functions += [callee for callee in callees if callee not in functions]
+    return bool(functions)
 
 
 def names_setter(name: str) -> bool:

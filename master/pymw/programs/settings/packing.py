@@ -24,7 +24,7 @@ from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import pickling
-from pymw.programs.settings import in_libraries, statements, values
+from pymw.programs.settings import forked, in_libraries, statements, values
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
@@ -51,6 +51,11 @@ class PackedSettings:
         # Only a function that reads sys.argv gets it, so that a run can continue with another command line.
         if snapshot.code.names.isdisjoint(_READERS_OF_ARGV):
             self.settings = tuple((place, value) for place, value in settings if place != table.ARGV)
+        self._forked = dict(forked.variables_of_libraries(snapshot, workers.forked_by))
+        self.settings = (
+            *(pair for pair in self.settings if pair[0] not in self._forked),
+            *self._forked.items(),
+        )
         self.imports: dict[str, list[Import]] = {}
         self._libraries = _libraries_to_reset(snapshot, workers)
         self._may_set = _may_make_settings(snapshot)
@@ -80,6 +85,8 @@ class PackedSettings:
 
     def _is_left_alone(self, place: Place, value: Any) -> bool:
         """Return whether a worker need not check a setting before each call, which takes microseconds."""
+        if place in self._forked:  # the library's initializer or its tasks may assign it, as in a fork
+            return True
         may_change = self._may_set and top_of(place.module) in self._libraries
         return values.is_default(place, value) and not may_change
 

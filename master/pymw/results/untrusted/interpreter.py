@@ -23,7 +23,7 @@ from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
 from pymw.results.untrusted.placeholders import Arguments, Key, Name, Placeholder, Unfinished, refusal
-from pymw.results.untrusted.program_classes import definer, made_by_calls, static
+from pymw.results.untrusted.program_classes import definer, made_by_calls, new_named_tuple, static
 
 _NEWOBJ = ("copyreg", "__newobj__")
 _RECONSTRUCTOR = ("copyreg", "_reconstructor")
@@ -44,6 +44,7 @@ _PLAIN_REPR = vars(object)["__repr__"]
 # Bytes of memory that each takes, with its place in the tables that check it.
 _NAME, _INSTANCE = 400, 600
 _ATTRIBUTE = 100
+_CLASS, _FIELD = 100_000, 200  # a new class, and each character of its fields: it takes long, too
 
 
 class Interpreter(BasicOpcodes):
@@ -97,6 +98,14 @@ class Interpreter(BasicOpcodes):
 
     def unknown(self, position: int) -> int:
         raise refusal(f"opcode {self._data[position - 1]:#04x} (persistent id, extension, buffer or unknown)")
+
+    def _find_for_new(self, key: Key) -> type | None:
+        """Like `_find`, but make the class of named tuples that only the task has had."""
+        if self._find(key) is None and key[1].endswith(")"):
+            self._budget.take(_CLASS + _FIELD * len(key[1]))
+            self._budget.spend(_CLASS + _FIELD * len(key[1]))
+            self._found[key] = self._classes.admitted(new_named_tuple(key))
+        return self._found[key]
 
     def _find(self, key: Key) -> type | None:
         """Return the class of this name, or None if its instances must not be built."""
@@ -248,7 +257,7 @@ class Interpreter(BasicOpcodes):
         self._pay(args)
         if cls.key == _UUID and not args:
             return standard_types.new_uuid()
-        named_class = self._find(cls.key)
+        named_class = self._find_for_new(cls.key) if args else self._find(cls.key)
         if named_class is None:
             raise refusal(cls.name)
         if (described := libraries.new(named_class)) is not None:

@@ -8,9 +8,11 @@ taken whose instances are data: they can be made, kept and thrown away without a
 from __future__ import annotations
 
 import enum
+import re
 import sys
 import typing
 from abc import ABCMeta
+from collections import namedtuple
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from importlib.machinery import ModuleSpec
@@ -51,6 +53,7 @@ members_of: Callable[[type], Mapping[str, Any]] = type.__dict__["__dict__"].__ge
 _qualname_of: Callable[[type], str] = type.__dict__["__qualname__"].__get__
 # Where classes say to be that a program makes by a call: the second one before Python 3.12.
 _NAMELESS = ("__main__", "types")
+_WITH_FIELDS = re.compile(r"(?P<name>\w+)\((?P<fields>[\w, ]+)\)")
 
 
 def find(key: Key) -> type | None:
@@ -103,6 +106,21 @@ def all_own() -> dict[Key, type]:
                     name = _qualname_of(cls)
                     by_key[module, name] = by_key[module, name_with_fields(name, members_of(cls))] = cls
     return by_key
+
+
+@lru_cache(maxsize=1024)
+def new_named_tuple(key: Key) -> type | None:
+    """Return a class for a name such as Row(x, y), of named tuples that a task has made; None for others."""
+    match = _WITH_FIELDS.fullmatch(key[1])
+    if match is None:
+        return None
+    fields = tuple(match["fields"].split(", "))
+    try:
+        # It accepts only identifiers. With `rename`, these include the _1 that pandas has for other columns.
+        cls: Any = namedtuple(match["name"], fields, rename=True, module=key[0])  # type: ignore[misc]
+    except (ValueError, SyntaxError):
+        return None
+    return cls if cls._fields == fields else None
 
 
 def loaded(module: str, name: str) -> type | None:

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import numpy
+from statsmodels.base.data import ModelData
 from statsmodels.iolib.table import Cell, Row
 from statsmodels.regression.linear_model import GLS, OLS, WLS
 from statsmodels.tsa.ardl.model import ARDLResults, ARDLResultsWrapper, UECMResults, UECMResultsWrapper
@@ -38,11 +39,33 @@ _FORMULA = ("restore_model_spec", "restore_design_info")  # asks to evaluate it;
 _CHOICES = [name for name in vars(tools) if name.startswith("prefix_")]  # compiled classes by precision
 
 
+class _LeftOut:
+    """Explains the absence of an attribute that only the evaluation of a formula would give.
+
+    It belongs to the class. If an instance had the attribute, its next pickle would ask for that evaluation.
+    """
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, data: Any, owner: type) -> Any:
+        message = f"{owner.__name__!r} object has no attribute {self._name!r}"
+        if "formula" in getattr(data, "__dict__", ()):
+            message += (
+                ", because PyMW does not evaluate a volunteer's formula: predict in the task, or pass a "
+                "design matrix, as in predict(matrix, transform=False)"
+            )
+        raise AttributeError(message)
+
+
 @rebuilds(*_FORMULA)
 def _data(made: Any, state: Any) -> None:
-    set_attributes(
-        made, {name: part for name, part in named(type(made), state).items() if name not in _FORMULA}
-    )
+    attributes = named(type(made), state)
+    for request in _FORMULA:
+        if attributes.pop(request, False):
+            name = request.removeprefix("restore_")
+            setattr(ModelData, name, _LeftOut(name))
+    set_attributes(made, attributes)
 
 
 def _negative_binomial(made: Any, state: Any) -> None:

@@ -1,0 +1,63 @@
+"""Compares what a task's value depends on, although the keys of its function and arguments do not show it.
+
+FAST, EXACT = object(), object()               # in conf.py; both have the same pickle
+master.submit(solve, conf.FAST)
+master.submit(load_and_run, "models.ricker")   # imports that module by its name
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from pymw_worker.task_process import call_checks
+
+from pymw.dispatching.task_findings import LOADED_MODULES
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.graph import parts
+from pymw.programs.graph.call_arguments import has_only_atoms
+from pymw.programs.graph.program import Program
+from pymw.programs.own_modules import module_origin
+from pymw.tasks.ending import Ending
+
+
+def names_of_markers(bundle: CodeBundle, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> bytes:
+    """Return where the function's variables have the markers among some arguments; b"" if they have none."""
+    if bundle.program is None or has_only_atoms(args, kwargs):
+        return b""
+    markers = list(filter(_is_marker, parts.of((args, dict(kwargs)))))
+    places = _places_of_markers(bundle.program) if markers else {}
+    names = [places.get(id(marker), "") for marker in markers]
+    return ascii(names).encode() if any(names) else b""
+
+
+def _is_marker(obj: Any) -> bool:
+    """Return whether only its identity tells an object from others of its class."""
+    kind = type(obj)
+    if kind is object:
+        return True
+    is_plain = (
+        kind.__eq__ is object.__eq__ and not issubclass(kind, type) and module_origin.is_own(kind.__module__)
+    )
+    return is_plain and not getattr(obj, "__dict__", None) and not getattr(kind, "__slots__", None)
+
+
+def _places_of_markers(program: Program) -> dict[int, str]:
+    places: dict[int, str] = {}
+    readable = program.snapshot.variables.readable & program.sent.keys()
+    for variable in sorted(readable, key=repr):
+        for number, marker in enumerate(filter(_is_marker, parts.of(program.sent[variable]))):
+            places.setdefault(id(marker), f"{variable.full_name()} {number}")
+    return places
+
+
+def edited_module(end: Ending, bundle: CodeBundle | None) -> str:
+    """Return a module that a finished task may have imported by name, and that has changed since; or ""."""
+    for entry in end.facts.get(LOADED_MODULES, "").split():
+        name, _, checksum = entry.partition(":")
+        if (bundle is not None and name in bundle.modules) or not module_origin.is_own(name):
+            continue  # the key covers it, or it is compared as a package
+        spec = module_origin.spec_of(name)
+        if spec is not None and spec.origin and call_checks.checksum_of_file(spec.origin) != checksum:
+            return name
+    return ""

@@ -33,7 +33,7 @@ def names_of_markers(bundle: CodeBundle, args: tuple[Any, ...], kwargs: Mapping[
 
 def _is_marker(obj: Any) -> bool:
     """Return whether only its identity tells an object from others of its class."""
-    kind = type(obj)
+    kind: Any = type(obj)
     if kind is object:
         return True
     is_plain = (

@@ -229,7 +229,7 @@ class _ProgramInPlace:
                 if name in sys.modules:
                     self._replaced.setdefault(name, sys.modules[name])
                     sys.modules[name] = main
-            loader.enter()  # type: ignore[no-untyped-call]
+            loader.enter()
             self._loader = loader
 
     def leave(self) -> None:
@@ -242,7 +242,7 @@ class _ProgramInPlace:
     def _leave_loader(self) -> None:
         loader, self._loader = self._loader, None
         if loader is not None:
-            loader.leave()  # type: ignore[no-untyped-call]
+            loader.leave()
 
 
 _in_place = _ProgramInPlace()

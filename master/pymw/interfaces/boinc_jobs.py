@@ -18,7 +18,8 @@ from pymw_worker.bundle import SOURCE
 
 from pymw import results
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.protocol.backend import Backend, Comparison, Job, batch_of, data_name
+from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.backend import Backend, Job, batch_of, data_name
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason

@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.backend import Backend, Comparison, FinishedJob, Job
+from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason

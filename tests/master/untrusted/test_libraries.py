@@ -26,7 +26,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import UntrustedResult, results
-from pymw.boinc.protocol.backend import Comparison
+from pymw.boinc.protocol.abilities import Comparison
 from pymw.interfaces import boinc_jobs
 from pymw.results import read_untrusted
 from pymw.results.untrusted import accounting, libraries, stand_ins

@@ -13,7 +13,7 @@ from pymw_packager.names import APP
 from pymw_packager.progress import Progress
 from pymw_worker import names
 
-from pymw.boinc.protocol import layer_list
+from pymw.boinc.protocol import abilities, layer_list
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.jobs import (
@@ -29,15 +29,12 @@ from pymw.boinc.protocol.jobs import (
 from pymw.boinc.protocol.layer_list import LAYERS_APP, LayerList, ListedLayer, platform_app
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts, Pythons
 from pymw.boinc.protocol.project_status import Status
-from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw.boinc.protocol.waiting_reasons import NEW, Reason
-from pymw.errors import ProjectError, PyMWError
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.errors import ProjectError
 from pymw.system.files import error_context
 from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
-from pymw.tasks.counts import FunctionCounts
 
 UPLOAD_TITLE = "packages and files"  # of the progress bar
-_NO_JOB = "pymw_none"  # a name that no program gives to a job
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
@@ -187,30 +184,18 @@ class FinishedJob:
     files: Path | None = None
 
 
-@dataclass(frozen=True)
-class Comparison:
-    """A result that the program must compare with earlier ones of its job.
+class Backend(
+    abilities.StatesOffers,
+    abilities.HasLimits,
+    abilities.RelaysMessages,
+    abilities.AsksToCompare,
+    abilities.ExplainsWaiting,
+    ABC,
+):
+    """A project. Any thread may use it. All methods raise ProjectError or InterfaceError.
 
-    Attributes:
-        job, result: their names.
-        file: the result's file.
-        earlier: files of earlier results by their names.
+    A subclass needs only the abstract methods; abilities.py has what it may add.
     """
-
-    job: str
-    result: str
-    file: Path
-    earlier: dict[str, Path]
-
-
-class Backend(ABC):
-    """A project. Any thread may use it. All methods raise ProjectError or InterfaceError."""
-
-    learns: bool = False
-    """Whether the project itself learns how long functions take."""
-
-    takes_messages: bool = False
-    """Whether running tasks can send messages from volunteers' computers through it."""
 
     progress: Progress = Progress()
     """Shows large uploads."""
@@ -222,46 +207,6 @@ class Backend(ABC):
         The public keys have 32 bytes each; if there are none, tasks are not signed. The file is None if the
         secret key is kept elsewhere.
         """
-
-    def can_agree(self, agreement: Agreement) -> bool:
-        """Return whether the project can check that results agree in this way."""
-        return True
-
-    def sends_files(self) -> bool:
-        """Return whether tasks may have output files."""
-        return True
-
-    def offers_cores(self, cores: int) -> bool:
-        """Return whether a task may use this many cores."""
-        return True
-
-    def offers_runtime(self, runtime: str) -> bool:
-        """Return whether there are app versions with this runtime; "" is a normal Python."""
-        return True
-
-    def cards(self) -> tuple[Sequence[str], int | None]:
-        """Return the values that the options gpu ("" for no card) and gpu_memory (at most) may have."""
-        return ("",), None
-
-    def pythons(self) -> Sequence[Pythons]:
-        """Return the Pythons of the volunteers' app versions; empty if the project does not report them."""
-        return ()
-
-    def targets(self) -> Sequence[Target]:
-        """Return the app versions that the project's computers get; empty if it does not report them."""
-        return ()
-
-    def packaging_command(self) -> str:
-        """Return the command that builds the next app versions on the server; options may follow it."""
-        return "pymw_setup --upgrade"
-
-    def demand(self) -> Demand:
-        """Return the default requirements of a job."""
-        return Demand()
-
-    def max_input(self) -> int:
-        """Return the bytes of an input file that the project surely accepts; 0 for any size."""
-        return 0
 
     @abstractmethod
     def stage(self, data: bytes | Path, batch: str) -> str:
@@ -284,60 +229,13 @@ class Backend(ABC):
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         """Submit jobs. Those whose names the project already has are skipped."""
 
-    def processors(self) -> int:
-        """Return how many processors its active computers lend; 0 if it does not say."""
-        return 0
-
-    def is_full(self) -> bool:
-        """Return whether the project cannot accept more jobs now, nor any other request."""
-        return False
-
-    def may_recover(self, error: PyMWError) -> bool:
-        """Return whether to continue after this error, because the project may come back."""
-        return False
-
     @abstractmethod
     def poll(self, seconds: float) -> list[FinishedJob]:
         """Wait at most `seconds`; return the jobs of any program that ended since the last call."""
 
-    def messages(self, batch: str) -> Iterable[tuple[str, TaskMessages]]:
-        """Return the new messages of a batch's running tasks, with the jobs' names."""
-        return ()
-
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
-        """Let the project's pages show the progress of a batch's program; return False if they don't."""
-        return False
-
-    def comparisons(self, batch: str) -> Iterable[Comparison]:
-        """Yield the results of a batch that the program must compare. Their files exist until the next."""
-        return ()
-
-    def end_comparison(self, result: str, agrees_with: str) -> None:
-        """Report the earlier result that one agrees with; "" for none. Both are names."""
-        raise NotImplementedError
-
     @abstractmethod
     def working(self, names: Sequence[str]) -> dict[str, str]:
         """Return which of these jobs volunteers are working on, with a description of the volunteers."""
-
-    def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
-        """Return why these jobs have not ended, as far as the project knows."""
-        return {}
-
-    def obstacle(self) -> Reason | None:
-        """Return why a new job would go to no computer now; None if it would, or if that is unknown.
-
-        Its kind is waiting_reasons.BUILDING while the server builds an app version that is needed.
-        """
-        reason = self.reasons([_NO_JOB]).get(_NO_JOB)
-        return None if reason is None or reason.kind == NEW else reason
-
-    def lost(self, names: Sequence[str]) -> set[str]:
-        """Return which of these jobs must be submitted again, because the project no longer has them.
-
-        This happens after an earlier state of the project was restored.
-        """
-        return set()
 
     @abstractmethod
     def existing_jobs(self, names: Sequence[str]) -> set[str]:

@@ -24,8 +24,8 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
+from pymw.boinc.protocol.abilities import Comparison
 from pymw.boinc.protocol.backend import (
-    Comparison,
     DescribedBackend,
     FinishedJob,
     Job,

@@ -16,7 +16,8 @@ from pathlib import Path
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.backend import Comparison, FinishedJob, Replica, Unreachable
+from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.backend import FinishedJob, Replica, Unreachable
 from pymw.boinc.protocol.jobs import LOG_NBYTES
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import ErrorMask

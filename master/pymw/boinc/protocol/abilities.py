@@ -1,0 +1,152 @@
+"""What a project can do besides running jobs. Each ability is optional.
+
+`backend.Backend` inherits them all, and their members' defaults say that it lacks them. To give a backend an
+ability, override the members of that class.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from pymw_packager.layers.targets import Target
+
+from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.protocol.task_messages import TaskMessages
+from pymw.boinc.protocol.waiting_reasons import NEW, Reason
+from pymw.errors import PyMWError
+from pymw.tasks.agreement import Agreement
+from pymw.tasks.counts import FunctionCounts
+
+_NO_JOB = "pymw_none"  # a name that no program gives to a job
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """A result that the program must compare with earlier ones of its job.
+
+    Attributes:
+        job, result: their names.
+        file: the result's file.
+        earlier: files of earlier results by their names.
+    """
+
+    job: str
+    result: str
+    file: Path
+    earlier: dict[str, Path]
+
+
+class StatesOffers:
+    """Says what its app versions and computers offer, so that a task is refused early or fits them."""
+
+    def can_agree(self, agreement: Agreement) -> bool:
+        """Return whether the project can check that results agree in this way."""
+        return True
+
+    def sends_files(self) -> bool:
+        """Return whether tasks may have output files."""
+        return True
+
+    def offers_cores(self, cores: int) -> bool:
+        """Return whether a task may use this many cores."""
+        return True
+
+    def offers_runtime(self, runtime: str) -> bool:
+        """Return whether there are app versions with this runtime; "" is a normal Python."""
+        return True
+
+    def cards(self) -> tuple[Sequence[str], int | None]:
+        """Return the values that the options gpu ("" for no card) and gpu_memory (at most) may have."""
+        return ("",), None
+
+    def pythons(self) -> Sequence[Pythons]:
+        """Return the Pythons of the volunteers' app versions; empty if the project does not report them."""
+        return ()
+
+    def targets(self) -> Sequence[Target]:
+        """Return the app versions that the project's computers get; empty if it does not report them."""
+        return ()
+
+    def packaging_command(self) -> str:
+        """Return the command that builds the next app versions on the server; options may follow it."""
+        return "pymw_setup --upgrade"
+
+    def demand(self) -> Demand:
+        """Return the default requirements of a job."""
+        return Demand()
+
+    def processors(self) -> int:
+        """Return how many processors its active computers lend; 0 if it does not say."""
+        return 0
+
+    learns: bool = False
+    """Whether the project itself learns how long functions take."""
+
+
+class HasLimits:
+    """Limits what it accepts, and may be away or lose jobs."""
+
+    def max_input(self) -> int:
+        """Return the bytes of an input file that the project surely accepts; 0 for any size."""
+        return 0
+
+    def is_full(self) -> bool:
+        """Return whether the project cannot accept more jobs now, nor any other request."""
+        return False
+
+    def may_recover(self, error: PyMWError) -> bool:
+        """Return whether to continue after this error, because the project may come back."""
+        return False
+
+    def lost(self, names: Sequence[str]) -> set[str]:
+        """Return which of these jobs must be submitted again, because the project no longer has them.
+
+        This happens after an earlier state of the project was restored.
+        """
+        return set()
+
+
+class RelaysMessages:
+    """Passes on what running tasks and their program have to say."""
+
+    takes_messages: bool = False
+    """Whether running tasks can send messages from volunteers' computers through it."""
+
+    def messages(self, batch: str) -> Iterable[tuple[str, TaskMessages]]:
+        """Return the new messages of a batch's running tasks, with the jobs' names."""
+        return ()
+
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
+        """Let the project's pages show the progress of a batch's program; return False if they don't."""
+        return False
+
+
+class AsksToCompare:
+    """Lets the program decide whether results agree."""
+
+    def comparisons(self, batch: str) -> Iterable[Comparison]:
+        """Yield the results of a batch that the program must compare. Their files exist until the next."""
+        return ()
+
+    def end_comparison(self, result: str, agrees_with: str) -> None:
+        """Report the earlier result that one agrees with; "" for none. Both are names."""
+        raise NotImplementedError
+
+
+class ExplainsWaiting:
+    """Knows why jobs have not ended."""
+
+    def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
+        """Return why these jobs have not ended, as far as the project knows."""
+        return {}
+
+    def obstacle(self) -> Reason | None:
+        """Return why a new job would go to no computer now; None if it would, or if that is unknown.
+
+        Its kind is waiting_reasons.BUILDING while the server builds an app version that is needed.
+        """
+        reason = self.reasons([_NO_JOB]).get(_NO_JOB)
+        return None if reason is None or reason.kind == NEW else reason

@@ -1,0 +1,290 @@
+"""What an interface can do besides running tasks. Each ability is optional.
+
+`base.Interface` inherits them all, and their members' defaults say that it lacks them. To give an interface
+an ability, override the members of that class.
+"""
+
+from __future__ import annotations
+
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from pymw import results
+from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.errors import InterfaceError
+from pymw.future import Future
+from pymw.interfaces.preparation import Preparation
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.large_data.shared_arguments import SharedArguments
+from pymw.programs.large_data.stored_data import Store
+from pymw.programs.user_function import PackedCall, UserFunction
+from pymw.tasks.counts import FunctionCounts
+from pymw.tasks.declarations import Interfaces
+from pymw.tasks.ending import Ending
+from pymw.tasks.options import Options
+
+if TYPE_CHECKING:
+    from pymw_packager.layers.plan import Plan
+
+Task = Future[Any]
+
+
+class TakesCalls:
+    """Chooses the form in which it gets a function and its arguments."""
+
+    in_process: bool = False
+    """Whether it accepts functions themselves (task.work.function, task.call as (args, kwargs)).
+
+    Otherwise it gets task.bundle, a CodeBundle, and task.call, the pickled arguments.
+    """
+
+    task_class: ClassVar[type[Task]] = Future
+    """The class of the tasks that it gets."""
+
+    any_python: bool = False
+    """Whether workers may have another version of Python, so that the original's tasks are sent as source."""
+
+    shares_arguments: bool = False
+    """Whether large arguments that several calls have are moved into task.bundle, to be sent once."""
+
+    completes_calls: bool = False
+    """Whether it adds the contents of a call's files itself (parcels.completed), when they are needed."""
+
+    hash_seed: str | None = None
+    """PYTHONHASHSEED for the workers of a run, set before `open`; None: use hash_seed.of_program."""
+
+    def prepare(
+        self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> tuple[CodeBundle | None, Any]:
+        """Return the values for a task's `bundle` and `call`. Raises FunctionError."""
+        if self.in_process:
+            return None, (args, kwargs)
+        packed = work.pack(args, kwargs)
+        return self._shared_arguments.moved(*packed) if self.shares_arguments else packed
+
+    @cached_property
+    def _shared_arguments(self) -> SharedArguments:
+        return SharedArguments()
+
+    @property
+    def store(self) -> Store | None:
+        """Where it keeps large arrays once for all tasks; None if each task has a copy."""
+        return None
+
+
+class OffersOptions(TakesCalls):
+    """Supports some options of tasks, and refuses tasks that it cannot run."""
+
+    kind_with_bundles: ClassVar[Interfaces] = Interfaces.USERS_OWN
+    """Its kind, unless it is `in_process`."""
+
+    has_runtimes: bool = False
+    """Whether tasks may run outside a Python process (the option runtime)."""
+
+    @property
+    def kind(self) -> Interfaces:
+        """Its kind, by which each option of tasks declares whether this interface supports it."""
+        return Interfaces.THREADS if self.in_process else self.kind_with_bundles
+
+    def check(self, task: Task) -> None:
+        """Raise InterfaceError if a new task can never run, so that `submit` raises it."""
+
+    def patience(self, options: Options) -> float | None:
+        """Return the seconds after `started` when the master must stop a task; None: never.
+
+        More than options.timeout if the workers enforce that limit themselves.
+        """
+        return options.timeout
+
+    def time_out(self, task: Task, end: Ending) -> bool:
+        """Begin to stop a task that has exceeded its time limit, and report it later with `end`.
+
+        Returns False if the interface cannot do that: then the master cancels the task.
+        """
+        return False
+
+
+class CombinesCalls:
+    """Runs several calls of a map as one job, because starting a job costs time."""
+
+    chunk_width: int = 0
+    """How many tasks run at once, if Master.map may combine many calls into one task; otherwise 0."""
+
+    job_seconds: float = 0.0
+    """Minimum seconds of a job if starting one costs seconds: Master.map combines calls to reach it.
+
+    0 if each task is a separate job.
+    """
+
+    def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
+        """Return the arguments of one of several calls in a task. Raises ArgumentError."""
+        return work.pack_one(args)
+
+    def job_limits(self, options: Options) -> tuple[float, int]:
+        """Return the target seconds of a job with several calls, and its value's maximum bytes (0: any)."""
+        return self.job_seconds, 0
+
+    def max_input(self) -> int:
+        """Return the maximum bytes of the arguments of a job with several calls; 0 for any size."""
+        return 0
+
+    def known_processors(self) -> int:
+        """Return how many jobs can run at once, so that a map's calls are spread over all; 0 if unknown."""
+        return 0
+
+    def compares_results(self) -> bool:
+        """Return whether several workers may run the same task, and their results must agree.
+
+        Otherwise a job with several calls may return before making all of them, and the rest goes into other
+        jobs.
+        """
+        return False
+
+
+class SendsFiles(OffersOptions):
+    """Gives tasks their files and packages, and brings their outputs back."""
+
+    in_place: bool = False
+    """Whether tasks without files run in the program's folder."""
+
+    on_volunteers: bool = False
+    """Whether tasks run on other people's computers, which get no secrets and no environment variables."""
+
+    def will_publish(self, files: Mapping[str, Path]) -> None:
+        """Count files that tasks will get, by their names there, to tell the user what strangers can read."""
+
+    def room_for_outputs(self, options: Options) -> int:
+        """Return the bytes of files that a task can bring back without any risk of failing by them."""
+        return sys.maxsize if self.kind in Interfaces.BUILT_IN_PROCESSES else 0
+
+    def plan(self, bundle: CodeBundle, options: Options) -> Plan:
+        """Return the layers that a task gets; the first time, make them. Raises as Environments.plan."""
+        raise InterfaceError("this interface sends no packages")
+
+    def renew(self, tasks: list[Task]) -> None:
+        """Note that these tasks have got more packages, for those that it has but no worker has begun."""
+
+
+class DistrustsValues:
+    """Gets values from computers that may be hostile."""
+
+    allow: tuple[type | str, ...] = ()
+    """Classes and libraries that untrusted values may use; the master adds to it before `open`."""
+
+    trusted: bool = False
+    """Whether values from a project's computers are unpickled; the master sets it before `open`."""
+
+    takes_anything: bool = False
+    """Whether workers on this computer may return values that volunteers may not, as in the original."""
+
+    def read(self, data: bytes) -> Any:
+        """Return a value or exception from a worker's pickle.
+
+        Our own workers are trusted; interfaces with untrusted ones override this. May raise any exception.
+        """
+        return results.read_trusted(data)
+
+
+class OutlivesProgram(ABC):
+    """Keeps a run's tasks going between two starts of the program."""
+
+    origin: Mapping[str, Any] = {}
+    """Arguments of registry.named that create it again, for commands that manage a run."""
+
+    def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
+        """Take over unfinished tasks that an earlier program of the same run started.
+
+        For interfaces whose work outlives the program. Returns the tasks whose end it will report; the others
+        are passed to `start`.
+
+        Args:
+            tasks: Each with its last handle from `note`, or "". The program may have died before it really
+                started that work.
+        """
+        return []
+
+    @abstractmethod
+    def close(self) -> None:
+        """See `Interface.close`."""
+
+    def detach(self, wanted: Callable[[], Collection[str]]) -> None:
+        """Close, but leave a run's unfinished work in place, so that a later program can `adopt` it.
+
+        Call `wanted` for that work's handles, once no more tasks are reported as ended.
+        """
+        self.close()
+
+    def withdraw(self, left: Collection[str]) -> None:  # noqa: B027
+        """Stop the work with these handles, which earlier programs left. Called instead of `open`."""
+
+
+class ShowsProgress:
+    """Tells how far tasks are, and why they wait."""
+
+    width: int = 0
+    """How many tasks run at once; 0 if unknown."""
+
+    label: str = ""
+    """The run's or program's name, for people who see its tasks elsewhere; set before `open`."""
+
+    function_counts: Mapping[str, FunctionCounts] = {}
+    """The master's current numbers of tasks, by the name of their function; set before `open`."""
+
+    def progress(self, task: Task) -> float:
+        """Return how much of a running task is done, from 0 to 1; 0 if unknown."""
+        return 0.0
+
+    @cached_property
+    def preparation(self) -> Preparation:
+        """Where it states long steps that come before a worker has a task, such as an upload."""
+        return Preparation()
+
+    def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
+        """Return why these tasks have not ended, as far as that is known."""
+        return {}
+
+    def delay(self) -> str:
+        """Return the fixable reasons why its tasks are waiting, as of the last check; "" for none.
+
+        This is kept for programs that call it. `Master.why` has all reasons.
+        """
+        return ""
+
+    def records(self, task: Task) -> bytes:
+        """Return the records of a running task's reports so far (pymw_worker/reports.py)."""
+        return b""
+
+    def output(self, task: Task) -> tuple[str, str]:
+        """Return the end of a running task's stdout and stderr, if its options ask for it."""
+        return "", ""
+
+    def get_status(self) -> dict[str, Any]:
+        """Return facts about the interface, by name."""
+        return {}
+
+
+class NamesWorkers(ABC):
+    """Lets the original's scheduling functions choose a worker for each task."""
+
+    @abstractmethod
+    def room(self) -> int:
+        """See `Interface.room`."""
+
+    def get_available_workers(self) -> list[Any]:
+        """Return the workers that could take a task now, in any form; [None] if they are all equal.
+
+        Raises InterfaceError, like `room`.
+        """
+        return [None] if self.room() > 0 else []
+
+    def no_match(self) -> bool:
+        """Called when no task fits an available worker. Return True to be asked again at once."""
+        return False
+
+    def no_task(self) -> bool:
+        """Called when no task is waiting. Return True to be asked again at once, as in simulated time."""
+        return False

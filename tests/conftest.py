@@ -14,6 +14,7 @@ import pytest
 pytest_plugins = [
     "tests.bench.fixtures",
     "tests.bench.limits",
+    "tests.bench.parts",
     "tests.bench.prepare",
     "tests.bench.selection",
     "tests.faults.plugin",

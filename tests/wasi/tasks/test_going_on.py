@@ -156,7 +156,9 @@ def test_the_client_hears_of_snapshots_and_pauses_and_aborts_the_task(
     client = job.client
     assert client is not None
     wait_for(lambda: client.status()["checkpoint_cpu_time"] > 0, "a checkpoint", 30)
-    assert 0 < client.status()["fraction_done"] < 0.5
+    # On a busy machine, the first snapshot can come before the first step.
+    wait_for(lambda: client.status()["fraction_done"] > 0, "progress", 30)
+    assert client.status()["fraction_done"] < 0.5
     client.send("<suspend/>")
     (task,) = tasks_in(job.slot)
     wait_for(lambda: _state(task) == "T", "the task to stand still", 5)

@@ -54,8 +54,9 @@ def on_windows(guest: Path, chroot: Chroot) -> Iterator[Program]:
         requests = wine.c / "requests"
         os.mkfifo(requests)
         script = 'exec "$@" 0<>requests'  # the end of its input would end the task
-        command = [*chroot.prefix(wine.c, wine.environment()), "sh", "-c", script, "sh", "wine"]
-        yield Program([*command, f"C:\\{program.name}"], wine.path, requests)
+        system = chroot.prefix(wine.c, wine.environment())
+        plain = ["wine", f"C:\\{program.name}"]
+        yield Program([*system, "sh", "-c", script, "sh", *plain], wine.path, requests, system, plain)
 
 
 _numbers = itertools.count()

@@ -1,12 +1,15 @@
 """Starts the host with a small guest, whose arguments say what it does (guest.c)."""
 
 import os
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
+
+from tests.bench.chroot import leash
 
 SECONDS = 60
 SOURCE = Path(__file__).with_name("guest.c")
@@ -28,11 +31,15 @@ class Program:
         command: what starts it.
         seen: how it sees one of our paths.
         requests: a pipe that it has as its input, where that is not the command's own.
+        system: what runs any command on its system, in the folder of that pipe.
+        plain: what starts it there; the default is `command`.
     """
 
     command: Sequence[str]
     seen: Callable[[Path], str] = str
     requests: Path | None = None
+    system: Sequence[str] = ()
+    plain: Sequence[str] = ()
 
 
 class Task:
@@ -109,10 +116,22 @@ class Bench:
 
     def start(self, *steps: str, options: Sequence[str] = ()) -> Task:
         """Start a guest that does these steps; its folder is `/w`."""
+        return Task(self.program.command, steps, [*self._places(), *options], self.program.requests)
+
+    def shell_command(self, *steps: str, options: Sequence[str] = ()) -> str:
+        """Return the command with which a script for `shell` starts such a guest."""
+        host = self.program.plain or self.program.command
+        return shlex.join([*host, *self._places(), *options, "--", *steps])
+
+    def shell(self, script: str) -> list[str]:
+        """Run a shell script on the host's system, in the home folder, and return its lines."""
+        command = [*self.program.system, "sh", "-c", f"cd {shlex.quote(self.home.name)} || exit; {script}"]
+        with leash() as held:
+            return subprocess.check_output(command, stdin=held, cwd=self.home.parent, text=True).splitlines()
+
+    def _places(self) -> list[str]:
         folder = f"/w={self.program.seen(self.folder)}"
-        snapshot = self.program.seen(self.snapshot)
-        common = ["--folder", folder, "--snapshot", snapshot]
-        return Task(self.program.command, steps, [*common, *options], self.program.requests)
+        return ["--folder", folder, "--snapshot", self.program.seen(self.snapshot)]
 
     def run(self, *steps: str, options: Sequence[str] = ()) -> list[str]:
         """Return what these steps print; they must succeed."""

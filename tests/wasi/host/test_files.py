@@ -150,13 +150,23 @@ def test_a_removed_file_that_another_program_holds_leaves_its_name_free(anywhere
     (anywhere.folder / "d").mkdir()
     (anywhere.folder / "d" / "a").write_text("old")
     scanner = Bench(anywhere.program, anywhere.home / "scanner")
-    options = ["--folder", f"/other={anywhere.program.seen(anywhere.folder)}"]
-    scanning = scanner.start("open-read /other/d/a 1", "pause", "say on x", options=options)
-    scanning.until("pausing")
-    lines = anywhere.run("unlink /w/d/a", "open-new /w/d/a 1", "write 1 new", "unlink /w/d/a", "rmdir /w/d")
-    assert lines == ["unlink 0", "open-new 0", "write 3", "unlink 0", "rmdir 0"]
-    scanning.send("stop")
-    assert scanning.end()[0] == 75
+    shared = ["--folder", f"/other={anywhere.program.seen(anywhere.folder)}"]
+    scan = scanner.shell_command("open-read /other/d/a 1", "pause", "say on x", options=shared)
+    steps = ["unlink /w/d/a", "open-new /w/d/a 1", "write 1 new", "unlink /w/d/a", "rmdir /w/d"]
+    remove = anywhere.shell_command(*steps)
+    # One shell starts both. Each command has its own process ids, and Wine's server, which two commands
+    # would share, takes a process of the one for that of the other.
+    script = f"""
+        mkfifo scanning removing
+        {{ {scan} 0<>scanning; echo "scanner $?"; }} | {{
+            read opened; read pausing
+            {remove} 0<>removing; echo "remover $?"
+            echo stop >scanning
+            read ended; echo "$ended"
+        }}
+    """
+    printed = anywhere.shell(script)
+    assert printed == ["unlink 0", "open-new 0", "write 3", "unlink 0", "rmdir 0", "remover 0", "scanner 75"]
     assert anywhere.files() == {}
 
 

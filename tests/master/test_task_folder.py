@@ -25,8 +25,8 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module", params=["multicore", "generic"])
-def master(request):
-    with pymw.Master(request.param, max_workers=1) as master:
+def master(request, tmp_path_factory):
+    with pymw.Master(request.param, max_workers=1, files_to=tmp_path_factory.mktemp("files")) as master:
         yield master
 
 

@@ -152,6 +152,8 @@ def test_preferences_that_rule_a_stay_out(data, reason):
 
 
 def test_preferences_that_allow_a_stay():
+    unused = "<http_server_name></http_server_name><http_server_port>80</http_server_port>"  # as 7.20 writes
+    assert Preferences(init_data(proxy=unused), "lab.example").proxy is None
     exempt = "<use_socks_proxy/><no_proxy>other.example, http://lab.example:80/</no_proxy>"
     assert Preferences(init_data(proxy=exempt), "lab.example").proxy is None
     forged = f"<source_project><proxy_info>{HTTP_PROXY % 1}</proxy_info></source_project>"

@@ -17,6 +17,7 @@ _STATE_PERIOD = 1.0  # seconds; the client writes its state no more often
 
 _ATTACHED = re.compile("\\s*(https?://[!-.0-;=-~][!-;=-~]*?)/?\\s*</master_url>")
 _LIMITS = ("max_bytes_sec_up", "max_bytes_sec_down", "daily_xfer_limit_mb", "network_wifi_only")
+_PROXIES = ("<use_http_proxy/>", "<use_socks_proxy/>", "<autodetect_server_name>")
 _THROTTLES = ("cpu_usage_limit", "niu_cpu_usage_limit")  # percent; the second holds while the user is away
 _NO_NEW_TASKS, _SUSPENDED = "<dont_request_more_work/>", "<suspended_via_gui/>"
 
@@ -78,6 +79,8 @@ def _proxy(settings, host):
     if not settings.lstrip().startswith("<proxy_info>"):
         return None
     proxy = settings.partition("</proxy_info>")[0]
+    if not [tag for tag in _PROXIES if tag in proxy]:  # older clients write the element even so
+        return None
     exempt = [entry.strip().split("://")[-1] for entry in _field(proxy, "no_proxy").split(",")]
     if host in [re.split("[:/]", entry)[0] for entry in exempt]:
         return None

@@ -31,11 +31,14 @@ master
 runs maps
 dispatching
 interfaces
+files
 boinc
 future
 results
 programs
+files.data_files
 tasks
+files.file_names
 system
 errors
 terminal durations old_paths
@@ -112,13 +115,19 @@ def test_each_layer_imports_only_lower_ones(package: str) -> None:
     lines = LAYERS[package].splitlines()
     layers = {folder: layer for layer, line in enumerate(lines) for folder in line.split()}
     modules = [module for module in MODULES if module.startswith(f"{package}.")]
-    assert set(layers) == {module.split(".")[1] for module in modules}
+
+    def part(module: str) -> str:
+        """A module that has its own line belongs to that layer, and not to its folder's."""
+        inside = module.partition(".")[2]
+        return inside if inside in layers else inside.partition(".")[0]
+
+    assert set(layers) == set(map(part, modules))
     wrong = [
         f"{module} imports {name}"
         for module in modules
         for name in imports(module)
-        if name.startswith(f"{package}.") and name.split(".")[1] != module.split(".")[1]
-        if layers[name.split(".")[1]] <= layers[module.split(".")[1]]
+        if name.startswith(f"{package}.") and part(name) != part(module)
+        if layers[part(name)] <= layers[part(module)]
     ]
     assert wrong == []
 

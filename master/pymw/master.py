@@ -16,9 +16,9 @@ from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
-from pymw.dispatching.named_files import NamedFiles
-from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.errors import FunctionError, warn
+from pymw.files.named_files import NamedFiles
+from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.maps.chunking import MEASURED, CallSource, Chunking

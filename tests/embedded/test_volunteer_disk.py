@@ -12,7 +12,7 @@ import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.remote import account_key
 from pymw.cli.main import main
-from pymw.programs.bundles import data_files
+from pymw.files import data_files
 from pymw_server.embedded import backend
 from pymw_server.embedded.http import app
 from pymw_server.embedded.layout import Layout

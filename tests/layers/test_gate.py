@@ -8,9 +8,8 @@ from pathlib import Path
 import pytest
 from pymw.boinc.protocol import code_signing
 from pymw.errors import ArgumentError
-from pymw.interfaces import publishing
+from pymw.files import data_files, publishing
 from pymw.programs import code_bundle
-from pymw.programs.bundles import data_files
 from pymw.tasks import task_keys
 from pymw.tasks.options import Options
 from pymw_packager import private_files

@@ -3,7 +3,8 @@
 import sys
 
 import pytest
-from pymw.interfaces import environments, publishing
+from pymw.files import publishing
+from pymw.interfaces import environments
 from pymw.programs import code_bundle
 from pymw.tasks.options import Options
 from pymw_packager import private_files

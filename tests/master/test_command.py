@@ -13,7 +13,8 @@ import pymw
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from pymw.programs.named_files import parcels
+from pymw.files import parcels
+from pymw.programs.bundles import older_workers
 from pymw_worker import bundle
 from pymw_worker import command as worker
 from pymw_worker import parcels as worker_parcels
@@ -91,7 +92,7 @@ def test_the_shell_is_bash_and_runs_nothing_in_arithmetic(monkeypatch: pytest.Mo
 def test_a_large_argument_is_not_read_into_memory_and_the_task_has_its_own_copy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.programs.bundles.data_files.LARGE", 1000)
+    monkeypatch.setattr("pymw.files.data_files.LARGE", 1000)
     (tmp_path / "large").write_bytes(b"x" * 100_000)
     program = pymw.command("echo >> {}; wc -c < {}", shell=True)
     assert list(program.sendable((tmp_path / "large",), {})[1]["pymw_files"].values()) == [None]
@@ -158,7 +159,7 @@ def test_files_of_the_user_are_never_replaced_or_removed(
     with ProcessPoolExecutor(1) as processes, pymw.Master(processes) as master:
         assert master.submit(pymw.command("cat"), Path("in.txt")).result().stdout == "mine"
     Path("other").write_text("sent", encoding="utf-8")
-    monkeypatch.setitem(sys.modules, parcels.MODULE, worker_parcels)
+    monkeypatch.setitem(sys.modules, older_workers.PARCELS, worker_parcels)
     parcel = parcels.Parcel({"in.txt": Path("other"), "new/a": Path("other")}, None)
     pickle.loads(parcels.completed(parcels.added(pickle.dumps(None), [parcel])).call)
     assert worker.Command(["cat"])("in.txt", "new/a").stdout == "minesent"

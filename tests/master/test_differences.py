@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pymw
 import pytest
-from pymw.dispatching.returning import file_report
-from pymw.dispatching.returning.differences import Differences, Workers
+from pymw.files.returning import file_report
+from pymw.files.returning.differences import Differences, Workers
 from pymw.future import Future, Owner
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending

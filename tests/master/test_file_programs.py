@@ -9,7 +9,7 @@ import sys
 
 import pymw
 import pytest
-from pymw.dispatching.returning.file_report import inputs_of
+from pymw.files.returning.file_report import inputs_of
 
 from tests.bench.soak import rounds
 
@@ -125,8 +125,8 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
 KILLED = """
 import os, sys, types
 from pathlib import Path
-from pymw.dispatching.output_files import OutputFiles
-from pymw.dispatching.returning.file_report import FileReport
+from pymw.files.returning.output_files import OutputFiles
+from pymw.files.returning.file_report import FileReport
 from pymw.future import Future, Owner
 from pymw.tasks import ending
 from pymw.tasks.options import Options

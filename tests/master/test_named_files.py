@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.dispatching import file_hints
-from pymw.dispatching.wanted_files import Named
-from pymw.programs.named_files import parcels, strings
-from pymw.programs.named_files.search import Search, endings_among
+from pymw.files import parcels, strings
+from pymw.files.returning import file_hints
+from pymw.files.returning.wanted_files import Named
+from pymw.files.search import Search, endings_among
 from pymw.programs.own_modules import named_modules
 from pymw.tasks.options import Options
 from pymw_worker import moved_paths, names
@@ -226,7 +226,7 @@ def test_a_worker_syncs_a_file_before_it_gets_its_name(monkeypatch):
 
 
 def test_absolute_paths_and_large_files_work_where_the_originals_are_gone(generic, monkeypatch):
-    monkeypatch.setattr("pymw.programs.bundles.data_files.LARGE", 12)
+    monkeypatch.setattr("pymw.files.data_files.LARGE", 12)
     task = function_of("def task(path): return os.path.realpath(path) != str(path), path.read_text()")
     assert generic.submit(task, Path("tables/x.csv")).result(60) == (True, "tables/x.csv")
     task = function_of("def task(path, original):\n    os.system(original)\n    return path.read_text()")
@@ -270,7 +270,7 @@ def test_a_command_gets_the_files_that_its_strings_name_except_secrets():
 
 
 def test_too_much_at_once_is_refused_with_a_remedy(generic, monkeypatch):
-    monkeypatch.setattr("pymw.programs.named_files.parcels._MAX_SMALL_FILES", 10)
+    monkeypatch.setattr("pymw.files.data_files._MAX_SMALL_FILES", 10)
     with pytest.raises(pymw.ArgumentError, match=r"the directory tables.*paths of its own files"):
         generic.submit(function_of(READ), "tables")
 

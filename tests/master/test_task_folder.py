@@ -13,10 +13,10 @@ import pymw
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from pymw.dispatching import file_hints
-from pymw.dispatching.output_files import OutputFiles
-from pymw.dispatching.returning.differences import Differences, Workers
-from pymw.dispatching.returning.file_report import FileReport
+from pymw.files.returning import file_hints
+from pymw.files.returning.differences import Differences, Workers
+from pymw.files.returning.file_report import FileReport
+from pymw.files.returning.output_files import OutputFiles
 from pymw.future import Future, Owner
 from pymw.tasks import ending
 from pymw.tasks.options import Options

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.files import data_files
 from pymw.interfaces.boinc import BOINCInterface
-from pymw.programs.bundles import data_files
 from pymw_packager import client_folder, task_keys
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer

@@ -15,9 +15,9 @@ from pathlib import Path
 import pymw_worker
 import pytest
 from pymw.boinc.embedded.volunteer import Volunteer
+from pymw.files.task_folder import TaskFolders
 from pymw.programs import code_bundle
 from pymw.programs.bundles import several_calls
-from pymw.programs.bundles.task_folder import TaskFolders
 from pymw.tasks.options import Options
 from pymw_packager.client_process import free_port
 from pymw_worker import arguments, bundle, log, names, outcome

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from pymw.files.task_folder import TaskFolders
 from pymw.programs import code_bundle
-from pymw.programs.bundles.task_folder import TaskFolders
 from pymw.tasks.options import Options
 from pymw_worker import file_watch, outputs
 

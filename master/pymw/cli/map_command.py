@@ -23,12 +23,12 @@ from pymw.cli.map_inputs import Inputs
 from pymw.cli.map_output import Printer
 from pymw.cli.retry import add_interface_to, chosen
 from pymw.errors import ArgumentError
+from pymw.files import parcels
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.base import Interface
 from pymw.master import Master
 from pymw.programs.command import Command, FileName, is_file, is_folder
-from pymw.programs.named_files import parcels
 
 DESCRIPTION = """\
 Runs a program once for each value after `:::`. With several `:::`, it runs once for each combination. In the

@@ -16,8 +16,8 @@ from contextlib import suppress
 
 from pymw_packager.user_path import user_path
 
+from pymw.files import data_files
 from pymw.master import Master
-from pymw.programs.bundles import data_files
 from pymw.programs.command import is_file, is_folder
 
 _MISSING = "missing"

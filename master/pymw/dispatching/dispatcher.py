@@ -36,16 +36,16 @@ from typing import TYPE_CHECKING, Any
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
-from pymw.dispatching.output_files import FOLDER, OutputFiles
-from pymw.dispatching.returning import file_report
-from pymw.dispatching.returning.differences import Differences, Workers
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.errors import InterfaceError, UntrustedResult
+from pymw.files.returning import file_report
+from pymw.files.returning.differences import Differences, Workers
+from pymw.files.returning.output_files import FOLDER, OutputFiles
+from pymw.files.task_folder import TaskFolders
 from pymw.future import Owner, Reports
 from pymw.interfaces.base import Interface, Task
-from pymw.programs.bundles.task_folder import TaskFolders
 from pymw.system import interrupts, program_end
 from pymw.tasks import ending
 from pymw.tasks.counts import FunctionCounts

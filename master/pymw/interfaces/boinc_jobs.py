@@ -24,13 +24,13 @@ from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
-from pymw.interfaces import environments, publishing
+from pymw.files import parcels, publishing
+from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
 from pymw.tasks import agreement as agreements

@@ -28,6 +28,7 @@ from pymw_worker.arguments import Live
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ModuleMissing
+from pymw.files import parcels
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
@@ -36,7 +37,6 @@ from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.programs.own_modules import module_origin
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files

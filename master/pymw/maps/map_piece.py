@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 from pymw_worker.calls import load
 
 from pymw import results
-from pymw.dispatching import file_hints
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
+from pymw.files.returning import file_hints
 from pymw.future import Future
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments

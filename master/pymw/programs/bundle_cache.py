@@ -20,8 +20,9 @@ from typing import Any, NamedTuple
 from pymw_packager.wasi.facts import PYTHON as WASI_PYTHON
 
 from pymw.errors import FunctionError
+from pymw.files import data_files
 from pymw.programs import code_bundle
-from pymw.programs.bundles import data_files, several_calls
+from pymw.programs.bundles import several_calls
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file

@@ -20,8 +20,9 @@ from pymw_worker import arguments, bundle, container
 from pymw_worker.errors import FormatError
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.programs.bundles import data_files, older_workers, partials
-from pymw.programs.bundles.data_files import PATHS, DataFiles, Files, LargeFile
+from pymw.files import data_files
+from pymw.files.data_files import PATHS, DataFiles, Files, LargeFile
+from pymw.programs.bundles import older_workers, partials
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments

@@ -4,7 +4,7 @@
     future = master.submit(simulate, angle=5, input=Path("runs/a.dat"))
 
 A volunteer has none of these files. Those in the command line (sim, wing.msh) are sent in the code bundle,
-and those among the arguments (runs/a.dat) in a parcel of their call (named_files/parcels.py).
+and those among the arguments (runs/a.dat) in a parcel of their call (files/parcels.py).
 pymw_worker/command.py runs the program there.
 """
 
@@ -30,13 +30,12 @@ from pymw_worker import command as worker
 from pymw_worker.errors import FormatError, ModuleMissing
 
 from pymw.errors import FunctionError, LoadError
-from pymw.programs.bundles import data_files
-from pymw.programs.bundles.data_files import DataFiles
-from pymw.programs.bundles.older_workers import worker_source
+from pymw.files import data_files
+from pymw.files.data_files import DataFiles
+from pymw.files.file_names import name_inside
+from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
-from pymw.tasks.file_names import name_inside
 
 _MODULE = "pymw_command"  # the name of the worker's module in a bundle
 _FILES_KEYWORD = "pymw_files"  # the argument in which a call has its files
@@ -268,8 +267,8 @@ class Command:
                 _PYTHON,
                 source.encode(),
                 modules={
-                    f"{_MODULE}.py": worker_source("pymw_worker.command").encode(),
-                    f"{parcels.MODULE}.py": parcels.module_source(),
+                    f"{_MODULE}.py": older_workers.worker_source("pymw_worker.command").encode(),
+                    f"{older_workers.PARCELS}.py": older_workers.parcels_source(),
                 },
                 files=files.contents,
                 file_facts=files.facts,
@@ -352,7 +351,7 @@ def _add_digests(path: Path, files: _CallFiles) -> str:
 def _add_files(as_typed: str, path: Path, files: _CallFiles) -> str:
     """Add a file, or those of a folder; return its name in the task. Raises OSError, FunctionError."""
     name_in_task = name_inside(path)
-    small, large = parcels.by_size(dict(data_files.all_files({name_in_task: path})))
+    small, large = data_files.by_size(dict(data_files.all_files({name_in_task: path})))
     files.small.append(small)
     files.large.update(large)
     files.listed.update(dict.fromkeys(large))

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from pymw.programs.named_files import parcels
+from pymw.files import parcels
 from pymw.runs import json_values, store
 from pymw.runs.run_folder import error_context
 from pymw.tasks.ending import Ending

@@ -12,7 +12,7 @@ from typing import Any, overload
 
 from pymw import results
 from pymw.errors import TRUSTED_ADVICE, RunError, UntrustedResult
-from pymw.programs.named_files import parcels
+from pymw.files import parcels
 from pymw.runs import json_values, record, run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.tasks import ending

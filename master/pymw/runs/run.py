@@ -20,15 +20,15 @@ from pymw_packager.warn_once import WarnOnce
 
 from pymw import results
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
-from pymw.dispatching.output_files import OutputFiles
-from pymw.dispatching.returning.unasked import unasked_of
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
+from pymw.files import parcels
+from pymw.files.returning.output_files import OutputFiles
+from pymw.files.returning.unasked import unasked_of
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.runs import live_account, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord

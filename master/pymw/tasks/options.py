@@ -24,7 +24,8 @@ from pymw_worker import bundle
 from pymw_worker.errors import FormatError
 from pymw_worker.gpu.cards import TITLES
 
-from pymw.tasks import agreement, checks, file_names
+from pymw.files import file_names
+from pymw.tasks import agreement, checks
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
 

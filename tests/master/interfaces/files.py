@@ -159,7 +159,7 @@ class Files:
     @pytest.mark.needs("takes_files", "own_processes")
     @pytest.mark.sample
     def test_a_large_input_file_is_read_where_it_is(self, master, tmp_path, monkeypatch):
-        monkeypatch.setattr("pymw.programs.bundles.data_files.LARGE", 1000)
+        monkeypatch.setattr("pymw.files.data_files.LARGE", 1000)
         (tmp_path / "large 1.bin").write_bytes(b"large" * 1000)
         (tmp_path / "small").write_text("small")
         with_both = master.options(

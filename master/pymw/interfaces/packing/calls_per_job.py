@@ -14,10 +14,10 @@ from collections import deque
 from dataclasses import dataclass
 from itertools import islice
 
+from pymw.files import parcels
 from pymw.interfaces.base import Task
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.tasks.options import Options
 from pymw.tasks.pace import Pace
 

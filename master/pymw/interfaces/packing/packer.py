@@ -22,11 +22,11 @@ from pymw_worker.errors import Unloadable
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
+from pymw.files import parcels
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending

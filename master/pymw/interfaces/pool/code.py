@@ -25,9 +25,9 @@ from pymw_worker.supervisor import workspace
 from pymw_worker.task_process import function, large_files, library_settings, program_state
 from pymw_worker.task_process.loading import Loader
 
+from pymw.files.data_files import PATHS
 from pymw.interfaces.pool import user_modules, variables
 from pymw.interfaces.pool.variables import Owner
-from pymw.programs.bundles.data_files import PATHS
 
 _KEPT = 200  # loaded functions that a process keeps
 _KEPT_BYTES = 1 << 25  # of their bundles; the loaded objects take about the same again

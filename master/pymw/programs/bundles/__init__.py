@@ -1,7 +1,5 @@
 """The parts of a code bundle besides its pickled function; code_bundle.py puts them together.
 
-data_files.py      the files of the option `files=`
-task_folder.py     lets a task find these files by the program's paths
 source_text.py     a function as source text, for `portable=True`
 oldest_python.py   the versions of Python that can run such a text
 older_workers.py   what Python 2 and the workers of earlier releases need in addition

@@ -69,6 +69,7 @@ if getattr(module, "VERSION", None) != {version}:
     for name in {order!r}:
         exec(sources[name], sys.modules[name].__dict__)
 """
+PARCELS = "pymw_parcels"  # the name of pymw_worker.parcels in a bundle
 
 
 def adapted(source: str, python: str) -> str:
@@ -155,3 +156,8 @@ def calling_builtin(name: str, text: str) -> bytes:
     load_function = pickle.GLOBAL + f"builtins\n{name}\n".encode()
     load_text = pickle.BINUNICODE + len(encoded).to_bytes(4, "little") + encoded
     return load_function + load_text + pickle.EMPTY_DICT + pickle.TUPLE2 + pickle.REDUCE
+
+
+def parcels_source() -> bytes:
+    """Return the module that a code bundle needs for calls with files."""
+    return worker_source("pymw_worker.parcels").encode()

@@ -21,19 +21,19 @@ from weakref import WeakKeyDictionary
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import file_watch, outputs
 
-from pymw.dispatching import file_hints, wanted_files
-from pymw.dispatching.returning.file_report import FileReport, inputs_of
-from pymw.dispatching.returning.naming import Naming
-from pymw.dispatching.returning.unasked import path_of
-from pymw.dispatching.wanted_files import Named, NamedByTasks
 from pymw.errors import LoadError
+from pymw.files.file_names import name_in_home, relative_name
+from pymw.files.returning import file_hints, wanted_files
+from pymw.files.returning.file_report import FileReport, inputs_of
+from pymw.files.returning.naming import Naming
+from pymw.files.returning.unasked import path_of
+from pymw.files.returning.wanted_files import Named, NamedByTasks
+from pymw.files.task_folder import is_hidden
 from pymw.future import Future
-from pymw.programs.bundles.task_folder import is_hidden
 from pymw.programs.command import Command
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
-from pymw.tasks.file_names import name_in_home, relative_name
 
 Task = Future[Any]
 

@@ -18,11 +18,11 @@ from typing import Any, NamedTuple
 from pymw_worker import outputs, text
 
 from pymw import terminal
-from pymw.dispatching import wanted_files
-from pymw.dispatching.wanted_files import Named
 from pymw.errors import CommandFailed, LoadError
-from pymw.programs.bundles.task_folder import is_hidden
-from pymw.tasks.file_names import last_link, name_in_home, relative_name
+from pymw.files.file_names import last_link, name_in_home, relative_name
+from pymw.files.returning import wanted_files
+from pymw.files.returning.wanted_files import Named
+from pymw.files.task_folder import is_hidden
 from pymw.tasks.options import Options
 
 # Programs and compiled libraries name the file only in their message.

@@ -25,12 +25,11 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from pymw_worker import bundle, container, file_watch, outputs, places
 
 from pymw.errors import FunctionError
-from pymw.programs.bundles import data_files
+from pymw.files import data_files, strings
+from pymw.files.file_names import is_short, name_in_home, program_folders, relative_name, spellings
 from pymw.programs.bundles.older_workers import calling_builtin, worker_source
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import strings
 from pymw.programs.own_modules.module_origin import is_own, top_of
-from pymw.tasks.file_names import is_short, name_in_home, program_folders, relative_name, spellings
 from pymw.tasks.options import Options
 
 _OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data

@@ -16,15 +16,15 @@ import re
 import sys
 from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from pymw_packager import private_files
 
-from pymw.interfaces.base import Task
+from pymw.files import parcels, strings
+from pymw.files.search import Search, endings_among
+from pymw.future import Future
 from pymw.programs.command import Command
-from pymw.programs.named_files import parcels, strings
-from pymw.programs.named_files.search import Search, endings_among
 from pymw.programs.own_modules.module_origin import Owner, is_owned_by
 from pymw.programs.user_function import UserFunction
 
@@ -62,7 +62,7 @@ class NamedByTasks:
     def __init__(self) -> None:
         self._of_functions: WeakKeyDictionary[UserFunction, set[str]] = WeakKeyDictionary()
 
-    def of(self, task: Task, on_volunteers: bool) -> Named:
+    def of(self, task: Future[Any], on_volunteers: bool) -> Named:
         """Return the paths that a task names. Absolute ones outside count only `on_volunteers`."""
         if task.bundle is None or not isinstance(task.call, bytes) or isinstance(task.work.function, Command):
             return Named()

@@ -14,8 +14,8 @@ import os
 import re
 from pathlib import Path
 
+from pymw.files import data_files
 from pymw.programs import config_files
-from pymw.programs.bundles import data_files
 
 # Files of these formats are whole by themselves. Beside one with the same stem, they are usually its results
 # or someone's notes on it, which must not become public.

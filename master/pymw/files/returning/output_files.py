@@ -20,10 +20,10 @@ from weakref import WeakKeyDictionary
 
 from pymw_packager.temporary_folder import TemporaryFolder
 
-from pymw.dispatching.returning.file_report import FileReport
-from pymw.dispatching.returning.in_place import ProgramFolder, sync
-from pymw.dispatching.returning.unasked import unasked_of
 from pymw.errors import InterfaceError
+from pymw.files.returning.file_report import FileReport
+from pymw.files.returning.in_place import ProgramFolder, sync
+from pymw.files.returning.unasked import unasked_of
 from pymw.future import Future
 from pymw.system import files
 from pymw.tasks import ending

@@ -15,9 +15,9 @@ from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from pymw.files.file_names import SCRIPT_FOLDER, program_folders
+from pymw.files.task_folder import Unasked, is_hidden
 from pymw.future import Future
-from pymw.programs.bundles.task_folder import Unasked, is_hidden
-from pymw.tasks.file_names import SCRIPT_FOLDER, program_folders
 
 _NOT_A_PATTERN = re.compile(r"\A/|[:\\]|(\A|/)\.\.(/|\Z)")
 

@@ -22,9 +22,9 @@ from typing import NamedTuple
 
 from pymw_worker import outputs
 
-from pymw.programs.named_files import companions
-from pymw.programs.named_files.strings import looks_like_path
-from pymw.tasks.file_names import last_link, program_folders
+from pymw.files import companions
+from pymw.files.file_names import last_link, program_folders
+from pymw.files.strings import looks_like_path
 
 _LONGEST = 1024  # characters of a path
 _FIELD = re.compile(r"\{[^{}]*\}|%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgi]")  # of str.format and %

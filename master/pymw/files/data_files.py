@@ -26,13 +26,14 @@ from pymw_packager.private_files import own_keys
 from pymw_worker import bundle
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.tasks.file_names import name_in_home, relative_name
+from pymw.files.file_names import name_in_home, relative_name
 
 AnyPath = str | PathLike[str]
 Files = Mapping[str, AnyPath] | Iterable[AnyPath]
 
 # Files of at least this many bytes are not copied for each function and task: tasks read the original.
 LARGE = 100_000_000
+_MAX_SMALL_FILES = 1_000_000_000  # bytes of a function or an argument, which are in memory at once
 
 # The largest files of a library's cache are sent like that too, if they have this many bytes. Then volunteers
 # keep a model when the function changes.
@@ -182,6 +183,30 @@ def _is_followed(subfolder: Path, listed_folder: AnyPath) -> bool:
         return False
     is_circle = any(above.resolve().is_relative_to(target) for above in subfolder.absolute().parents)
     return not is_circle
+
+
+def by_size(files: Mapping[str, Path]) -> tuple[dict[str, Path], dict[str, Path]]:
+    """Return the files that are sent in a parcel or a bundle, and the large ones that are sent beside it.
+
+    Raises ArgumentError if the first ones are too much.
+    """
+    sizes = {name: size_of(path) for name, path in files.items()}
+    small = {name: path for name, path in files.items() if sizes[name] < LARGE}
+    if sum(sizes[name] for name in small) > _MAX_SMALL_FILES:
+        folder = max(small, key=sizes.__getitem__).rpartition("/")[0] or "."
+        raise ArgumentError(
+            f"a task has more than 1 GB of files to send, as in the directory {folder}: give each call the "
+            "paths of its own files as arguments, and keep the directory's name out of the function"
+        )
+    return small, {name: path for name, path in files.items() if name not in small}
+
+
+def size_of(path: Path) -> int:
+    """Return the bytes of a file. Raises ArgumentError."""
+    try:
+        return path.stat().st_size
+    except OSError as error:
+        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
 
 
 def all_files(paths_by_name: Mapping[str, AnyPath]) -> Iterator[tuple[str, Path]]:

@@ -1,6 +1,6 @@
 """Gives each task with `files=True` the files that it names.
 
-programs/named_files/ has the rules. The function's files go into the code bundle, and those of the call into
+The function's files go into the code bundle, and those of the call into
 parcels. Neither counts for the function's key in a run, only for the call's: so a run repeats only the calls
 whose files have changed, and has the same keys on every interface.
 """
@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_packager import private_files
@@ -24,19 +24,32 @@ from pymw_worker.errors import FormatError
 
 from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError
-from pymw.interfaces.base import Interface, Task
-from pymw.programs.bundles import data_files
+from pymw.files import data_files, parcels, strings
+from pymw.files.file_names import last_link
+from pymw.files.parcels import Parcel
+from pymw.files.search import NamedPath, Search, endings_among
+from pymw.future import Future
+from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import FileName
 from pymw.programs.large_data import mapped_data
-from pymw.programs.named_files import parcels, strings
-from pymw.programs.named_files.parcels import Parcel
-from pymw.programs.named_files.search import NamedPath, Search, endings_among
 from pymw.programs.own_modules import named_modules
 from pymw.programs.user_function import UserFunction
-from pymw.tasks.file_names import last_link
 from pymw.tasks.options import Options
+
+Task = Future[Any]
+
+
+class Interface(Protocol):
+    """What this module needs of pymw.interfaces.base.Interface, which documents it."""
+
+    on_volunteers: bool
+    has_runtimes: bool
+    completes_calls: bool
+
+    def will_publish(self, files: Mapping[str, Path]) -> None:
+        """Count files that tasks will get."""
 
 
 @dataclass
@@ -225,7 +238,7 @@ class NamedFiles:
         settings = [path for name, path in sent.items() if name in files.settings]
         contents = _Contents(stamps, modules=named_modules.find((), settings))
         if is_sent:
-            small, contents.large = parcels.by_size(sent)
+            small, contents.large = data_files.by_size(sent)
             self._interface.will_publish(sent)
             if small and not only_key:
                 parcel = Parcel(small, self._memory)
@@ -334,7 +347,7 @@ def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: boo
     present = before.inputs()
     added = data_files.read({name: path for name, path in files.items() if name not in present})
     members = {bundle.FILES + name: content for name, content in added.contents.items()}
-    members[f"{bundle.MODULES}{parcels.MODULE}.py"] = parcels.module_source()
+    members[f"{bundle.MODULES}{older_workers.PARCELS}.py"] = older_workers.parcels_source()
     if not has_own_folder:  # a process pool gives a task a separate folder only if its bundle has a file
         members[f"{bundle.FILES}__pycache__/pymw_folder"] = b""
     facts = dict(before.file_facts)

@@ -13,7 +13,7 @@ import fnmatch
 import re
 from pathlib import Path
 
-from pymw.programs.bundles.task_folder import is_hidden
+from pymw.files.task_folder import is_hidden
 
 _HEAD = 512  # bytes
 _SUFFIXES = """

@@ -24,17 +24,14 @@ from pymw_worker import container
 from pymw_worker import parcels as worker
 
 from pymw.errors import ArgumentError
-from pymw.programs.bundles import data_files
-from pymw.programs.bundles.older_workers import worker_source
+from pymw.programs.bundles.older_workers import PARCELS
 from pymw.programs.changes import fingerprint
 
-MODULE = "pymw_parcels"  # the name of the worker's module in a bundle
 MAX_SEPARATE = 8  # parcels of one job that are separate files: each takes room in its command line
 
 _END_OF_CALL = pickle.TUPLE + pickle.REDUCE + pickle.POP
 _LEAST_SEPARATE = 1 << 16  # bytes; a smaller parcel costs less in each job than one more request does
 _ALWAYS_IN_MEMORY = 1 << 13  # bytes of a parcel
-_MAX_SMALL_FILES = 1_000_000_000  # bytes of a function or an argument, which are in memory at once
 _MAX_IN_MEMORY = 64 << 20  # bytes of all waiting parcels; the others are read again for their jobs
 
 
@@ -158,35 +155,6 @@ def key_of(digests: Mapping[str, str]) -> bytes:
     return fingerprint.of_parts(os.fsencode(part) for pair in sorted(digests.items()) for part in pair)
 
 
-def module_source() -> bytes:
-    """Return the module that a code bundle needs for calls with parcels; older workers lack it."""
-    return worker_source("pymw_worker.parcels").encode()
-
-
-def by_size(files: Mapping[str, Path]) -> tuple[dict[str, Path], dict[str, Path]]:
-    """Return the files that are sent in a parcel or a bundle, and the large ones that are sent beside it.
-
-    Raises ArgumentError if the first ones are too much.
-    """
-    sizes = {name: size_of(path) for name, path in files.items()}
-    small = {name: path for name, path in files.items() if sizes[name] < data_files.LARGE}
-    if sum(sizes[name] for name in small) > _MAX_SMALL_FILES:
-        folder = max(small, key=sizes.__getitem__).rpartition("/")[0] or "."
-        raise ArgumentError(
-            f"a task has more than 1 GB of files to send, as in the directory {folder}: give each call the "
-            "paths of its own files as arguments, and keep the directory's name out of the function"
-        )
-    return small, {name: path for name, path in files.items() if name not in small}
-
-
-def size_of(path: Path) -> int:
-    """Return the bytes of a file. Raises ArgumentError."""
-    try:
-        return path.stat().st_size
-    except OSError as error:
-        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
-
-
 def of(call: Any) -> tuple[Parcel, ...]:
     """Return the parcels whose contents the arguments of a task lack."""
     return call.parcels if isinstance(call, _CallWithParcels) else ()
@@ -231,7 +199,7 @@ def completed(call: bytes, may_separate: bool = False) -> Completed:
 def plain(call: bytes) -> bytes:
     """Return completed arguments without their parcels, for readers that run no code."""
     protocol, rest = call[:2], call[2:]
-    while rest.startswith(pickle.GLOBAL + f"{MODULE}\n".encode()):
+    while rest.startswith(pickle.GLOBAL + f"{PARCELS}\n".encode()):
         position = rest.find(b"\n" + pickle.MARK) + 2
         while rest[position : position + 1] in (pickle.BINUNICODE, pickle.BINBYTES):
             position += 5 + int.from_bytes(rest[position + 1 : position + 5], "little")
@@ -249,7 +217,7 @@ def _needing(pickled: bytes, parcels: Iterable[Parcel], is_for_python_2: bool) -
 def _calling_first(function: str, arguments: list[str | bytes], pickled: bytes) -> bytes:
     """Return a pickle that calls a function of the worker's module before it loads its value."""
     protocol, rest = pickled[:2], pickled[2:]
-    pieces = [protocol, pickle.GLOBAL + f"{MODULE}\n{function}\n".encode(), pickle.MARK]
+    pieces = [protocol, pickle.GLOBAL + f"{PARCELS}\n{function}\n".encode(), pickle.MARK]
     for argument in arguments:
         instruction = pickle.BINUNICODE if isinstance(argument, str) else pickle.BINBYTES
         content = argument.encode() if isinstance(argument, str) else argument

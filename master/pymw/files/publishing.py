@@ -27,7 +27,7 @@ from pymw_worker import bundle, container
 from pymw import terminal
 from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import ArgumentError
-from pymw.programs.bundles import data_files
+from pymw.files import data_files
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin
 from pymw.tasks.options import Options

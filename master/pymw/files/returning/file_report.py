@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 from pymw_worker import bundle, file_watch
 from pymw_worker.moved_paths import MISMATCH
 
+from pymw.files.file_names import relative_name
 from pymw.future import Future
 from pymw.tasks.ending import Ending
-from pymw.tasks.file_names import relative_name
 
 _MISSED = re.compile(rf"{re.escape(file_watch.MISSED)}(.*)\n")
 _LINE = re.compile(rf"{re.escape(file_watch.LINE)}(?P<kind>[a-z-]+) (?P<number>[0-9]{{1,18}}) (?P<path>.*)\n")

@@ -29,12 +29,12 @@ from weakref import ref
 from pymw_worker import file_watch, outcome, outputs
 
 from pymw import terminal
-from pymw.dispatching.returning import withheld
-from pymw.dispatching.returning.file_report import FileReport, inputs_of
-from pymw.dispatching.returning.naming import Naming
-from pymw.dispatching.returning.unasked import path_of, unasked_of
+from pymw.files.returning import withheld
+from pymw.files.returning.file_report import FileReport, inputs_of
+from pymw.files.returning.naming import Naming
+from pymw.files.returning.unasked import path_of, unasked_of
+from pymw.files.task_folder import is_hidden
 from pymw.future import Future
-from pymw.programs.bundles.task_folder import is_hidden
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 

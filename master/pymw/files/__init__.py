@@ -1,0 +1,37 @@
+"""The files of tasks: which ones leave this computer, and which ones come back.
+
+    MASK = "mask.png"
+    def measure(path):
+        save(Path("areas", Path(path).stem), area(imread(path), imread(MASK)))
+    master.map(measure, glob("photos/*.jpg"))       # with files=True
+
+The function reads mask.png, which goes into its code bundle. Each call reads one photo, which goes with that
+call's job, and names a place in `areas` for its output. Six rules hold:
+
+1. A string counts only where the code uses it as a path. Keys, subscripts, labels and comparisons don't. A
+   pattern is matched whole, and only in the folder to which it is applied. Settings are read with their
+   format's parser. Whether a folder is PyMW's own is never guessed from a name.
+2. The user sees everything before it leaves: a list has each file with its reason. A file that no path names
+   exactly is a *guess*, and at a terminal PyMW asks before new guesses leave. `.pymwignore` keeps files here.
+3. There is one gate for every byte, whatever its size and however it was named. PyMW's own keys never pass
+   it. Other secrets pass only if `files=` names that very file.
+4. What a task was told is checked against this computer, and a difference is a warning. A volunteer learns
+   nothing by that, and causes nothing to be sent. Formats that span files arrive whole, or with a warning.
+5. With `files=True`, outputs come back to the places that the call or the function names by rule 1, except
+   code and anything else that a tool would run. A warning names whatever else a task has created or changed.
+6. A file is replaced only by a task that succeeded, and that either had its contents or wrote it anew.
+   Otherwise both versions are kept.
+
+Sending; start reading at named_files.py, which does these steps for each task with `files=True`:
+
+search.py         rule 1: the files that a task's paths name
+companions.py     rules 1 and 4: the files that libraries read together with these
+strings.py        the strings that a value holds
+publishing.py     rules 2 and 3; the gate itself is pymw_packager.private_files, because layers need it too
+parcels.py        how the files of a call travel
+data_files.py     how those of a function do; programs/ builds on it
+file_names.py     the names that files have in a task; tasks/ builds on it
+task_folder.py    lets a task find its files by the program's paths
+
+returning/ has rules 4 to 6.
+"""

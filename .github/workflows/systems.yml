@@ -24,8 +24,8 @@ jobs:
     env:
       CI: "" # with CI set, a test that lacks BOINC or Wine fails instead of being skipped
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
           cache: pip

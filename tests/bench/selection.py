@@ -5,7 +5,9 @@ nothing checks.
 """
 
 import inspect
+import sys
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 
@@ -24,6 +26,25 @@ SLOW_FIXTURES = {
     "wasi_runtime",
     "wheel",
     "windows_python",
+}
+# On Windows, --quick runs only what tests/windows/test_quick_tests.py can try in Wine: these files of
+# tests/master, which need no numpy. Left out are their tests with these words in the name, which need Unix's
+# signals, HOME, names of libraries, or colons in PYTHONPATH.
+ON_WINDOWS = {
+    "test_arguments.py": ("installed_package", "functions_as_arguments"),
+    "test_by_value.py": (),
+    "test_code_files.py": (),
+    "test_command_line.py": (),
+    "test_cores.py": (),
+    "test_display.py": (),
+    "test_functions.py": (),
+    "test_future.py": (),
+    "test_master.py": ("ctrl_c",),
+    "test_modules.py": ("folder_of_any_name",),
+    "test_options.py": ("home_folder",),
+    "test_public_names.py": (),
+    "test_sources.py": (),
+    "test_waiting_tasks.py": (),
 }
 MARKERS = (
     "slow: not in make quick; for tests that take a second or more, and files with hardly any others",
@@ -45,13 +66,21 @@ def pytest_configure(config: pytest.Config) -> None:
         config.addinivalue_line("markers", marker)
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """On Windows, --quick doesn't even import the other files, which may name Unix's signals."""
+    if sys.platform == "win32" and config.getoption("--quick") and collection_path.is_file():
+        is_listed = collection_path.parent.name == "master" and collection_path.name in ON_WINDOWS
+        return None if is_listed else True
+    return None
+
+
 @pytest.hookimpl(tryfirst=True)  # before `-m soak` looks at the marks
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in filter(_is_beyond_sample, items):
         for mark in only_soaking("make test runs it in another class"):
             item.add_marker(mark)
     quick = config.getoption("--quick")
-    left_out = {item for item in items if not _applies(item) or (quick and is_slow(item))}
+    left_out = {item for item in items if not _applies(item) or (quick and not _is_quick_here(item))}
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
     for item in filter(_calls_rounds, items):
@@ -75,6 +104,11 @@ def is_slow(item: pytest.Item) -> bool:
     if item.get_closest_marker("small_build"):
         slow_fixtures.discard("packages")
     return marked or bool(slow_fixtures)
+
+
+def _is_quick_here(item: pytest.Item) -> bool:
+    needs_unix = any(word in item.name for word in ON_WINDOWS.get(item.path.name, ()))
+    return not is_slow(item) and not (needs_unix and sys.platform == "win32")
 
 
 def _is_beyond_sample(item: pytest.Item) -> bool:

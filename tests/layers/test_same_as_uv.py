@@ -118,6 +118,28 @@ def test_a_script_s_block_has_the_same_settings(index, lab, tmp_path):
     assert packages_for(plan(LINUX, imports=(), file=script), LINUX) == {"fitter-1.0"}
 
 
+@pytest.mark.parametrize("place", ["file", "variable"])
+def test_the_user_s_own_settings_apply_to_a_plain_project(index, lab, tmp_path, monkeypatch, place):
+    index.add("fitter", "9.0")
+    lab.add("fitter", "1.0")
+    if place == "file":
+        (tmp_path / "config/uv").mkdir(parents=True)
+        (tmp_path / "config/uv/uv.toml").write_text(f'index = [{{ url = "{lab.folder.as_uri()}" }}]')
+        monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    else:
+        monkeypatch.setenv("UV_INDEX", lab.folder.as_uri())
+    file = write_project(tmp_path / "study", ["fitter"], [])
+    assert packages_for(plan(LINUX, imports=(), file=file), LINUX) == {"fitter-1.0"}
+
+
+def test_a_project_keeps_the_versions_of_its_lock_file(index, tmp_path):
+    index.add("fitter", "1.0")
+    file = write_project(tmp_path / "study", ["fitter"], [])
+    assert uv(index, file.parent, "lock").returncode == 0
+    index.add("fitter", "9.0")
+    assert packages_for(plan(LINUX, imports=(), file=file), LINUX) == {"fitter-1.0"}
+
+
 def test_a_member_of_a_workspace_has_the_settings_of_its_root(index, lab, tmp_path):
     index.add("fitter", "9.0")
     lab.add("fitter", "1.0")

@@ -122,7 +122,9 @@ def _of_script(text: str, file: Path) -> Statement:
     if block is None:
         raise _unknown(file)
     content = _toml("\n".join(line[2:] for line in block["content"].splitlines()), file)
-    lines = uv.of_script(content, file) if uv.has_settings(content) else content.get("dependencies", ())
+    of_user = _settings_of_user()
+    needs_uv = uv.has_settings(content) or uv.user_has_settings(of_user)
+    lines = uv.of_script([content, *of_user], file) if needs_uv else content.get("dependencies", ())
     return _for_pip(file, lines, content.get("requires-python", ""))
 
 
@@ -171,8 +173,12 @@ def _of_pyproject(content: Mapping[str, Any], file: Path, installed: Mapping[str
     lines = list(content["project"].get("dependencies", ()))
     warnings = []
     settings = [content, *_settings_around(file)]
-    if any(map(uv.has_settings, settings)):
-        chosen = uv.of_project(settings, file, installed)
+    locked = _locked_versions(file.with_name("uv.lock"))
+    # The user's settings for uv say nothing about a project that another tool manages.
+    may_be_uv = not tools.keys() & {"poetry", "pixi"}
+    of_user = _settings_of_user()
+    if any(map(uv.has_settings, settings)) or (may_be_uv and (locked or uv.user_has_settings(of_user))):
+        chosen = uv.of_project([*settings, *of_user], file, {**installed, **locked})
         warnings = list(_other_versions(uv.chosen_versions(chosen), installed, lines, file))
         lines = list(uv.without_hashes(chosen, installed))
     else:
@@ -200,6 +206,20 @@ def _settings_around(file: Path) -> Iterator[Mapping[str, Any]]:
             return
 
 
+def _settings_of_user() -> list[Mapping[str, Any]]:
+    from pymw_packager.layers.stated import uv
+
+    return [{"tool": {"uv": _toml(read_text(file), file)}} for file in uv.user_files()]
+
+
+def _locked_versions(lock: Path) -> dict[str, str]:
+    """Return the versions in a project's uv.lock, by name. uv keeps them as long as they fit."""
+    if not lock.is_file():
+        return {}
+    packages = _toml(read_text(lock), lock).get("package", ())
+    return {each["name"]: each["version"] for each in packages if "registry" in each["source"]}
+
+
 def _other_versions(
     chosen: Mapping[str, list[str]], installed: Mapping[str, str], asked: Iterable[str], file: Path
 ) -> Iterator[str]:
@@ -225,7 +245,7 @@ def _of_yaml(text: str, file: Path) -> Statement:
         raise FormatError(f"{file} has invalid YAML{place}: {cause}.") from error
     if file.name.lower().endswith(".lock"):
         return _for_conda(file, conda_files.of_pixi_lock(content, file))
-    if not isinstance(content["dependencies"], list):
+    if not isinstance(content, dict):
         raise _unknown(file)
     return _for_conda(file, conda_files.of_environment(content, file))
 

@@ -57,8 +57,11 @@ def of_environment(content: Mapping[str, Any], file: Path) -> CondaFile:
     """Read an environment.yml. Raises FormatError, or what a wrong structure causes."""
     if unknown := [key for key in content if key not in _KEYS]:
         raise FormatError(f"{file} has the key {unknown[0]}, which PyMW cannot follow: remove it.")
+    if not isinstance(content.get("dependencies"), list):
+        raise FormatError(f"{file} has no list under `dependencies:`. Each package needs a line `- NAME`.")
     specs, lines = [], []
     for entry in content["dependencies"]:
+        _check_entry(entry, file)
         if isinstance(entry, dict):
             lines += [_beside(file, str(line)) for line in entry["pip"] or ()]
         else:
@@ -72,6 +75,21 @@ def of_environment(content: Mapping[str, Any], file: Path) -> CondaFile:
     if is_export:
         return stated._replace(without_python=f"write the file with {FROM_HISTORY}, and remove its Python")
     return stated
+
+
+def _check_entry(entry: object, file: Path) -> None:
+    """Refuse an entry of `dependencies` that is neither a package nor the list of pip's packages."""
+    if isinstance(entry, str):
+        # Without a colon, YAML joins the indented lines below an entry to it.
+        is_right = " - " not in entry
+    else:
+        is_pip = isinstance(entry, dict) and list(entry) == ["pip"]
+        is_right = isinstance(entry, dict) and is_pip and isinstance(entry["pip"] or [], list)
+    if not is_right:
+        raise FormatError(
+            f"{file} has the entry {entry!r} under `dependencies:`. Write one package in each line, and "
+            "pip's packages as a list below `- pip:`, with the colon."
+        )
 
 
 def _is_export(specs: list[str]) -> bool:

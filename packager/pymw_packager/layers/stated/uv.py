@@ -28,6 +28,8 @@ from pymw_packager.names import PYMW
 _HARMLESS = frozenset(
     ["build-backend", "default-groups", "dev-dependencies", "managed", "package", "required-version"]
 )
+# The settings of a user with which uv chooses other packages, in a uv.toml or as variables UV_NAME.
+_CHOOSING = re.compile(r".*(index|find.links|constraint|override|exclude|resolution|prerelease).*|pip")
 _PLAIN = ("--no-header", "--no-annotate", "--no-python-downloads", "--no-progress", "--color=never")
 _INDEXES = ("--emit-index-url", "--emit-find-links")
 _EXPORT = ("export", "--prune", PYMW)
@@ -43,6 +45,27 @@ _LOGIN = re.compile(r"(?<=://)[^/]*@")
 def has_settings(content: Mapping[str, Any]) -> bool:
     """Return whether a pyproject.toml or a script's block has settings that may change uv's choice."""
     return bool(content.get("tool", {}).get("uv", {}).keys() - _HARMLESS)
+
+
+def user_has_settings(files: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether the contents of `user_files`, or environment variables, may change uv's choice."""
+    variables = [name for name, value in os.environ.items() if value and name.startswith("UV_")]
+    keys = [key for content in files for key in _table(content)]
+    return any(_CHOOSING.fullmatch(name.lower()) for name in (*variables, *keys))
+
+
+def user_files() -> list[Path]:
+    """Return the files with the user's and the system's settings, which apply to all projects."""
+    if named := os.environ.get("UV_CONFIG_FILE"):
+        files = [Path(named)]
+    elif sys.platform == "win32":
+        folders = filter(None, map(os.environ.get, ("APPDATA", "PROGRAMDATA")))
+        files = [Path(folder, "uv", "uv.toml") for folder in folders]
+    else:
+        own = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
+        shared = (os.environ.get("XDG_CONFIG_DIRS") or "/etc/xdg").split(":")
+        files = [Path(folder, "uv", "uv.toml") for folder in (own, *shared, "/etc")]
+    return [file for file in files if file.is_file()]
 
 
 def of_lock(text: str, lock: Mapping[str, Any], file: Path) -> list[str]:
@@ -72,13 +95,13 @@ def _stand_in(text: str, lock: Mapping[str, Any], folder: Path) -> list[str]:
     return ["--no-emit-workspace", "--no-default-groups", *(f"--package={name}" for name in members)]
 
 
-def of_script(content: Mapping[str, Any], file: Path) -> list[str]:
-    """Return pip's lines for a script's block."""
+def of_script(settings: Sequence[Mapping[str, Any]], file: Path) -> list[str]:
+    """Return pip's lines for a script's block. `settings` are as for `of_project`."""
     path = file.absolute()
     # Without --frozen, uv would rewrite the user's lock file.
     frozen = ["--frozen"] if Path(f"{path}.lock").exists() else []
     arguments = [*_EXPORT, *_INDEXES, *frozen, "--script", str(path)]
-    return _lines(_run(arguments, path.parent, file, _defaults([content])), [], file)
+    return _lines(_run(arguments, path.parent, file, _defaults(settings)), [], file)
 
 
 def of_project(settings: Sequence[Mapping[str, Any]], file: Path, installed: Mapping[str, str]) -> list[str]:

@@ -60,8 +60,9 @@ class Program:
         self.copies.look(self.tasks, 2)
         self.cancelled += self.copies.take_losers()
 
-    def end(self, name, elapsed=100, succeeds=True):
-        job = FinishedJob(name, Path(name) if succeeds else None, by={"elapsed": str(elapsed)})
+    def end(self, name, elapsed=100, succeeds=True, host=0):
+        by = {"elapsed": str(elapsed), "host": str(host)}
+        job = FinishedJob(name, Path(name) if succeeds else None, by=by)
         for decisive in self.copies.settle([job], self.tasks):
             del self.tasks[decisive.name]
             self.ends[decisive.name] = decisive.result
@@ -99,14 +100,23 @@ def test_a_failure_ends_a_task_only_if_no_other_computer_has_it(monkeypatch, fir
     assert program.ends["job_1"] is None
 
 
-def test_a_further_copy_comes_only_when_the_last_is_overdue_too_and_they_are_limited(monkeypatch):
+def test_a_further_copy_comes_only_when_the_last_is_overdue_too_and_then_replaces_one(monkeypatch):
     program = with_straggler(monkeypatch)
     program.wait(10_000)
     assert len(program.copied) == 1
     for _ in range(3):
         program.take()
         program.wait(10_000)
-    assert len(program.copied) == 2
+    assert program.copies.unfinished() == ["copy_0", "copy_3"]
+    assert program.cancelled == ["copy_1", "copy_2"]
+
+
+def test_a_task_that_is_simply_long_is_copied_ever_less_often(monkeypatch):
+    program = with_straggler(monkeypatch)
+    for _ in range(1000):
+        program.take()
+        program.wait(100)
+    assert len(program.copied) < 12 and "job_1" not in program.cancelled
 
 
 def test_no_copy_is_made_while_a_first_attempt_waits(monkeypatch):
@@ -147,9 +157,44 @@ def test_equal_reliable_computers_get_no_copies_although_they_hoard_jobs(monkeyp
     queues = [program.take(depth) for _ in range(computers)]
     for _ in range(depth):
         program.wait(seconds)
-        for queue in queues:
-            program.end(queue.pop(), seconds)
+        for host, queue in enumerate(queues):
+            program.end(queue.pop(), seconds, host=host)
     assert not program.tasks and not program.copied
+
+
+class Hoarder:
+    """A client that takes all it can get whenever it asks: after each job, and otherwise every 75 seconds."""
+
+    def __init__(self, program, host, jobs, next_request):
+        self.program, self.host, self.next_request = program, host, next_request
+        self.queue, self.progress = program.take(jobs), 0
+
+    def work(self, seconds):
+        if self.queue:
+            self.progress += seconds
+        if self.progress >= 10:
+            self.program.end(self.queue.pop(0), 10, host=self.host)
+            self.progress, self.next_request = 0, 0
+
+    def ask(self):
+        if self.program.now >= self.next_request:
+            self.next_request = self.program.now + 75
+            self.queue = [name for name in self.queue if name not in self.program.cancelled]
+            self.queue += self.program.take(50)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_one_suspended_hoarder_of_three_delays_a_map_of_ten_minutes_by_less_than_ten(monkeypatch, seed):
+    chance = random.Random(seed)
+    program = Program(monkeypatch, 180)
+    clients = [Hoarder(program, host, chance.randint(5, 50), chance.randrange(75)) for host in range(3)]
+    while program.tasks:
+        assert program.now < 1200
+        program.wait(5)
+        for client in chance.sample(clients, 3):
+            if client.host or program.now < 120:
+                client.work(5)
+            client.ask()
 
 
 @pytest.mark.slow

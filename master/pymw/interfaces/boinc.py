@@ -83,7 +83,7 @@ class BOINCInterface(Interface):
     message_seconds: float = 60.0
     """Minimum seconds between two messages about a running task."""
     max_copies: int = 2
-    """How often an overdue job is copied on a stock server, at the end of the program's work; 0 for never."""
+    """The most copies that an overdue job has at a time on a stock server; 0 turns copies off."""
     _processors = 0  # of the project's computers
     _next_count = 0.0  # when they are counted again
 

@@ -4,6 +4,9 @@ An embedded project does that itself, and better. A stock server tells a program
 and by URL it can be given nothing but new workunits. So a copy is another workunit for the same task, with
 the same quorum. The first one that succeeds counts, and the others are cancelled. A copy has no priority:
 with batch acceleration, only computers that BOINC rates as quick would get it.
+
+A client takes all jobs that wait, even if it is suspended or has hours of work. So copies are offered a few
+at a time, for as long as a computer seems to have room, and one that is overdue itself is replaced.
 """
 
 from __future__ import annotations
@@ -23,6 +26,7 @@ from pymw.interfaces.packing.job import PackedJob
 
 _RECENT = 20  # finished jobs of a function whose times count
 _SLACK = 60.0  # seconds: clients take that long to download, start and report even the shortest job
+_ON_OFFER = 2  # unsent copies, besides one for each computer with room
 _AT_ONCE = 100  # copies; their arguments are in memory together
 _PAUSE = 60.0  # seconds after a failure to submit
 
@@ -44,11 +48,13 @@ class _Times:
         self._runs.append(run)
         self._waits.append(wait)
 
-    def patience(self, calls: int, estimate: float) -> float:
-        """Return how long a computer may have a job. `estimate` is the user's for one call, or 0."""
-        run = max(calls * self._seconds / self.calls, calls * estimate, *self._runs)
-        # Clients work off hours of jobs one by one, so the next one waits one run longer than the last did.
-        return max(self._waits) + 2 * run + _SLACK
+    def run(self, calls: int, estimate: float) -> float:
+        """Return how long a job may run. `estimate` is the user's for one call, or 0."""
+        return max(calls * self._seconds / self.calls, calls * estimate, *self._runs)
+
+    def shortest_wait(self) -> float:
+        """Return how long a copy would wait on the computer with the shortest queue."""
+        return min(self._waits)
 
 
 @dataclass
@@ -76,10 +82,11 @@ class Copies:
         self._originals: dict[str, str] = {}  # by the copy
         self._losers: list[str] = []
         self._times = defaultdict[str, _Times](_Times)  # by function
+        self._idle_from: dict[str, float] = {}  # by computer: when it seems to have run out of jobs
         self._next_try = 0.0
 
     def look(self, tasks: Mapping[str, Task], most: int) -> None:
-        """Copy overdue jobs, each at most `most` times. `tasks` has all unfinished ones by their originals.
+        """Keep up to `most` copies of overdue jobs. `tasks` has all unfinished ones by their originals.
 
         Raises PyMWError.
         """
@@ -87,13 +94,13 @@ class Copies:
         self._follow(tasks, now)
         with self._lock:
             races = list(self._races.items())
-            overdue = [name for name, race in races if race.copies < most and self._is_due(race, tasks[name])]
+            overdue = self._next_to_copy(tasks, most, now)
         # A copy must not take the computer that a first attempt is waiting for.
         if not overdue or len(races) < len(tasks) or now < self._next_try:
             return
         originals = [name for name, race in races if name in race.taken]
         if len(self._backend.working(originals)) == len(originals):
-            self._submit({name: tasks[name] for name in overdue[:_AT_ONCE]})
+            self._submit({name: tasks[name] for name in overdue}, most)
 
     def settle(self, jobs: Iterable[FinishedJob], tasks: Mapping[str, Task]) -> list[FinishedJob]:
         """Return the ends that decide their tasks, with the names of the originals."""
@@ -107,7 +114,7 @@ class Copies:
                 taken = race.taken.pop(job.name, None)
                 self._originals.pop(job.name, None)
                 if job.result is not None:
-                    self._note_times(tasks[original], job, taken)
+                    self._note_times(tasks[original], job, taken, is_copy=job.name != original)
                 elif not job.disagreeing and any(since is not None for since in race.taken.values()):
                     continue  # another computer may still succeed
                 self._end(original)
@@ -150,19 +157,40 @@ class Copies:
                 elif copy in working and race.taken[copy] is None:
                     race.taken[copy] = now
 
-    def _is_due(self, race: _Race, task: Task) -> bool:
+    def _next_to_copy(self, tasks: Mapping[str, Task], most: int, now: float) -> list[str]:
+        """Return the overdue jobs that should get a copy now."""
+        idle = sum(since <= now for since in self._idle_from.values())
+        if not idle or most < 1:
+            return []
+        unsent = sum(self._races[original].taken[copy] is None for copy, original in self._originals.items())
+        wanted = min(_AT_ONCE, _ON_OFFER + idle) - unsent
+        if wanted < 1:
+            return []
+        # Clients start their oldest jobs first, so the copy of a new one is least likely to be wasted.
+        overdue = [
+            name for name, race in reversed(self._races.items()) if self._is_due(race, tasks[name], most)
+        ]
+        overdue.sort(key=lambda name: self._races[name].copies)
+        return overdue[:wanted]
+
+    def _is_due(self, race: _Race, task: Task, most: int) -> bool:
         """Return whether all jobs of a task are overdue on their computers."""
         times = self._times.get(task.work.name)
         if times is None or task.options.network:  # running it twice may have an effect twice
             return False
-        latest = time.monotonic() - times.patience(_calls(task), task.options.seconds or 0.0)
+        patience = 2 * times.run(_calls(task), task.options.seconds or 0.0) + _SLACK
+        if not race.copies:
+            patience += times.shortest_wait()
+        # The task may simply be long, so each replacement gets twice the time of the last.
+        patience *= 2 ** max(0, race.copies - most)
+        latest = time.monotonic() - patience
         return all(since is not None and since < latest for since in race.taken.values())
 
-    def _submit(self, tasks: Mapping[str, Task]) -> None:
+    def _submit(self, tasks: Mapping[str, Task], most: int) -> None:
         jobs: list[Job] = []
         try:
             for original, task in tasks.items():
-                if (job := self._make(task)) is not None and self._enter(job.name, original):
+                if (job := self._make(task)) is not None and self._enter(job.name, original, most):
                     jobs.append(job)
             if jobs:
                 self._backend.submit(jobs, batch_of(jobs[0].name))
@@ -173,10 +201,13 @@ class Copies:
                 for job in jobs:
                     self._drop(job.name)
 
-    def _enter(self, copy: str, original: str) -> bool:
-        """Record a copy, unless its task has ended meanwhile."""
+    def _enter(self, copy: str, original: str, most: int) -> bool:
+        """Record a copy, unless its task has ended meanwhile. It replaces the latest if there are `most`."""
         with self._lock:
             if race := self._races.get(original):
+                earlier = [name for name in race.taken if name != original]
+                if len(earlier) >= most:
+                    self._withdraw(earlier[-1])
                 race.taken[copy] = None
                 race.copies += 1
                 self._originals[copy] = original
@@ -184,11 +215,14 @@ class Copies:
 
     def _drop(self, copy: str) -> None:
         """Take back a copy that the project may not have."""
-        if original := self._originals.pop(copy, None):
-            race = self._races[original]
-            del race.taken[copy]
-            race.copies -= 1
-            self._losers.append(copy)
+        if original := self._originals.get(copy):
+            self._races[original].copies -= 1
+            self._withdraw(copy)
+
+    def _withdraw(self, copy: str) -> None:
+        original = self._originals.pop(copy)
+        del self._races[original].taken[copy]
+        self._losers.append(copy)
 
     def _end(self, original: str) -> None:
         race = self._races.pop(original)
@@ -197,11 +231,14 @@ class Copies:
         for name in race.taken:
             self._originals.pop(name, None)
 
-    def _note_times(self, task: Task, job: FinishedJob, taken: float | None) -> None:
+    def _note_times(self, task: Task, job: FinishedJob, taken: float | None, *, is_copy: bool) -> None:
         """Learn from a success. A volunteer cannot claim a longer run time than is possible."""
         turnaround = 0.0 if taken is None else time.monotonic() - taken
         run = min(turnaround + _SLACK, max(0.0, float(job.by.get("elapsed", turnaround))))
         self._times[task.work.name].note(_calls(task), run, max(0.0, turnaround - run))
+        # A computer whose copy has won has room for more. Any other one is idle if no further result comes.
+        busy_seconds = 0.0 if is_copy else run + _SLACK
+        self._idle_from[job.by.get("host", "")] = time.monotonic() + busy_seconds
 
 
 def _calls(task: Task) -> int:

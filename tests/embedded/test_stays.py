@@ -338,6 +338,17 @@ def test_behind_a_firewall_jobs_go_through_the_client_and_few_try_to_stay(
     assert len(start_workers(client)) <= 1 < len(client.tasks)
 
 
+def test_a_job_with_large_outputs_does_not_keep_the_next_ones_from_staying(
+    new_client: NewClient, submit: Submit
+) -> None:
+    submit("large")
+    client = new_client(ncpus=2)
+    (worker,) = start_workers(client)
+    client.finish(worker.name, bytes(messages.MOST_INLINE + 1))
+    submit("small0"), submit("small1")
+    assert len(start_workers(client)) == 2
+
+
 def test_asks_do_not_use_up_the_requests_of_their_address(
     project: Project, request: pytest.FixtureRequest
 ) -> None:

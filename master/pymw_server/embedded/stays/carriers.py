@@ -156,8 +156,9 @@ class Carriers:
         for report in request.reports:
             carrier = volunteer.carriers.get(report.name)
             if report.exit_status == 0 and not (carrier and carrier.began) and volunteer.stays is not False:
-                # Without an invitation it could not stay, which says nothing about the computer.
-                volunteer.stays = False if carrier else None
+                # Without an invitation, or with large outputs, no job stays on any computer.
+                nbytes = sum(file.nbytes for file in report.files.values())
+                volunteer.stays = False if carrier and nbytes <= messages.MOST_INLINE else None
         if request.others is not None:
             for name in volunteer.carriers.keys() - request.others:
                 self._remove(volunteer.carriers.pop(name), now)

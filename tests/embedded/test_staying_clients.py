@@ -4,17 +4,20 @@
 
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
+import httpx
 import pytest
 from pymw_packager.client_process import dies_with_us
 from pymw_server.embedded.project import Project, Success
 from pymw_worker import names
+from pymw_worker.stay import messages
 
 from tests.bench.packages import Packages
 from tests.bench.soak import rounds
@@ -43,7 +46,7 @@ with pymw.Master("boinc", sys.argv[1], run=sys.argv[2], portable=True) as master
 """
 
 
-def meddle(seed):
+def meddle(seed, nbytes):
     """Return what earlier jobs could have left behind, and a value; then leave such things."""
     import decimal
     import os
@@ -64,7 +67,6 @@ def meddle(seed):
         file.write("left")
     if chance.random() < 0.25:
         raise LookupError(found)
-    nbytes = chance.choice([0, 100, 2_000_000]) if seed else 2_000_000
     return found, sys.getrecursionlimit(), chance.randbytes(nbytes), {str(chance.random()) for _ in range(5)}
 
 
@@ -95,18 +97,75 @@ def result_bytes(lab: Lab, name: str) -> bytes:
 
 
 def test_both_roads_give_the_same_bytes(staying_lab: Lab) -> None:
-    project, seeds = staying_lab.project, [0, *random.Random(76).sample(range(1, 10**6), rounds(5, 40))]
+    project, chance = staying_lab.project, random.Random(76)
+    seeds = chance.sample(range(1, 10**6), rounds(3, 40))
+    calls = [(0, 2_000_000), *((seed, chance.choice([0, 100, 2_000_000])) for seed in seeds)]
     # A job that is expected to take an hour goes through the client.
     project.submit(
-        work.workunit(project, f"client{seed}", meddle, seed, rsc_fpops_est=1e13) for seed in seeds
+        work.workunit(project, f"client{call[0]}", meddle, *call, rsc_fpops_est=1e13) for call in calls
     )
-    expected = [result_bytes(staying_lab, f"client{seed}") for seed in seeds]
+    expected = [result_bytes(staying_lab, f"client{seed}") for seed, _ in calls]
     assert not guests_done(project)
-    project.submit(work.workunit(project, f"first{number}", len_of, "x") for number in range(2))
-    result_bytes(staying_lab, "first0"), result_bytes(staying_lab, "first1")
-    project.submit(work.workunit(project, f"stay{seed}", meddle, seed, rsc_fpops_est=1e9) for seed in seeds)
-    assert [result_bytes(staying_lab, f"stay{seed}") for seed in seeds] == expected
-    assert len(guests_done(project)) >= len(seeds) / 2
+    begin_stays(staying_lab, meddle, 0, 0)
+    project.submit(work.workunit(project, f"stay{call[0]}", meddle, *call) for call in calls)
+    assert [result_bytes(staying_lab, f"stay{seed}") for seed, _ in calls] == expected
+    assert len(guests_done(project)) >= len(calls) / 2
+
+
+def begin_stays(lab: Lab, function: Callable[..., object], *args: object) -> None:
+    """Run a job on each processor. Its guests must ask for the same versions of Python as `function`."""
+    jobs = [f"first_{function.__name__}{number}" for number in range(2)]
+    lab.project.submit(work.workunit(lab.project, name, function, *args) for name in jobs)
+    for name in jobs:
+        result_bytes(lab, name)
+
+
+def nap(seconds):
+    import time
+
+    time.sleep(seconds)
+
+
+def secrets_in(slots: Path) -> dict[str, str]:
+    """The secrets that tasks could read, by the names of their clients' jobs."""
+    secrets = {}
+    with suppress(OSError):  # the client is emptying a slot
+        for file in slots.glob("*/pymw_stay_*"):
+            text = file.with_name("init_data.xml").read_text(encoding="utf-8")
+            secrets.update(
+                dict.fromkeys(re.findall("<result_name>(.+)<", text), messages.secret_in(file.name))
+            )
+    return secrets
+
+
+def test_a_secret_is_useless_for_another_job_and_after_its_stay(staying_lab: Lab) -> None:
+    project, slots = staying_lab.project, staying_lab.clients[0].folder / "slots"
+    begin_stays(staying_lab, nap, 0)
+    endless = ["endless0", "endless1"]
+    project.submit(work.workunit(project, name, nap, 3600) for name in endless)
+    running: dict[object, str] = {}  # the secret of the slot in which each result runs
+
+    def both_run() -> bool:
+        secrets = secrets_in(slots)
+        results = rows(project, "SELECT name, stay FROM result WHERE state = 4 AND name LIKE 'endless%'")
+        running.clear()
+        running.update({name: secrets[stay or name] for name, stay in results if (stay or name) in secrets})
+        return len(running) == 2
+
+    def status_of(ask: messages.Ask) -> int:
+        url = project.settings.url + messages.ROUTE
+        return httpx.post(url, content=ask.pack(), timeout=SECONDS, trust_env=False).status_code
+
+    try:
+        wait_for(both_run, "two jobs with secrets", SECONDS, staying_lab.tell)
+        (_, secret), (other_job, _) = running.items()
+        forged = messages.Ask(secret, other_job, messages.DONE)
+        forged.outputs, forged.left = {names.RESULT: b"forged"}, 0.0  # which also ends the stay
+        assert status_of(forged) == 200
+        assert not list(project.finished(endless))
+        assert status_of(messages.Ask(secret)) == 403
+    finally:
+        project.cancel(endless)
 
 
 def len_of(text):

@@ -1,5 +1,6 @@
 """Something else answers at the project's URL for a while: a maintenance page, a proxy, a login page."""
 
+import itertools
 import threading
 from contextlib import contextmanager
 from urllib.parse import urlsplit
@@ -64,8 +65,11 @@ def short_pauses(monkeypatch):
 
 def test_a_task_outlasts_each_foreign_answer_to_each_request(site):
     answers = {request: list(FOREIGN) for request in REQUESTS}
+    instead_of_news = itertools.cycle(FOREIGN)
 
     def intercept(request):
+        if b"wait_for_jobs" in request:  # a true answer would make the queries needless
+            return next(instead_of_news)
         for name, left in answers.items():
             if left and name in request:
                 return left.pop()

@@ -229,6 +229,13 @@ def tasks_in(slot: Path) -> list[int]:
     ]
 
 
+def task_states(job: Job) -> list[str]:
+    """The kernel's letter for the state of each process that works in the task's folder; T is stopped."""
+    home = job.slot / "pymw_task"
+    found = [pid for pid in processes_in(home) if Path(f"/proc/{pid}/cwd").readlink() == home]
+    return [Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] for pid in found]
+
+
 def count(job: Job) -> int:
     """The last number that COUNT has written."""
     return int(job.until("count"))

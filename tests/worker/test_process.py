@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.bench.waiting import wait_for
-from tests.worker.job import Job, Jobs, alive, count, processes_in
+from tests.worker.job import Jobs, alive, count, processes_in, task_states
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
@@ -34,7 +34,7 @@ def test_suspend_reaches_processes_that_have_left_the_group(jobs: Jobs) -> None:
     job.client.status()
     job.client.status()
     job.client.send("<suspend/>")
-    time.sleep(0.3)
+    wait_for(lambda: set(task_states(job)) == {"T"}, "the task to be stopped")
     held = count(job)
     time.sleep(0.3)
     assert count(job) == held
@@ -64,20 +64,12 @@ def test_suspend_reaches_a_process_that_has_left_the_group_a_moment_ago(jobs: Jo
     (job.slot / "go").touch()
     count(job)
     job.client.send("<suspend/>")
-    wait_for(lambda: _is_stopped(job), "all of it to be stopped", 10)
+    wait_for(lambda: task_states(job) == ["T", "T"], "all of it to be stopped", 10)
     written = (job.slot / "count").stat().st_size
     time.sleep(0.1)
     assert (job.slot / "count").stat().st_size == written
     job.client.send("<quit/>")
     assert job.wait() == 0
-
-
-def _is_stopped(job: Job) -> bool:
-    """Whether each process that works in the task's folder is stopped."""
-    home = job.slot / "pymw_task"
-    found = [pid for pid in processes_in(home) if Path(f"/proc/{pid}/cwd").readlink() == home]
-    states = [Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] for pid in found]
-    return len(states) == 2 and set(states) == {"T"}
 
 
 def test_cpu_time_is_that_of_the_whole_tree_also_of_ended_processes(jobs: Jobs) -> None:

@@ -12,7 +12,7 @@ from tests.bench.fake_client import SECRET
 from tests.bench.soak import rounds
 from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
-from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, tasks_in
+from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, task_states, tasks_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
@@ -43,7 +43,7 @@ def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
     count(job)
     assert job.client
     assert job.client.send("<suspend/>") < 1.0
-    time.sleep(0.3)
+    wait_for(lambda: set(task_states(job)) == {"T"}, "the task to be stopped")
     held = count(job)
     job.client.receive()
     time.sleep(1.3)
@@ -94,7 +94,7 @@ def test_throttling_every_second_holds_the_task_half_of_the_time(jobs: Jobs, hel
     cycles = rounds(5, 30)
     for _ in range(cycles):
         delays.append(job.client.send("<suspend/>"))
-        time.sleep(0.3)
+        wait_for(lambda: set(task_states(job)) == {"T"}, "the task to be stopped")
         reached = count(job)
         time.sleep(0.65)
         assert count(job) == reached

@@ -62,6 +62,7 @@ class Future(concurrent.futures.Future[T]):
         worker: The worker that has the task, as the interface names it.
         end: How the task ended; an empty Ending before.
         carried: For each parcel of the call, the SHA-256 of its files by their names.
+        originals: In a run, the pymw.files.originals.Originals of the files that the task reads in place.
         writes: With files=True, the places in which the call says that it writes; otherwise None.
     """
 
@@ -80,6 +81,7 @@ class Future(concurrent.futures.Future[T]):
         "end",
         "key",
         "options",
+        "originals",
         "owner",
         "record",
         "repairs",
@@ -113,6 +115,7 @@ class Future(concurrent.futures.Future[T]):
         self.worker: Any = None
         self.end = _nothing
         self.carried: tuple[Mapping[str, str], ...] = ()
+        self.originals: tuple[Any, ...] = ()
         self.writes: Any = None
         self._reports: Reports | None = None
 

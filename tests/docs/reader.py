@@ -23,6 +23,8 @@ START = "set -eo pipefail; "
 # Replacements for typed text (exceptions.py). A block that shows output gets the real pymw-package.
 MAKE = 'make() { command make --dry-run "$@"; }; '
 PACKAGE = 'pymw-package() { command pymw-package --interpreter none "$@"; }; '
+# What generic says of a task's files has a new path each time.
+REHEARSED_LIST = re.compile(r"^pymw: volunteers could .*\n(?:  .*\n)+", re.MULTILINE)
 
 
 class Reader:
@@ -50,7 +52,8 @@ class Reader:
             program = self.folder / f"program_{block.line}.py"
             program.write_text(block.text, encoding="utf-8")
             # With volunteers, stderr has notes about downloads and waiting, which differ each time.
-            return self._run(block, [sys.executable, program.name], with_stderr=not self._is_serving)
+            said = self._run(block, [sys.executable, program.name], with_stderr=not self._is_serving)
+            return REHEARSED_LIST.sub("", said)
         said = ""
         for part in re.split(rf"^({SERVE}.*)\n", block.commands, flags=re.MULTILINE):
             if part.startswith(SERVE):

@@ -47,7 +47,7 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
     assert b"git.example" in public.data and b"PRIVATE" not in public.data
     assert "studylab/patients.csv (it is a table that the code does not name)" in caplog.text
     publishing.Announcer().announce(public, Plan())
-    assert capsys.readouterr().err.splitlines()[2:] == [
+    assert capsys.readouterr().err.splitlines()[2:-1] == [
         "  data in their directories: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
         "  files: inputs/ (1 file); 0 kB in all",
     ]
@@ -59,14 +59,14 @@ def test_files_are_announced_with_the_first_job_and_whenever_they_have_grown_ten
     photo = tmp_path / "photo"
     photo.write_bytes(bytes(500_000))
     announcer = publishing.Announcer()
-    announcer.add({"photos/0": photo})
+    announcer.add({"photos/0": publishing.Outgoing(photo, "")})
     announcer.announce(code_bundle.pickled(abs, files={"970e971b/flat.tif": photo}), Plan())
     for number in range(1, 50):
-        announcer.add({f"photos/{number}": photo})
-        announcer.announce_growth()
-    assert capsys.readouterr().err.splitlines()[1:] == [
+        announcer.add({f"photos/{number}": publishing.Outgoing(photo, "")})
+        announcer.announce_additions()
+    assert [line for line in capsys.readouterr().err.splitlines() if "files:" in line] == [
         "  files: flat.tif, photos/ (1 file); 1 MB in all",
-        "pymw: volunteers can now read these files: flat.tif, photos/ (20 files); 10 MB in all",
+        "  files: flat.tif, photos/ (20 files); 10 MB in all",
     ]
 
 

@@ -17,6 +17,7 @@ tasks need) and parts of app versions, so that the next program or build is fast
 them again when it needs them. Don't clear the cache while a program or a build is running."""
 
 _CONTENTS = {
+    "published": "lists of what volunteers can read, and the guessed files that you have allowed",
     "layers": "packages and Pythons for tasks; removed two weeks after their last use",
     "wheels": "downloads from the package index",
     "conda": "downloads from conda-forge",

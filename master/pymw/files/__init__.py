@@ -22,12 +22,17 @@ call's job, and names a place in `areas` for its output. Six rules hold:
 6. A file is replaced only by a task that succeeded, and that either had its contents or wrote it anew.
    Otherwise both versions are kept.
 
+Rule 5 is not in force yet: only what `outputs` matches comes back.
+
 Sending; start reading at named_files.py, which does these steps for each task with `files=True`:
 
 search.py         rule 1: the files that a task's paths name
 companions.py     rules 1 and 4: the files that libraries read together with these
 strings.py        the strings that a value holds
 publishing.py     rules 2 and 3; the gate itself is pymw_packager.private_files, because layers need it too
+public_list.py    rule 2: the file with the whole list
+guesses.py        rule 2: the question at a terminal
+originals.py      notices changes of the files that tasks read in place
 parcels.py        how the files of a call travel
 data_files.py     how those of a function do; programs/ builds on it
 file_names.py     the names that files have in a task; tasks/ builds on it

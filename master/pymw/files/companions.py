@@ -4,6 +4,7 @@
     wfdb.rdrecord("records/100")        # reads records/100.hea and records/100.dat
     config.read("pipeline.ini")         # has the line `dark = frames/dark.fits`
 
+A format that is known to span files gets these files. Any other file with the same stem is a guess.
 Only the names and the settings decide, as a volunteer's report must never send a file.
 """
 
@@ -17,29 +18,106 @@ from pathlib import Path
 from pymw.files import data_files
 from pymw.programs import config_files
 
-# Files of these formats are whole by themselves. Beside one with the same stem, they are usually its results
-# or someone's notes on it, which must not become public.
+# Files of these formats are whole by themselves. Beside one with the same stem, they are usually its results,
+# its source or someone's notes on it, which must not become public.
 _WHOLE = frozenset(
     ".csv .tsv .txt .md .json .xml .yaml .yml .toml .ini .xls .xlsx .parquet .npy .npz .pkl .mat "  # noqa: SIM905
     ".nc .h5 .fits .sqlite .db .jpg .jpeg .png .gif .svg .pdf .wav .flac .mp3 .mp4 .zip .html .docx "
-    ".log .out .bak .py .ipynb .so .dll".split()
+    ".log .out .bak .py .ipynb .so .dll .doc .odt .ods .rtf .ppt .pptx .tex .sav .dta .sas7bdat .rds .rdata "
+    ".c .h .cc .cpp .hpp .f .f90 .rs .go .java .r .m .jl .sh .o".split()
 )
+_RASTER = (".aux.xml", ".ovr", ".msk")  # GDAL appends these to the whole name
+# By a file's extension, the endings that take its place in the names of the format's other files.
+_SIDE_FILES = {
+    ".shp": ".shx .dbf .prj .cpg .qix .sbn .sbx",
+    ".tif": ".tfw .tifw .wld .prj",
+    ".tiff": ".tfw .tiffw .wld .prj",
+    ".jpg": ".jgw .jpgw .wld",
+    ".png": ".pgw .pngw .wld",
+    ".jp2": ".j2w .wld",
+    ".asc": ".prj",
+    ".bil": ".hdr .prj",
+    ".img": ".hdr .ige",
+    ".dat": ".hea .hdr",
+    "": ".hdr",
+}
+_JOURNALS = ("-wal", "-journal")  # SQLite appends these; it builds "-shm" again
+_HDF5_START = b"\x89HDF\r\n\x1a\n"
+_HDF5_ENDINGS = (".h5", ".hdf5", ".hdf", ".he5", ".nxs", ".nc")
+_HDF5_ENDING = re.compile(rb"\.(?:h5|hdf5?|he5|nxs|nc)(?=\0)")
+_CONTROL = re.compile(rb"[\x00-\x1f]")
+_PIECE = 1 << 22  # bytes that are read at once
+_LONGEST_LINK = 255  # bytes
 _MAX_SETTINGS = 1 << 16  # bytes; a larger file holds data
 _COMMENT = re.compile(r"(?:^|\s)[#;]")
 _QUOTED_OR_WORD = re.compile(r""""([^"\n]+)"|'([^'\n]+)'|([^\s"'=,\[\]{}]+)""")
 
 
+def known(path: Path) -> list[Path]:
+    """Return the other files of a format that is known to span files, given its main file."""
+    endings = _SIDE_FILES.get(path.suffix.lower(), "").split()
+    wanted = {path.stem + ending for ending in endings}
+    wanted.update(path.name + ending for ending in (*_RASTER, *_JOURNALS))
+    wanted = {name.lower() for name in wanted}
+    return [path.parent / name for name in _names_like(path) if name.lower() in wanted]
+
+
+def has_journal(path: Path) -> bool:
+    """Return whether a file is a database whose latest changes are in another file."""
+    journals = [other for other in known(path) if other.name.endswith(_JOURNALS)]
+    return any(map(data_files.size_of, journals))
+
+
 def with_same_stem(path: Path) -> list[Path]:
-    """Return the other files of a format that has several, given one of them or their common stem."""
-    if _is_whole(path.name):
+    """Return the files that may be the rest of an unknown format, given one of them or their common stem."""
+    is_file = os.path.isfile(path)  # noqa: PTH113  it may be any string
+    if _is_whole(path.name) or (is_file and not path.suffix):  # such as a program beside its source
         return []
-    stem = path.stem if os.path.isfile(path) else path.name  # noqa: PTH113  it may be any string
-    names_by_first_word = _names_by_first_word(path.parent, data_files.stamp(path.parent))
-    others = []
-    for name in names_by_first_word.get(stem.partition(".")[0], []):
-        if name.startswith(f"{stem}.") and name != path.name and not _is_whole(name):
-            others.append(path.parent / name)
-    return others
+    stem = path.stem if is_file else path.name
+    names = [name for name in _names_like(path) if name.startswith(f"{stem}.") and name != path.name]
+    return [path.parent / name for name in names if not _is_whole(name)]
+
+
+def linked(path: Path) -> list[Path]:
+    """Return the files whose names an HDF5 file has, as it does for external links and virtual datasets."""
+    if path.suffix.lower() not in _HDF5_ENDINGS:
+        return []
+    others = set()
+    for text in _texts_before_hdf5_endings(path, data_files.stamp(path)):
+        # The bytes before a name may look like text, too.
+        candidates = (os.path.join(path.parent, text[start:]) for start in range(len(text)))  # noqa: PTH118
+        if found := next(filter(os.path.isfile, candidates), None):
+            others.add(Path(os.path.normpath(found)))
+    return sorted(others - {path})
+
+
+@functools.lru_cache(maxsize=1000)
+def _texts_before_hdf5_endings(path: Path, stamp: object) -> frozenset[str]:
+    """HDF5 stores the names of linked files as plain C strings, so no library is needed to find them."""
+    texts = set()
+    try:
+        with path.open("rb") as stream:
+            if stream.read(len(_HDF5_START)) != _HDF5_START:
+                return frozenset()
+            overlap = b""
+            while piece := stream.read(_PIECE):
+                piece = overlap + piece
+                for ending in _HDF5_ENDING.finditer(piece):
+                    before = piece[max(0, ending.start() - _LONGEST_LINK) : ending.end()]
+                    texts.add(_CONTROL.split(before)[-1].decode("utf-8", "replace"))
+                overlap = piece[-2 * _LONGEST_LINK :]
+    except OSError:  # sending it reports that
+        return frozenset()
+    return frozenset(texts)
+
+
+def _names_like(path: Path) -> list[str]:
+    """Return the names beside a path that begin with the same word."""
+    return _names_by_first_word(path.parent, data_files.stamp(path.parent)).get(_first_word(path.name), [])
+
+
+def _first_word(name: str) -> str:
+    return name.removesuffix("-wal").removesuffix("-journal").partition(".")[0]
 
 
 def _is_whole(name: str) -> bool:
@@ -67,6 +145,6 @@ def _names_by_first_word(folder: Path, stamp: object) -> dict[str, list[str]]:
     except (OSError, ValueError):
         return {}
     for name in listed:
-        if first_word := name.partition(".")[0]:
+        if first_word := _first_word(name):
             names.setdefault(first_word, []).append(name)
     return names

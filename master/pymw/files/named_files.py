@@ -3,6 +3,9 @@
 The function's files go into the code bundle, and those of the call into
 parcels. Neither counts for the function's key in a run, only for the call's: so a run repeats only the calls
 whose files have changed, and has the same keys on every interface.
+
+A task goes through three steps: `_find` turns named paths into files, `NamedFiles._read` passes them through
+the gate and reads them, and `add_to` gives the readings to the task.
 """
 
 from __future__ import annotations
@@ -26,7 +29,10 @@ from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, parcels, strings
 from pymw.files.file_names import last_link
+from pymw.files.guesses import Consent
+from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
+from pymw.files.publishing import Outgoing
 from pymw.files.search import NamedPath, Search, endings_among
 from pymw.future import Future
 from pymw.programs.bundles import older_workers
@@ -48,27 +54,38 @@ class Interface(Protocol):
     has_runtimes: bool
     completes_calls: bool
 
-    def will_publish(self, files: Mapping[str, Path]) -> None:
+    def will_publish(self, files: Mapping[str, Outgoing]) -> None:
         """Count files that tasks will get."""
 
 
 @dataclass
-class _Files:
+class _Found:
     """The files that some paths name.
 
     Attributes:
         paths: By their names in the task.
-        astray: The names of those behind a link that is not followed.
+        astray: The names of those that are never sent, such as those behind a link that is not followed.
         settings: Those whose contents may name modules: all that no task has written.
+        named_by: For each name, the path that has brought the file.
     """
 
     paths: dict[str, Path] = field(default_factory=dict)
     astray: set[str] = field(default_factory=set)
     settings: set[str] = field(default_factory=set)
+    named_by: dict[str, NamedPath] = field(default_factory=dict)
+
+    def outgoing(self, names: Iterable[str]) -> dict[str, Outgoing]:
+        """Return some of the files with the reasons for sending them."""
+        files = {}
+        for name in names:
+            named = self.named_by[name]
+            reason = f"it is in {named.name}/, and {named.reason}" if named.is_folder else named.reason
+            files[name] = Outgoing(self.paths[name], reason, named.is_guess)
+        return files
 
 
 @dataclass
-class _Contents:
+class _Reading:
     """Some files at one moment.
 
     Attributes:
@@ -77,6 +94,7 @@ class _Contents:
         parcel: The small ones; None if there are none, or if tasks read the originals.
         large: The others.
         modules: The program's modules that they name, as a file of settings may.
+        originals: Their versions, if tasks read the originals.
     """
 
     stamps: object
@@ -84,6 +102,7 @@ class _Contents:
     parcel: Parcel | None = None
     large: dict[str, Path] = field(default_factory=dict)
     modules: frozenset[str] = frozenset()
+    originals: Originals | None = None
 
 
 @dataclass
@@ -97,7 +116,7 @@ class _Function:
         endings: Those that may complete an argument.
         modules: The program's modules that they name.
         files: The files that they name, by their names in the task.
-        contents: Their state; None before they are read.
+        reading: Their state; None before they are read.
         with_modules: The bundle with more modules, by their names.
         bundles: The bundle with these files, by the large arguments and files that calls add.
     """
@@ -108,23 +127,32 @@ class _Function:
     endings: set[str]
     modules: frozenset[str]
     files: dict[str, Path] = field(default_factory=dict)
-    contents: _Contents | None = None
+    reading: _Reading | None = None
     with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
     bundles: dict[tuple[Any, ...], CodeBundle] = field(default_factory=dict)
 
 
 class NamedFiles:
-    """Finds the files of one master's tasks. Any thread may use it."""
+    """Finds the files of one master's tasks. Any thread may use it.
+
+    It remembers four things, so that thousands of calls do not repeat the same work:
+
+    _functions         for each function, its strings and its bundles with files; see _Function
+    _recent_readings   the last files that were read, which serve again while their stamps are the same
+    _folders_of_map    in a map, the folders that arguments name, which are not even listed again
+    _waiting_parcels   the parcels of unfinished calls, so that calls with equal files share one
+    """
 
     def __init__(self, interface: Interface) -> None:
         self._interface = interface
         self._lock = threading.RLock()
         self._warnings = WarnOnce()
-        self._memory = parcels.Memory()
+        self._consent = Consent()
+        self._parcel_memory = parcels.Memory()
         self._functions: WeakKeyDictionary[UserFunction, _Function] = WeakKeyDictionary()
-        self._parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # of unfinished calls, by key
-        self._recent: deque[_Contents] = deque(maxlen=4 * parcels.MAX_SEPARATE)
-        self._folders_of_map: dict[NamedPath, _Contents] | None = None
+        self._waiting_parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # by key
+        self._recent_readings: deque[_Reading] = deque(maxlen=4 * parcels.MAX_SEPARATE)
+        self._folders_of_map: dict[NamedPath, _Reading] | None = None
 
     def for_many_calls(self) -> NamedFiles:
         """Return the same for a map, which reads folders and the function's files only once."""
@@ -134,12 +162,11 @@ class NamedFiles:
 
     def expect(self, iterables: Iterable[Any], written: Iterable[str]) -> None:
         """Count the files in a map's lists, so that its first job can say how much all will publish."""
-        if not self._interface.on_volunteers:
+        if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
         search = Search(written)
         lists = [iterable for iterable in iterables if isinstance(iterable, Sized)]
-        for named in search.of_call(strings.in_values(lists), (), set()):
-            self._interface.will_publish(self._to_send(_files_of(search, [named]), warns=False))
+        self._publish(_find(search, search.of_call(strings.in_values(lists), (), set())))
 
     def add_to(self, task: Task, args: tuple[Any, ...], kwargs: Mapping[str, Any], in_place: bool) -> bytes:
         """Give a new task its files; return their key, which is b"" for none. Raises FunctionError.
@@ -155,17 +182,21 @@ class NamedFiles:
         with self._lock:
             function = self._function(task.work, plain, search, in_place)
             named = search.of_call(texts, numbers, function.endings)
-            of_call = [self._contents_of(each, search, function, in_place) for each in named]
-            assert function.contents is not None
-            keys = [contents.key for contents in (function.contents, *of_call) if contents.key]
-            in_files = [contents.modules for contents in (function.contents, *of_call)]
+            of_call = [self._read_argument(each, search, function, in_place) for each in named]
+            assert function.reading is not None
+            keys = [reading.key for reading in (function.reading, *of_call) if reading.key]
+            in_files = [reading.modules for reading in (function.reading, *of_call)]
             modules = function.modules.union(named_modules.find(texts, (), plain.mentions), *in_files)
             if modules := modules - code.modules:
                 keys.append(_with_modules(plain, modules, function).key)
                 code = _with_modules(code, modules, function)
-            if not in_place:
+            if in_place:
+                task.originals = tuple(
+                    each.originals for each in (function.reading, *of_call) if each.originals
+                )
+            else:
                 task.bundle = self._bundle(code, function, of_call)
-                self._add_parcels(task, [contents.parcel for contents in of_call if contents.parcel])
+                self._add_parcels(task, [reading.parcel for reading in of_call if reading.parcel])
         return fingerprint.of_parts(keys) if keys else b""
 
     def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
@@ -174,7 +205,7 @@ class NamedFiles:
         converted = []
         for argument in arguments:
             named = search.of_argument(argument) if type(argument) is str else None
-            files = _files_of(search, [named] if named else [])
+            files = _find(search, [named] if named else [])
             is_sent = files.paths and self._to_send(files) == files.paths
             converted.append(FileName(argument) if is_sent else argument)
         return converted
@@ -188,9 +219,10 @@ class NamedFiles:
             if missing := self.allowed_for_command(absent):
                 # It keeps their contents: commands such as gzip change or remove their input.
                 own.append(Parcel(missing, None))
-                self._interface.will_publish(missing)
+                reason = "an argument of the command names it"
+                self._interface.will_publish({name: Outgoing(path, reason) for name, path in missing.items()})
         with self._lock:
-            self._add_parcels(task, [self._parcels.setdefault(each.key, each) for each in own])
+            self._add_parcels(task, [self._waiting_parcels.setdefault(each.key, each) for each in own])
 
     def _function(self, work: UserFunction, code: CodeBundle, search: Search, in_place: bool) -> _Function:
         """Return the function with its files as they are now."""
@@ -201,54 +233,67 @@ class NamedFiles:
             modules = named_modules.find(texts, (), code.mentions)
             function = _Function(code.digest, present, texts, endings_among(texts), modules)
             self._functions[work] = function
-        elif self._folders_of_map is not None and function.contents is not None:
+        elif self._folders_of_map is not None and function.reading is not None:
             return function
-        files = _files_of(search, search.of_function(function.strings))
-        contents = self._contents(files, function.contents, only_key=True, is_sent=not in_place)
-        if contents is not function.contents:
+        files = _find(search, search.of_function(function.strings), in_place)
+        reading = self._read(files, function.reading, only_key=True, is_sent=not in_place)
+        if reading is not function.reading:
             sent = self._to_send(files, warns=False)
             function.files = {name: path for name, path in sent.items() if name not in function.present}
-            if function.contents is None or contents.key != function.contents.key:
+            if function.reading is None or reading.key != function.reading.key:
                 function.bundles = {}
-            function.contents = contents
+            function.reading = reading
         return function
 
-    def _contents_of(
+    def _read_argument(
         self, named: NamedPath, search: Search, function: _Function, in_place: bool
-    ) -> _Contents:
+    ) -> _Reading:
         """Return the files that one argument names, except those that the function has."""
         of_map = self._folders_of_map
         if of_map is not None and named in of_map:
             return of_map[named]
-        files = _files_of(search, [named])
+        files = _find(search, [named], in_place)
         for name in [name for name in files.paths if name in function.files or name in function.present]:
             del files.paths[name]
-        contents = self._contents(files, None, only_key=in_place, is_sent=not in_place)
+        reading = self._read(files, None, only_key=in_place, is_sent=not in_place)
         if of_map is not None and named.is_folder:
-            of_map[named] = contents
-        return contents
+            of_map[named] = reading
+        return reading
 
-    def _contents(self, files: _Files, last: _Contents | None, only_key: bool, is_sent: bool) -> _Contents:
+    def _read(self, files: _Found, last: _Reading | None, only_key: bool, is_sent: bool) -> _Reading:
         """Return the present state of files. They are read only if `last` and recent states don't match."""
         stamps = tuple(files.paths), files.astray, only_key, is_sent, data_files.stamps(files.paths.values())
-        for earlier in (last, *self._recent):
+        for earlier in (last, *self._recent_readings):
             if earlier is not None and earlier.stamps == stamps:
                 return earlier
+        if is_sent:
+            self._publish(files)
         sent = self._to_send(files, warns=is_sent)
         settings = [path for name, path in sent.items() if name in files.settings]
-        contents = _Contents(stamps, modules=named_modules.find((), settings))
+        reading = _Reading(stamps, modules=named_modules.find((), settings))
         if is_sent:
-            small, contents.large = data_files.by_size(sent)
-            self._interface.will_publish(sent)
+            small, reading.large = data_files.by_size(sent)
             if small and not only_key:
-                parcel = Parcel(small, self._memory)
-                contents.parcel = self._parcels.setdefault(parcel.key, parcel)
+                parcel = Parcel(small, self._parcel_memory)
+                reading.parcel = self._waiting_parcels.setdefault(parcel.key, parcel)
+        elif files.paths:
+            reading.originals = Originals(files.paths)
         # Files that are not sent count, too: tasks in the program's folder read them.
-        contents.key = _key_of(files.paths, contents.parcel.digests if contents.parcel else {})
-        self._recent.append(contents)
-        return contents
+        hashed = reading.parcel or reading.originals
+        reading.key = _key_of(files.paths, hashed.digests if hashed else {})
+        self._recent_readings.append(reading)
+        return reading
 
-    def _to_send(self, files: _Files, warns: bool = True) -> dict[str, Path]:
+    def _publish(self, files: _Found) -> None:
+        """Ask the user about guesses, and tell the interface of the files that will leave."""
+        outgoing = files.outgoing(self._to_send(files, warns=False))
+        guesses = {name: file for name, file in outgoing.items() if file.is_guess}
+        if guesses and self._interface.on_volunteers:
+            self._consent.ask(guesses)
+            outgoing = files.outgoing(self._to_send(files, warns=False))  # the answer may have kept some here
+        self._interface.will_publish(outgoing)
+
+    def _to_send(self, files: _Found, warns: bool = True) -> dict[str, Path]:
         """Return the files except secrets and those that a link leads out to."""
         inside = {name: path for name, path in files.paths.items() if name not in files.astray}
         if warns and len(inside) < len(files.paths):
@@ -276,14 +321,14 @@ class NamedFiles:
         # A folder of links would give a warning for each.
         self._warnings.warn(terminal.visible(message), topic=link.parent)
 
-    def _bundle(self, code: CodeBundle, function: _Function, of_call: list[_Contents]) -> CodeBundle:
+    def _bundle(self, code: CodeBundle, function: _Function, of_call: list[_Reading]) -> CodeBundle:
         """Return the code bundle with the function's files, and with the call's large ones."""
-        with_large = [contents for contents in of_call if contents.large]
-        key = code.digest, *(contents.key for contents in with_large)
+        with_large = [reading for reading in of_call if reading.large]
+        key = code.digest, *(reading.key for reading in with_large)
         if key not in function.bundles:
             files = dict(function.files)
-            for contents in with_large:
-                files.update(contents.large)
+            for reading in with_large:
+                files.update(reading.large)
             if len(function.bundles) > parcels.MAX_SEPARATE:
                 function.bundles = {}
             function.bundles[key] = _with_files(code, files, has_own_folder=self._interface.has_runtimes)
@@ -307,17 +352,28 @@ def _search_for(options: Options) -> Search:
     return Search(written, listed=[path for _, path in options.listed_files])
 
 
-def _files_of(search: Search, named_paths: Iterable[NamedPath]) -> _Files:
-    """Return the files of some paths. Raises ArgumentError."""
-    files = _Files()
+def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) -> _Found:
+    """Return the files of some paths. Raises ArgumentError.
+
+    With `in_place`, nothing is sent, and tasks can also read the folders that settings name.
+    """
+    folders: set[NamedPath] = set()
+    if in_place:
+        folders.update(*map(search.folders_in_settings, named_paths))
+        folders.difference_update(named_paths)
+    files = _Found()
     allowed: set[str] = set()
-    for named in named_paths:
+    for named in (*named_paths, *sorted(folders)):
         try:
             paths = search.files_of(named)
         except OSError as error:
             raise ArgumentError(f"the directory {error.filename} cannot be read: {error.strerror}") from error
         files.paths.update(paths)
-        allowed.update(paths.keys() - search.astray(named, paths))
+        if named not in folders:
+            allowed.update(paths.keys() - search.astray(named, paths))
+        for name in paths:
+            if name not in files.named_by or files.named_by[name].is_guess:
+                files.named_by[name] = named
     files.astray = files.paths.keys() - allowed
     files.settings = {name for name in allowed if not search.may_be_output(name)}
     return files

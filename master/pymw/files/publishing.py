@@ -16,24 +16,26 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw_packager import private_files
 from pymw_packager.layers.plan import Plan
 from pymw_packager.private_files import own_keys
-from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import bundle, container
 
 from pymw import terminal
 from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import ArgumentError
-from pymw.files import data_files
+from pymw.files import companions, data_files
+from pymw.files.public_list import ListFile, say
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin
 from pymw.tasks.options import Options
 
 _SHOWN = 6  # names in a line
 _HASH_OF_FOLDER = re.compile(r"^[0-9a-f]{8}/")  # of file_names.name_inside; it tells the user nothing
+_NUMBER = re.compile(r"\d+")
 _GROWTH = 10  # the user is told again when the files have grown this many times
 
 
@@ -57,6 +59,7 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     for file in code.large:
         if reason := data_files.reason_to_keep(file.name, file.path, _is_among(file.path, listed)):
             reasons[bundle.FILES + file.name] = reason
+    _warn_of_partial_formats(code, options, warnings)
     if not reasons:
         return code
     warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
@@ -67,6 +70,22 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
         facts[bundle.LARGE] = "\n".join(file.line for file in large)
     data = bytes(container.pack(bundle.KIND, facts, members))
     return replace(code, data=data, digest=bundle.read(data).digest, large=large)
+
+
+def _warn_of_partial_formats(code: CodeBundle, options: Options, warnings: WarnOnce) -> None:
+    """Warn of the files that libraries read together with a listed or a large one, and will not find."""
+    listed = [Path(os.path.abspath(path)) for _, path in options.listed_files]  # noqa: PTH100
+    for path in filter(os.path.isfile, listed):
+        for other in (*companions.known(path), *companions.linked(path)):
+            if not any(other.is_relative_to(each) for each in listed):
+                message = f"tasks get {path.name} without {other.name}, and may read only a part of its data"
+                warnings.warn(terminal.visible(f"{message}: add {str(other)!r} to files="), topic=path)
+    for file in code.large:  # the task has a link to it, and SQLite looks for a journal beside the target
+        if companions.has_journal(file.path):
+            message = (
+                f"tasks may miss the latest changes of {file.name}: close that database before you submit"
+            )
+            warnings.warn(terminal.visible(message))
 
 
 def refuse_own_keys(pickled: bytes, what: str) -> None:
@@ -123,54 +142,119 @@ def _unused_tables(members: list[str], box: container.Container, code: CodeBundl
     return [member for member in tables if not private_files.is_named(_name_of(member), strings)]
 
 
+class Outgoing(NamedTuple):
+    """A file that tasks will get.
+
+    Attributes:
+        path: Its path here.
+        reason: Why, as a clause for the user.
+        is_guess: Whether no path of the program names it exactly.
+    """
+
+    path: Path
+    reason: str
+    is_guess: bool = False
+
+
 class Announcer:
     """Tells the user what volunteers can read of one program's tasks. Any thread may use it."""
 
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
+    def __init__(self, is_rehearsal: bool = False) -> None:
+        self._can = "could" if is_rehearsal else "can"
+        self._lock = threading.RLock()
+        self._list = ListFile()
         self._announced_code: set[tuple[str, ...]] = {()}  # the lines about modules and packages
+        self._listed_code: set[str] = set()
         self._sizes: dict[str, int] = {}  # of all files, by their names in tasks
         self._total = 0
         self._announced_total = 0
-        self._announced_tops: set[str] = set()
+        self._announced_series: set[str] = set()
+        self._new_reasons: dict[str, str] = {}  # of the files that are not in the list yet, by their names
+        self._new_guesses: list[str] = []
 
-    def add(self, files: Mapping[str, Path]) -> None:
-        """Count files that tasks will get with their calls, given by their names there."""
-        for name, path in files.items():
+    def add(self, files: Mapping[str, Outgoing]) -> None:
+        """Count files that tasks will get, given by their names there."""
+        for name, file in files.items():
             with suppress(OSError):  # sending it reports that
-                self._count(name, path.stat().st_size)
+                self._count(name, file.path.stat().st_size, file.reason, file.is_guess)
 
     def announce(self, code: CodeBundle, plan: Plan) -> None:
         """List once what a bundle makes public, if that is more than its function and public packages."""
-        sizes = _sizes_of_files(code)
-        for name, nbytes in sizes.items():
-            self._count(name, nbytes)
-        lines = _lines_about_code(code, plan)
-        has_new_code = tuple(lines) not in self._announced_code
-        self._announced_code.add(tuple(lines))
-        if files := self._news_of_files(set(map(_top_of, sizes))):
-            lines.append(f"  files: {files}")
-        if files or has_new_code:
-            _say(f"pymw: volunteers can read {code.entry} with its variables and arguments, and also", *lines)
-
-    def announce_growth(self) -> None:
-        """Before a job is sent, list the files again if they have grown far beyond the last list."""
-        if files := self._news_of_files(set()):
-            _say(f"pymw: volunteers can now read these files: {files}")
-
-    def _count(self, name: str, nbytes: int) -> None:
         with self._lock:
+            for name, nbytes in _sizes_of_files(code).items():
+                self._count(name, nbytes, "the option files or the command names it, or its directory")
+            entries = set(_entries_about_code(code, plan)) - self._listed_code
+            self._listed_code |= entries
+            self._list.add(sorted(entries))
+            lines = _lines_about_code(code, plan)
+            has_new_code = tuple(lines) not in self._announced_code
+            self._announced_code.add(tuple(lines))
+            news = self._news_of_files()
+            if news or has_new_code:
+                heading = f"pymw: volunteers {self._can} read {code.entry} with its variables and arguments"
+                say(f"{heading}, and also", *lines, *news, f"  {self._list.whereabouts}")
+
+    def announce_additions(self) -> None:
+        """Before a job is sent, list the files that have been added."""
+        with self._lock:
+            if news := self._news_of_files():
+                say(f"pymw: volunteers {self._can} now also read", *news, f"  {self._list.whereabouts}")
+
+    def _count(self, name: str, nbytes: int, reason: str, is_guess: bool = False) -> None:
+        with self._lock:
+            if name not in self._sizes:
+                self._new_reasons[name] = f"a guess: {reason}" if is_guess else reason
+                if is_guess:
+                    self._new_guesses.append(name)
             self._total += nbytes - self._sizes.get(name, 0)
             self._sizes[name] = nbytes
 
-    def _news_of_files(self, tops: set[str]) -> str:
-        """Describe all files, if they have grown or if one of these names is new; otherwise return ""."""
-        with self._lock:
-            if self._total <= _GROWTH * self._announced_total and tops <= self._announced_tops:
-                return ""
+    def _news_of_files(self) -> list[str]:
+        """Write the new files to the list, and return the lines that tell the user of them.
+
+        Files whose names differ only in numbers are a series, which is mentioned again only if all has grown.
+        """
+        reasons, self._new_reasons = self._new_reasons, {}
+        guesses, self._new_guesses = self._new_guesses, []
+        self._list.add(f"{_shown(name)}: {reason}" for name, reason in sorted(reasons.items()))
+        names = [name for name in reasons if _series_of(name) not in self._announced_series]
+        guesses = [name for name in guesses if _series_of(name) not in self._announced_series]
+        self._announced_series.update(map(_series_of, names))
+        is_first = len(reasons) == len(self._sizes)
+        if is_first or self._total > _GROWTH * self._announced_total:
             self._announced_total = self._total
-            self._announced_tops |= tops
-            return f"{_shortened(list(_by_folder(self._sizes)))}; {_amount(self._total)} in all"
+            described = list(_by_folder(self._sizes))
+        else:
+            described = sorted(map(_shown, names)) if len(names) <= _SHOWN else list(_by_folder(names))
+        lines = [f"  files: {_shortened(described)}; {_amount(self._total)} in all"] if described else []
+        if guesses:
+            lines.append(f"  of which PyMW has guessed: {_shortened(sorted(map(_shown, guesses)))}")
+        return lines
+
+
+def _shown(name: str) -> str:
+    return _HASH_OF_FOLDER.sub("", name)
+
+
+def _series_of(name: str) -> str:
+    return _NUMBER.sub("0", _shown(name))
+
+
+def _entries_about_code(code: CodeBundle, plan: Plan) -> Iterator[str]:
+    """Yield a line of the whole list for each module, each file beside one, and each private package."""
+    for name in _modules_and_their_data(code):
+        yield f"{name}: {'tasks may import it' if _is_code(name) else 'it is beside a module of yours'}"
+    for name in _private_packages(plan):
+        yield f"the package {name}, with its files: tasks need it, and it is not public"
+
+
+def _modules_and_their_data(code: CodeBundle) -> list[str]:
+    members = container.read(code.data, bundle.KIND).members
+    return [name for name in _names_in(bundle.MODULES, members) if not name.startswith("pymw_")]
+
+
+def _private_packages(plan: Plan) -> list[str]:
+    return sorted({name for each in plan.platforms.values() for name in each.private})
 
 
 def _sizes_of_files(code: CodeBundle) -> dict[str, int]:
@@ -183,19 +267,13 @@ def _sizes_of_files(code: CodeBundle) -> dict[str, int]:
 
 
 def _lines_about_code(code: CodeBundle, plan: Plan) -> list[str]:
-    members = container.read(code.data, bundle.KIND).members
-    modules = [name for name in _names_in(bundle.MODULES, members) if not name.startswith("pymw_")]
-    packages = sorted({name for each in plan.platforms.values() for name in each.private})
+    modules = _modules_and_their_data(code)
     kinds = {
         "your modules": list(_by_folder(filter(_is_code, modules))),
         "data in their directories": [name for name in sorted(modules) if not _is_code(name)],
-        "your projects and named packages": packages,
+        "your projects and named packages": _private_packages(plan),
     }
     return [f"  {kind}: {_shortened(names)}" for kind, names in kinds.items() if names]
-
-
-def _say(*lines: str) -> None:
-    PlainProgress().say("\n".join(map(terminal.visible, lines)))
 
 
 def _amount(nbytes: int) -> str:
@@ -204,7 +282,7 @@ def _amount(nbytes: int) -> str:
 
 def _top_of(name: str) -> str:
     """Return the name of a top-level file, or that of its top-level folder with a slash."""
-    return "".join(_HASH_OF_FOLDER.sub("", name).partition("/")[:2])
+    return "".join(_shown(name).partition("/")[:2])
 
 
 def _names_in(folder: str, members: Iterable[str]) -> list[str]:

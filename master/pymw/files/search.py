@@ -46,12 +46,22 @@ class NamedPath(NamedTuple):
         is_folder: Whether it is a folder.
         is_astray: Whether it is behind a link that leads out of the program's folder, and that no path of the
             program spells out.
+        reason: Why it is sent, as a clause for the user.
+        is_guess: Whether no path of the program names it exactly, and no known format needs it.
+        is_part: Whether it comes as a known part of another file.
     """
 
     name: str
     path: Path
     is_folder: bool
     is_astray: bool = False
+    reason: str = "the program has its path"
+    is_guess: bool = False
+    is_part: bool = False
+
+    def guessed(self, reason: str) -> NamedPath:
+        """Return the same path as a guess."""
+        return self._replace(reason=reason, is_guess=True)
 
 
 class Search:
@@ -89,7 +99,7 @@ class Search:
             for completed in {stem + ending for stem in stems for ending in endings}:
                 named = self._existing(completed)
                 if named and not self._is_written(named.name):
-                    named_paths.add(named)
+                    named_paths.add(named.guessed("its name is an argument with an ending from the code"))
         return self._with_companions(named_paths, are_of_function=False)
 
     def of_argument(self, string: str) -> NamedPath | None:
@@ -120,32 +130,62 @@ class Search:
 
     def _with_companions(self, named_paths: set[NamedPath], are_of_function: bool) -> list[NamedPath]:
         """Return these paths, and the files that libraries read together with them."""
-        pending = list(named_paths)
+        by_name: dict[str, NamedPath] = {}
+        pending = sorted(named_paths)
         while pending:
             named = pending.pop()
+            earlier = by_name.get(named.name)
+            if earlier is not None and _doubt(earlier) <= _doubt(named):
+                continue
+            by_name[named.name] = named
             if named.is_folder or named.is_astray:
                 continue
-            others = self._files_beside(named.path)
+            others = self._rest_of_format(named)
             # Among arguments, JSON files are mostly data, which may name their sources.
             if are_of_function or named.path.suffix.lower() != ".json":
                 others += self._files_in_settings(named)
-            new = {other for other in others if not self.may_be_output(other.name)} - named_paths
-            named_paths |= new
-            pending += new
-        return sorted(named_paths)
+            pending += [other for other in others if not self.may_be_output(other.name)]
+        return sorted(by_name.values())
 
-    def _files_beside(self, path: Path) -> list[NamedPath]:
+    def _rest_of_format(self, named: NamedPath) -> list[NamedPath]:
+        """Return the files that belong to a file's format, or may do so."""
+        folder = named.path.parent
+        others = [] if named.is_part else self._with_same_stem(named.path)
+        for other in self._files_among(companions.linked(named.path), folder):
+            others.append(other.guessed(f"{named.name} may link to it"))
+        for other in self._files_among(companions.known(named.path), folder):
+            reason = f"it is a part of {named.name}"
+            others.append(other._replace(reason=reason, is_guess=named.is_guess, is_part=True))
+        return others
+
+    def _with_same_stem(self, path: Path) -> list[NamedPath]:
         """Return the other files that have the stem of a file, or that have a path as their stem."""
-        others = [self._existing(str(other), path.parent) for other in companions.with_same_stem(path)]
-        return [other for other in others if other and not other.is_folder]
+        others = self._files_among(companions.with_same_stem(path), path.parent)
+        return [other.guessed(f"its name begins like {path.name}") for other in others]
+
+    def _files_among(self, paths: Iterable[Path], spelled: Path) -> list[NamedPath]:
+        found = [self._existing(str(path), spelled) for path in paths]
+        return [named for named in found if named and not named.is_folder]
+
+    def folders_in_settings(self, settings: NamedPath) -> list[NamedPath]:
+        """Return the folders that a file of settings names. They are never sent."""
+        if settings.is_folder or self.may_be_output(settings.name):
+            return []
+        words = filter(_may_be_path, companions.in_settings(settings.path))
+        return [named for named in self._in_settings(settings, words) if named.is_folder]
 
     def _files_in_settings(self, settings: NamedPath) -> list[NamedPath]:
         if self.may_be_output(settings.name):
             return []
-        others = []
-        for word in filter(looks_like_path, companions.in_settings(settings.path)):
-            others += [self._existing(word), self._existing(str(settings.path.parent / word))]
-        return [other for other in others if other and not other.is_folder]
+        words = filter(looks_like_path, companions.in_settings(settings.path))
+        files = [named for named in self._in_settings(settings, words) if not named.is_folder]
+        return [named.guessed(f"{settings.name} has its name") for named in files]
+
+    def _in_settings(self, settings: NamedPath, words: Iterable[str]) -> list[NamedPath]:
+        found = []
+        for word in words:
+            found += [self._existing(word), self._existing(str(settings.path.parent / word))]
+        return [named for named in found if named]
 
     def _with_stem(self, string: str) -> list[NamedPath]:
         """Return the files whose names are a path with some ending."""
@@ -155,7 +195,7 @@ class Search:
         for folder in self._folders:
             stem = Path(os.path.normpath(folder / string))
             if os.path.isdir(stem.parent) and self._name_of(stem):  # noqa: PTH112  it may be any string
-                files += self._files_beside(stem)
+                files += self._with_same_stem(stem)
         return [named for named in files if not self._is_written(named.name)]
 
     def _existing(self, string: str, spelled: Path | None = None) -> NamedPath | None:
@@ -218,7 +258,7 @@ class Search:
             for path in paths:
                 named = self._existing(str(path), spelled)
                 if named and self._is_input(named):
-                    yield named
+                    yield named.guessed(f"it matches {pattern}")
 
     def _is_input(self, named: NamedPath) -> bool:
         """Return whether a pattern means this match: as in a shell, it matches no hidden files."""
@@ -232,6 +272,11 @@ def endings_among(strings: Iterable[str]) -> set[str]:
     """Return the strings that may complete the name of a file, such as ".json" and "_mask.png"."""
     candidates = (_FIELD.split(string)[-1] for string in strings if _may_be_path(string))
     return set(filter(_ENDING.fullmatch, candidates))
+
+
+def _doubt(named: NamedPath) -> tuple[bool, bool]:
+    """Order the ways in which one path is named: the least doubtful one counts."""
+    return named.is_astray, named.is_guess
 
 
 def _may_be_path(string: str) -> bool:

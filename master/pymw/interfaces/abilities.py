@@ -10,12 +10,12 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
+from pymw.files.publishing import Outgoing
 from pymw.future import Future
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
@@ -154,7 +154,7 @@ class SendsFiles(OffersOptions):
     on_volunteers: bool = False
     """Whether tasks run on other people's computers, which get no secrets and no environment variables."""
 
-    def will_publish(self, files: Mapping[str, Path]) -> None:
+    def will_publish(self, files: Mapping[str, Outgoing]) -> None:
         """Count files that tasks will get, by their names there, to tell the user what strangers can read."""
 
     def room_for_outputs(self, options: Options) -> int:

@@ -37,6 +37,7 @@ from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import ArgumentError, InterfaceError, PyMWError
+from pymw.files.publishing import Outgoing
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.boinc_copies import Copies
@@ -227,7 +228,7 @@ class BOINCInterface(Interface):
         if task.bundle is not None:
             self._jobs.environments.check(task.bundle, task.options)
 
-    def will_publish(self, files: Mapping[str, Path]) -> None:
+    def will_publish(self, files: Mapping[str, Outgoing]) -> None:
         self._jobs.announcer.add(files)
 
     def room_for_outputs(self, options: Options) -> int:

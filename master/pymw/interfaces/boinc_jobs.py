@@ -266,7 +266,7 @@ class JobMaker:
         plan = self.environments.plan(bundle, task.options)
         if (bundle.digest, plan.fact) not in self._staged:
             self._staged[bundle.digest, plan.fact] = self._stage(bundle, task.options, plan, batch_of(name))
-        self.announcer.announce_growth()
+        self.announcer.announce_additions()
         packed, staged, data = self._staged[bundle.digest, plan.fact]
         line = (
             f"--python {plan.launchers_python(bundle.python)} --max-result {demand.max_nbytes} --task {name}"

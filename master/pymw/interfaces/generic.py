@@ -10,12 +10,13 @@ from __future__ import annotations
 import os
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import cached_property
 from os import PathLike
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw_packager import launcher_config, payload, worker_archive
 from pymw_packager.errors import PackagerError
@@ -28,7 +29,7 @@ from pymw_worker.arguments import Live
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ModuleMissing
-from pymw.files import parcels
+from pymw.files import parcels, publishing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
@@ -86,6 +87,13 @@ def _has_layers(options: Options) -> bool:
     return bool(options.environment or options.packages)
 
 
+class _Written(NamedTuple):
+    """A bundle after the gate: its digest, and the names of the large files that it still has."""
+
+    digest: str
+    large: set[str]
+
+
 class GenericInterface(Interface):
     """Runs each task in a new process, in the worker that volunteers run, under any Python."""
 
@@ -122,6 +130,8 @@ class GenericInterface(Interface):
             self.origin["runtime_loc"] = str(self._runtime_loc)
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
         self._shared: set[Path] = set()  # files of bundles with large arguments
+        self._announcer = publishing.Announcer(is_rehearsal=True)
+        self._written: dict[str, _Written] = {}  # by the digest of the task's bundle
         self._started_tasks = 0
         self._environments = environments.Environments(
             of_this_computer, lambda: "pymw-package", self.preparation, is_rehearsal=True
@@ -161,6 +171,9 @@ class GenericInterface(Interface):
         """Raise InterfaceError if the task can never get its packages."""
         if task.bundle is not None and _has_layers(task.options):
             self._environments.check(task.bundle, task.options)
+
+    def will_publish(self, files: Mapping[str, publishing.Outgoing]) -> None:
+        self._announcer.add(files)
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         return self._held.reasons(tasks)
@@ -311,6 +324,7 @@ class GenericInterface(Interface):
         options = self._runtime_options(task, folder) if task.options.runtime else []
         if task.options.gpu:
             options.append(f"--card={self._cards.of(task.options)[number].line()}")
+        plan = Plan()
         if _has_layers(task.options):
             plan = self.plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
@@ -320,13 +334,14 @@ class GenericInterface(Interface):
             options += [f"--path={os.pathsep.join(folders)}"] if folders else []
         bundle = folder / task.bundle.digest
         if not bundle.exists():
-            if task.bundle.without_arguments:
-                self._replace_shared(bundle)
-            files.write(bundle, [task.bundle.data], sync=False)
+            self._write_bundle(bundle, task.bundle, task.options, plan)
+        written = self._written[bundle.name]
+        if task.options.files:
+            self._announcer.announce_additions()
         resident = self._residents.get(number) or self._started(folder, number)
         call = task.call
         if call is not None:
-            arguments = task.bundle.arguments_file(
+            arguments = replace(task.bundle, digest=written.digest).arguments_file(
                 f"{task.work.name} {number}",
                 parcels.completed(call).call,
                 live=Live(output=task.options.live_output),
@@ -336,10 +351,21 @@ class GenericInterface(Interface):
         with self._lock:
             is_wanted = call is not None and self._tasks.get(number) is task
             if is_wanted:
-                options += [f"--data={file.name}={file.path}" for file in task.bundle.large]
+                large = [file for file in task.bundle.large if file.name in written.large]
+                options += [f"--data={file.name}={file.path}" for file in large]
                 resident.run(*options, "--bundle", str(bundle))
         if not is_wanted:  # cancelled in the meantime
             self._ended(number, Ending(ending.LOST))
+
+    def _write_bundle(self, path: Path, code: CodeBundle, options: Options, plan: Plan) -> None:
+        """Write a bundle for the workers. One with files is filtered and listed, as for volunteers."""
+        if code.without_arguments:
+            self._replace_shared(path)
+        if options.files:
+            code = publishing.filtered(code, options, self._environments.warnings)
+            self._announcer.announce(code, plan)
+        files.write(path, [code.data], sync=False)
+        self._written[path.name] = _Written(code.digest, {file.name for file in code.large})
 
     def _replace_shared(self, new: Path) -> None:
         """Remove unused bundles with large arguments: a program may have new arrays in each round."""

@@ -18,10 +18,10 @@ from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
 
-from pymw import results
+from pymw import results, terminal
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
-from pymw.files import parcels
+from pymw.files import originals, parcels
 from pymw.files.returning.output_files import OutputFiles
 from pymw.files.returning.unasked import unasked_of
 from pymw.interfaces.base import Interface, Task
@@ -216,6 +216,10 @@ class RunDispatcher(Dispatcher):
         if not record.find_files(end, self._store.folder, task.options):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
             return False
+        if changed := end.facts.get(originals.CHANGED):
+            message = f"computing {task.work.name} again, because {changed} changed while it waited or ran"
+            self._warnings.warn(terminal.visible(message), topic=(originals.CHANGED, "again"))
+            return False
         if edited := unkeyed.edited_module(end, task.bundle):
             self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
             return False
@@ -316,10 +320,24 @@ class RunDispatcher(Dispatcher):
             if error is None and self._has_nested_pickles(task):
                 end.data = None  # its value is pickled again, in a form that pymw.load_run accepts
             record.note_files(end, self._store.folder)
+            if error is None:
+                self._note_changed_input(task, end)
         settled = [_keepable(ended) for ended in settled]
         if not self._recorder.end([(ended[0].record, ended) for ended in settled]):
             assert self._recorder.error is not None
             self.settle([_failed(task, self._recorder.error) for task, *_ in settled])
+
+    def _note_changed_input(self, task: Task, end: Ending) -> None:
+        """Mark a value that may come from other contents of a file than its key has, and warn."""
+        changed = next(filter(None, (files.changed() for files in task.originals)), "")
+        if changed:
+            end.facts = {**end.facts, originals.CHANGED: changed}
+            message = (
+                f"{changed} has changed while {task.work.name} waited or ran, so the task may have read "
+                "another version than that at submit, and the run will not use its value again: give each "
+                "version of an input its own name"
+            )
+            self._warnings.warn(terminal.visible(message), topic=originals.CHANGED)
 
     def _has_nested_pickles(self, task: Task) -> bool:
         """Return whether a process pool has made several calls in a task: it pickles each value apart."""

@@ -9,9 +9,9 @@ class Noted(pymw.interfaces.GenericInterface):
 from __future__ import annotations
 
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
+from pymw.files.publishing import Outgoing
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.original.interface import OriginalInterface
 from pymw.interfaces.original.methods import Executions
@@ -56,7 +56,7 @@ class DerivedInterface(OriginalInterface):
         """Read like the interface itself: values may be untrusted."""
         return self.given.read(data)
 
-    def will_publish(self, files: Mapping[str, Path]) -> None:
+    def will_publish(self, files: Mapping[str, Outgoing]) -> None:
         self.given.will_publish(files)
 
     def progress(self, task: Task) -> float:

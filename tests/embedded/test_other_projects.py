@@ -1,5 +1,7 @@
 """A client at its factory settings keeps working for its other projects, and never backs off from ours."""
 
+import os
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -11,7 +13,7 @@ import pymw
 import pytest
 from pymw import errors
 from pymw.boinc.protocol.jobs import Workunit
-from pymw_packager.client_process import ClientProcess
+from pymw_packager.client_process import ClientProcess, dies_with_us
 from pymw_server.embedded.scheduling import pauses
 
 from tests.bench.soak import only_soaking
@@ -61,7 +63,9 @@ def volunteer(lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject) -
     )
     options = "<dont_contact_ref_site>1</dont_contact_ref_site><no_priority_change>1</no_priority_change>"
     (folder / "cc_config.xml").write_text(f"<cc_config><options>{options}</options></cc_config>")
-    client = ClientProcess(folder)
+    # A task that lacks a module is tried in each Python of PATH, and the client takes ten seconds for each.
+    path = os.pathsep.join([str(Path(sys.executable).resolve().parent), os.defpath])
+    client = ClientProcess(folder, prefix=(*dies_with_us(), "env", f"PATH={path}"))
     with HTTPServer(("127.0.0.1", 0), kind) as other:
         threading.Thread(target=other.serve_forever, daemon=True).start()
         # A client serves its projects in the order of their names: ours is first, the worst for others.
@@ -103,9 +107,9 @@ def imports(number: int) -> int:
 def test_a_missing_module_is_reported_without_a_back_off(lab: Lab, tmp_path: Path) -> None:
     with pymw.Master("boinc", lab.project.folder) as master:
         future = master.submit(imports, 1)
-        wait_for(lambda: lab.project.counts().results_unsent, "the job", 30, lab.tell)
+        wait_for(lambda: lab.project.counts().results_unsent, "the job", 120, lab.tell)
         with volunteer(lab, tmp_path / "client") as client:
-            error = future.exception(150)
+            error = future.exception(400)
             log = client.log()
     assert isinstance(error, errors.ModuleMissing) and "no_such_module" in str(error)
     assert "[Lab] Finished upload" in log, "the client does not take it for an error"
